@@ -13,7 +13,7 @@ import type { ParentLink } from './http/parent.ts'
 import type { AddRoutes } from './http/server.ts'
 import { recordLags } from './metrics/lag-recorder.ts'
 import { hostGateway } from './net/host-gateway.ts'
-import { keepingAlive, systemClock } from './runtime/clock.ts'
+import { keepingAlive, processClock, systemClock } from './runtime/clock.ts'
 import { keepHeapHeadroom, keepQuietHeapSmall } from './runtime/heap-headroom.ts'
 import { createLogger, type Logger, setLogLevel } from './runtime/logger.ts'
 import { LoopTurns } from './runtime/loop-turns.ts'
@@ -109,7 +109,8 @@ async function runBroker(
       guardsDirectory: true
     }
     // A starting broker may have no open socket.
-    const broker = await unlessCancelled(keepingAlive(startBroker(options)), cancelled, ended)
+    const starting = startBroker({ ...options, clock: processClock })
+    const broker = await unlessCancelled(keepingAlive(starting), cancelled, ended)
     if (broker === null) return leaveUnready(await ended, logger)
     const container = gateway === null ? null : hostname()
     process.stdout.write(

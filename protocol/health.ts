@@ -32,8 +32,16 @@ export interface LinkTiming extends Timing {
   readonly overdueMs: number
 }
 
+/** Averages over the last seconds. Both are 0 from release 0.5.0 and earlier. */
+export interface Utilization {
+  /** The time in which the event loop had work, including its waits for a CPU. */
+  readonly busyMsPerSecond: number
+  /** The CPU time of the process. */
+  readonly cpuMsPerSecond: number
+}
+
 /** What one broker has measured. */
-export interface HealthReport {
+export interface HealthReport extends Utilization {
   /** broker.heartbeat.interval.ms */
   readonly intervalMs: number
   /** The longest recent pause of the process, or sync of a probe. */
@@ -71,7 +79,9 @@ export const healthReports = array({
   intervalMs: i32,
   peakMs: i32,
   disk: struct(TIMING),
-  links: array({ brokerId: i32, overdueMs: i32, ...TIMING })
+  links: array({ brokerId: i32, overdueMs: i32, ...TIMING }),
+  busyMsPerSecond: i32.tag(1000, 0),
+  cpuMsPerSecond: i32.tag(1001, 0)
 })
 
 export const degradations = array({

@@ -115,7 +115,7 @@ export class ClusterClock {
 
   /** Returns a clock with the timers of `clock`, which is this node's own, and with the agreed time. */
   corrected(clock: Clock): Clock {
-    const { nextTurn } = clock
+    const { nextTurn, usage } = clock
     return {
       nowMs: () => this.now(),
       expiryMs: () => this.expiryNow() ?? 0,
@@ -123,7 +123,8 @@ export class ClusterClock {
       monotonicMs: () => clock.monotonicMs(),
       after: (ms, fn) => clock.after(ms, fn),
       endOfTurn: fn => clock.endOfTurn(fn),
-      ...(nextTurn && { nextTurn: fn => nextTurn.call(clock, fn) })
+      ...(nextTurn && { nextTurn: fn => nextTurn.call(clock, fn) }),
+      ...(usage && { usage: () => usage.call(clock) })
     }
   }
 

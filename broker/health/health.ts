@@ -1,7 +1,7 @@
 // What this broker measures about its disks, its links and its own pauses. Heartbeats carry the measurements to the
 // controller, which compares the brokers (replication/controller/health/) and answers with those that are degraded. A
-// broker that is alone measures nothing.
-import type { Degradation, HealthReport, ping, Timing } from '../../protocol/health.ts'
+// broker that is alone measures only its utilization.
+import type { Degradation, HealthReport, ping, Timing, Utilization } from '../../protocol/health.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import { isActive } from '../../replication/controller/decision.ts'
@@ -19,6 +19,7 @@ import { readFirstClocks } from './first-clocks.ts'
 import { type Isolation, isIsolated, LONG_ISOLATION_MS, type PeerContact } from './isolation.ts'
 import { Pinger, type PingerOptions } from './pinger.ts'
 import { Peak, wholeMs } from './timings.ts'
+import { RecentUtilization } from './utilization.ts'
 
 const TICK_MS = 250
 const SHORTEST_ROUND_MS = 500
@@ -62,6 +63,7 @@ export class Health {
   /** The brokers from which this process has had a ping. */
   readonly #reachedBy = new Set<BrokerId>()
   readonly #peak = new Peak()
+  readonly #utilization: RecentUtilization
   readonly #warned = new Set<DiskProbe | Pinger>()
   readonly #onLate = new Set<() => void>()
   readonly #onVerdict = new Set<() => void>()
@@ -76,6 +78,7 @@ export class Health {
 
   constructor(o: HealthOptions) {
     this.#o = o
+    this.#utilization = new RecentUtilization(o.clock)
     this.clusterClock = o.clusterClock
     o.clusterClock.peers = () => this.#clockPeers()
     o.clusterClock.sharesMachine = (one, other = o.config.nodeId) => {
@@ -165,6 +168,10 @@ export class Health {
     return this.#peers().every(({ brokerId }) => this.#reachedBy.has(brokerId) || excused.includes(brokerId))
   }
 
+  get utilization(): Utilization {
+    return this.#utilization.value
+  }
+
   get disks(): (Timing & { readonly directory: string })[] {
     return [...this.#probes].map(([directory, { timing }]) => ({ directory, ...timing }))
   }
@@ -204,6 +211,7 @@ export class Health {
     const { clock, config } = this.#o
     this.#notePauses()
     return {
+      ...this.utilization,
       intervalMs: config.get('broker.heartbeat.interval.ms'),
       peakMs: wholeMs(Math.max(this.#peak.at(clock.monotonicMs()), this.diskWaitMs)),
       disk: this.#diskTiming(),
@@ -258,6 +266,7 @@ export class Health {
   #tick(): void {
     const { clock, metadata } = this.#o
     this.#timer = clock.after(TICK_MS, () => this.#tick())
+    this.#utilization.sample()
     if (metadata.image.brokers.size <= 1 && this.#pingers.size === 0) return
     this.#notePauses()
     const hasLateLink = [...this.#pingers.values()].some(each => Math.max(each.waitMs, each.overdueMs) >= LATE_MS)
@@ -293,7 +302,7 @@ export class Health {
     const contacts = {
       peers: this.#liveOthers().map(contactOf),
       controllerWaitMs: stalls.awakeMs() - this.#heardMs,
-      pauseMs: this.#peak.at(clock.monotonicMs())
+      pauseMs: Math.max(this.#peak.at(clock.monotonicMs()), ...this.links.map(each => each.medianMs))
     }
     return isIsolated(contacts, Math.max(progressMs, sessionMs))
   }

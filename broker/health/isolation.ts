@@ -16,7 +16,7 @@ export interface Contacts {
   readonly peers: readonly PeerContact[]
   /** Since a controller last answered a heartbeat. */
   readonly controllerWaitMs: number
-  /** The longest recent pause of this process. In an overload, the other brokers pause about as long. */
+  /** The longest recent pause of this process, or usual time of a ping. Overloaded brokers pause about as long. */
   readonly pauseMs: number
 }
 

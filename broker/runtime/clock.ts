@@ -8,6 +8,14 @@ export interface Timer {
   cancel(): void
 }
 
+/** Totals since the start of the process. */
+export interface Usage {
+  /** The time in which the event loop had work. It includes waits for a CPU, as under a container's limit. */
+  readonly busyMs: number
+  /** The CPU time of all threads. */
+  readonly cpuMs: number
+}
+
 export interface Clock extends WallClock {
   /** Monotonic time in milliseconds, for deadlines and durations. */
   monotonicMs(): number
@@ -19,6 +27,8 @@ export interface Clock extends WallClock {
   /** Called at the end of a turn: calls `fn` at the end of the next one, after the sockets were read again and the
    *  callbacks of `endOfTurn` have run. A clock whose `endOfTurn` does this anyway needs no such method. */
   nextTurn?(fn: () => void): void
+  /** Without this method, the process counts as idle. */
+  usage?(): Usage
 }
 
 /** Called at the end of a turn: calls `fn` at the end of the next turn. */
@@ -46,6 +56,15 @@ export const systemClock: Clock = {
   },
   endOfTurn,
   nextTurn
+}
+
+/** For a broker that has its process to itself. The usage of a shared process says nothing about the broker. */
+export const processClock: Clock = {
+  ...systemClock,
+  usage() {
+    const { user, system } = process.cpuUsage()
+    return { busyMs: performance.eventLoopUtilization().active, cpuMs: (user + system) / 1000 }
+  }
 }
 
 /** Maximum rounds of end-of-turn callbacks per turn; further rounds run in the next turn. Several rounds are needed

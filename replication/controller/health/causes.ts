@@ -1,6 +1,6 @@
 // Finds the brokers that make no progress while the others do (compare KIP-631, which knows only silence). A broker is
 // always compared with the others, so that nobody is blamed when all are slow. Safety never depends on the result.
-import type { Cause, HealthReport, Timing } from '../../../protocol/health.ts'
+import type { Cause, HealthReport, Timing, Utilization } from '../../../protocol/health.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 
 /** A live broker as the controller sees it. */
@@ -32,9 +32,14 @@ const SLOW_PING_MS = 150
 /** A starved process runs in bursts, so its pings take anything up to the length of its pauses. The median has to reach
  *  SLOW_PING_MS, and nearly all pings this. */
 const DELAYED_PING_MS = SLOW_PING_MS / SLOW_FACTOR
-/** A broker with this many times the others' load may be slow. Its successor would be just as slow. */
-const BUSY_FACTOR = 2
-const BUSY_LOAD_MIN = 1024 * 1024
+/** From here on, a broker's own work can explain its delays. It is well below saturation, because the average lags
+ *  behind the pings when a load begins, and the reports of the others lag behind it when the load ends. */
+const BUSY_MS_PER_SECOND = 600
+/** A broker is starved if another gets this many times as much CPU time while it has work. */
+const STARVED_FACTOR = 3
+/** This many times the others' traffic may saturate a broker's network, and would saturate that of its successor. */
+const TRAFFIC_FACTOR = 2
+const TRAFFIC_MIN = 1024 * 1024
 /** A degraded broker counts as well only below this share of each limit. */
 const RECOVERY_SHARE = 0.5
 
@@ -58,7 +63,8 @@ export function findCauses(brokers: readonly Observed[], timeoutMs: number): Map
   for (const broker of heard) if (hangs(broker, broker.report?.disk.waitMs ?? 0)) note(broker, 'disk-hangs')
   const waiting = links.filter(each => each.waitMs >= timeoutMs / 2)
   for (const [broker, own] of blame(waiting, brokers, isSilent)) {
-    if (!own.some(each => hangs(broker, each.waitMs))) continue
+    const ownPauseMs = isBusy(broker, heard) ? (broker.report?.peakMs ?? 0) : 0
+    if (!own.some(each => hangs(broker, each.waitMs) && each.waitMs >= HANG_FACTOR * ownPauseMs)) continue
     const reachesAll = own.every(each => each.from !== broker.brokerId)
     const isReached = links.some(each => each.brokerId === broker.brokerId && each.waitMs < timeoutMs / 4)
     if (isSilent(broker)) note(broker, isReached ? 'cut-off' : 'silent', own)
@@ -108,20 +114,41 @@ function hangLimitMs(broker: Observed, brokers: readonly Observed[]): number {
   return HANG_FACTOR * worstOf(others.map(pauseMs))
 }
 
-function isBusy({ load }: Observed, others: readonly Observed[]): boolean {
-  return load >= BUSY_LOAD_MIN && others.every(each => load > BUSY_FACTOR * each.load)
+/**
+ * Whether the broker is delayed by work that would delay a successor as much. That the others are idle proves nothing:
+ * under a CPU limit, a process runs at full speed until it reaches the limit. So another broker counts as faster only
+ * if it already uses as much CPU time. A degraded broker has handed over its work.
+ */
+function isBusy({ report: own, isDegraded }: Observed, heard: readonly Observed[]): boolean {
+  if (own === null || isDegraded || own.busyMsPerSecond < BUSY_MS_PER_SECOND) return false
+  const isFaster = (other: Utilization): boolean =>
+    other.cpuMsPerSecond >= own.cpuMsPerSecond && speedOf(other) > STARVED_FACTOR * speedOf(own)
+  return !heard.some(({ report }) => report !== null && isFaster(report))
+}
+
+/** The share of a core that a broker gets while it has work. An event loop can use no more than one. */
+function speedOf({ busyMsPerSecond, cpuMsPerSecond }: Utilization): number {
+  return Math.min(1, cpuMsPerSecond / Math.max(1, busyMsPerSecond))
+}
+
+function hasMostTraffic({ load }: Observed, others: readonly Observed[]): boolean {
+  return load >= TRAFFIC_MIN && others.every(each => load > TRAFFIC_FACTOR * each.load)
 }
 
 function hasSlowDisk(broker: Observed, heard: readonly Observed[]): boolean {
-  const usualMs = worstOf(othersOf(broker, heard).map(each => each.report?.disk.medianMs ?? 0))
+  const othersMs = worstOf(othersOf(broker, heard).map(each => each.report?.disk.medianMs ?? 0))
+  // The probes of a busy broker wait for the CPU as its pings do.
+  const pings = isBusy(broker, heard) ? (broker.report?.links ?? []) : []
+  const usualMs = Math.max(othersMs, ...pings.map(each => each.medianMs))
   return (broker.report?.disk.lowMs ?? 0) >= Math.max(SLOW_SYNC_MS, SLOW_FACTOR * usualMs) * shareOf(broker)
 }
 
 function hasSlowLinks(broker: Observed, own: readonly Link[], links: readonly Link[], heard: readonly Observed[]) {
   const others = othersOf(broker, heard)
+  if (isBusy(broker, heard) || hasMostTraffic(broker, others)) return false
   const ids = new Set(others.map(each => each.brokerId))
   const usualMs = worstOf(links.filter(each => ids.has(each.from) && ids.has(each.brokerId)).map(each => each.medianMs))
-  return own.some(link => isSlowLink(link, usualMs, shareOf(broker))) && !isBusy(broker, others)
+  return own.some(link => isSlowLink(link, usualMs, shareOf(broker)))
 }
 
 function isSlowLink({ lowMs, medianMs }: Link, usualMs: number, share: number): boolean {

@@ -91,10 +91,15 @@ export class DegradedBrokers {
     }
     const fresh = [...found].filter(([brokerId]) => !this.has(brokerId))
     if (fresh.length === 0 || found.size > max) return changes
-    // A broker that only waits for its return, or is only slow, makes room for one that is failing.
+    // A broker that only waits for its return, or is only slow, makes room for one that stops its partitions. None makes
+    // room for a slow one, which may be slow because of the work that it has taken over.
     const waiting = [...this.#entries.values()].filter(({ brokerId }) => live.has(brokerId) && !found.has(brokerId))
-    for (const entry of waiting.slice(max - found.size)) release(entry)
-    for (const [brokerId, why] of fresh) {
+    const hasRoom = waiting.length + found.size <= max
+    const admitted = fresh.filter(([, { cause }]) => hasRoom || !isOnlySlow(cause))
+    const failingCount = found.size - fresh.length + admitted.length
+    if (admitted.length === 0) return changes
+    for (const entry of waiting.slice(max - failingCount)) release(entry)
+    for (const [brokerId, why] of admitted) {
       const count = (this.#returned.get(brokerId)?.count ?? 0) + 1
       const entry = failing({ brokerId, brokerEpoch: judgement.epochs.get(brokerId) ?? -1, count }, why, judgement)
       this.#entries.set(brokerId, entry)

@@ -14,6 +14,9 @@ const QUICK: Timing = { waitMs: 0, lowMs: 1, medianMs: 2 }
 
 interface Seen extends Partial<Omit<Observed, 'report'>> {
   readonly peakMs?: number
+  /** Both in milliseconds per second. */
+  readonly busy?: number
+  readonly cpu?: number
   readonly disk?: Partial<Timing>
   readonly links?: Readonly<Record<number, Partial<LinkTiming>>>
 }
@@ -21,11 +24,13 @@ interface Seen extends Partial<Omit<Observed, 'report'>> {
 /** The causes among brokers with the ids from 1 on, as in "2 cut-off 1,3". Broker 1 is the controller. */
 function causesAmong(...brokers: readonly Seen[]): string[] {
   const ids = brokers.map((_, index) => index + 1)
-  const observed = brokers.map(({ peakMs = 5, disk = {}, links = {}, ...rest }, index): Observed => {
+  const observed = brokers.map(({ peakMs = 5, busy = 0, cpu = 0, disk = {}, links = {}, ...rest }, index): Observed => {
     const brokerId = index + 1
     const others = ids.filter(id => id !== brokerId)
     const report = {
       intervalMs: 500,
+      busyMsPerSecond: busy,
+      cpuMsPerSecond: cpu,
       peakMs: Math.max(peakMs, disk.waitMs ?? 0),
       disk: { ...QUICK, ...disk },
       links: others.map(id => ({ brokerId: id, overdueMs: 0, ...QUICK, ...links[id] }))
@@ -87,6 +92,36 @@ test('a broker that answers late is degraded, unless all do or its load explains
   t.strictSame(causesAmong(late, { load: 50_000_000 }, { ...late, load: 1_000_000 }), [])
 })
 
+test('a busy broker is slow only if another one uses as much CPU time, and gets it much faster', async t => {
+  const seen = (own: Seen, others: Seen): string => {
+    const late = { ...others, links: { 2: slow(400) } }
+    return causesAmong(late, own, late).join()
+  }
+  const atLimit = { busy: 1000, cpu: 200 }
+  t.equal(seen(atLimit, { busy: 40, cpu: 50 }), '', 'a hot partition; the others may have the same limit')
+  t.equal(seen(atLimit, { busy: 500, cpu: 205 }), '', 'the others are close to that limit')
+  t.equal(seen(atLimit, {}), '', 'the others run an older release')
+  t.equal(seen({ busy: 1000, cpu: 1000 }, { busy: 300, cpu: 2000 }), '', 'the others have busy threads')
+  t.equal(seen(atLimit, { busy: 250, cpu: 250 }), '2 slow 1,3', 'starved')
+  t.equal(seen({ busy: 300, cpu: 300 }, { busy: 40, cpu: 50 }), '2 slow 1,3', 'slow links')
+  t.equal(seen({ ...atLimit, isDegraded: true }, {}), '2 slow 1,3', 'still slow without leaderships')
+})
+
+test('the long turns of a busy broker are neither silence nor a slow disk', async t => {
+  const busy = { busy: 1000, cpu: 200 }
+  const silentFor = (waitMs: number, own: Seen): string => {
+    const waiting = { links: { 2: { waitMs } } }
+    return causesAmong(waiting, { ...own, overdueMs: waitMs }, waiting).join()
+  }
+  t.equal(silentFor(1500, { ...busy, peakMs: 800 }), '')
+  t.equal(silentFor(3200, { ...busy, peakMs: 800 }), '2 silent 1,3')
+  t.equal(silentFor(1500, { ...busy, peakMs: 300 }), '2 silent 1,3', 'its turns were short')
+  t.equal(silentFor(1500, { peakMs: 800 }), '2 silent 1,3', 'its pauses were not work')
+  t.strictSame(causesAmong({}, { ...busy, disk: slow(200), links: { 1: slow(60) } }, {}), [])
+  t.strictSame(causesAmong({}, { ...busy, disk: slow(200) }, {}), ['2 disk-slow'])
+  t.strictSame(causesAmong({}, { ...busy, disk: HANGS }, {}), ['2 disk-hangs'])
+})
+
 function judged() {
   const degraded = new DegradedBrokers()
   const epochs = new Map([1, 2, 3].map(id => [id, id]))
@@ -131,6 +166,13 @@ test('only one of three brokers is degraded, and one that is slow or waits makes
   t.strictSame(at(2, { 2: 'disk-slow', 3: 'silent' }), ['2 returned', '3 degraded'])
   t.strictSame(at(3, { 1: 'disk-hangs', 3: 'silent' }), [])
   t.strictSame(at(4, { 1: 'disk-hangs' }), ['3 returned', '1 degraded'])
+})
+
+test('no broker returns early to make room for a slow one', async t => {
+  const { at } = judged()
+  at(0, { 2: 'silent' })
+  t.strictSame([at(1000, { 3: 'slow' }), at(2000, { 3: 'disk-slow' })], [[], []])
+  t.strictSame(at(6000, { 3: 'slow' }), ['2 returned', '3 degraded'])
 })
 
 test('a broker whose cut ends stays out of sync, unless it remains merely unreachable', async t => {
