@@ -137,7 +137,7 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
   const gates = { broker: new Gate(), controller: new Gate() }
   const memory = memoryBudget(parts)
   const progress = new Progress<Running>()
-  const listeners = openListeners(parts, gates, memory, () => progress.assembled?.services.quotas)
+  const listeners = openListeners(parts, gates, memory, () => progress.assembled?.services)
   try {
     if (parts.guardsDirectory) await checkSecuredDirectory(parts.config, parts.files)
     await security.open()

@@ -40,6 +40,9 @@ export const INITIAL_COMMIT = 'moldau:initial'
 /** The metadata with which a broker gives `moldau/kafkajs` a start that it has inferred, in place of a committed offset. */
 export const INFERRED_START = 'moldau:inferred'
 
+/** With this client id, an operator reaches a broker that is overloaded or at its connection limit. */
+export const DOCTOR_CLIENT_ID = 'moldau-doctor'
+
 /** Of the schema registry. */
 export const COMPATIBILITY_LEVELS = [
   'NONE',

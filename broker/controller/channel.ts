@@ -200,7 +200,7 @@ export class Channel implements ControllerChannel {
     const send = (link: PeerLink, limitMs: number) =>
       counted(link.send(envelope, 0, envelopeOf(frame, context), limitMs))
     const response = await this.#retry(
-      { name: envelope.name, lane: 'clients', timeoutMs, attemptMs: timeoutMs },
+      { name: envelope.name, lane: 'clients', timeoutMs, attemptMs: timeoutMs, signal: context.signal },
       send,
       () => counted(local())
     )
@@ -258,16 +258,17 @@ export class Channel implements ControllerChannel {
     return this.#retry({ name: api.name, lane, timeoutMs, attemptMs }, send, locally)
   }
 
-  /** Retries a request until a controller has responded or the timeout is reached. */
+  /** Retries a request until a controller has responded, the timeout is reached, or its client has left. */
   async #retry<R, L>(
-    limits: { readonly name: string; readonly lane: Lane; readonly timeoutMs: number; readonly attemptMs: number },
+    limits: Readonly<{ name: string; lane: Lane; timeoutMs: number; attemptMs: number; signal?: AbortSignal }>,
     send: (link: PeerLink, limitMs: number) => Promise<R>,
     local: () => Promise<L>
   ): Promise<R | L> {
     const { clock } = this.#o
     const deadlineMs = clock.monotonicMs() + limits.timeoutMs
-    for (;;) {
+    for (let isRetry = false; ; isRetry = true) {
       if (this.#isClosed) throw new MoldauError('ERR_CLOSED', 'this broker is stopping')
+      if (isRetry && limits.signal?.aborted) throw new MoldauError('ERR_TIMEOUT', 'the connection is closing')
       const change = this.#nextChange()
       const asked = this.#leaderId
       try {

@@ -6,8 +6,9 @@ import { MoldauError } from '../../protocol/failure.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import { isLater, Later } from '../runtime/later.ts'
 import { waitersFor } from '../runtime/waiters.ts'
+import type { Admission } from './admission.ts'
 import { DeferredQueue } from './deferred-queue.ts'
-import { type DescribeTurns, isDescribing, NONE_YET } from './describe-turns.ts'
+import { isDescribing, NONE_YET } from './describe-turns.ts'
 import { FrameReader } from './frames.ts'
 import type { MemoryBudget } from './memory/budget.ts'
 import { ConnectionMemory } from './memory/connection-memory.ts'
@@ -15,8 +16,9 @@ import { SMALL_ANSWER_BYTES } from './memory/responses.ts'
 import { type ByteStream, plainAddress } from './network.ts'
 import { Outlet } from './outlet.ts'
 import { ANONYMOUS, type Caller, type ProxyCallers } from './request-context.ts'
+import type { Role } from './roles.ts'
 import { type Answer, abandon, DeferredRequest, DONE, memoryOf, type Response, type Slot } from './slot.ts'
-import { GREEDY_BYTES_MAX, type GreedyWork, REQUEST_COST_BYTES, type TurnWork, USUAL_IN_FLIGHT } from './turn-work.ts'
+import { GREEDY_BYTES_MAX, REQUEST_COST_BYTES, type TurnLimits, type TurnWork, USUAL_IN_FLIGHT } from './turn-work.ts'
 
 /** The API key of Produce. Produce frames are received into pooled memory, which is not reused while the log still
  *  needs the batches in it. */
@@ -42,11 +44,8 @@ export interface ConnectionOptions {
   readonly isController: boolean
   readonly maxFrameBytes: number
   readonly budget: MemoryBudget
-  /** Limits what all connections together receive and send in one turn of the event loop. */
-  readonly turnWork: TurnWork
-  readonly greedyWork: GreedyWork
-  readonly sendWork: TurnWork
-  readonly describeTurns: DescribeTurns
+  readonly admission: Admission
+  readonly turns: Readonly<Record<Role, TurnLimits>>
   readonly onFrame: OnFrame
   /** Called when the connection has something to send. `flush` has to be called at the end of the turn. */
   readonly scheduleFlush: (connection: Connection) => void
@@ -86,6 +85,9 @@ export class Connection {
   clientId: string | null = null
   /** True if the connection was closed to free its memory. */
   isAbandoned = false
+  requestCount = 0
+  #role: Role = 'client'
+  #turns: TurnLimits
   readonly #stream: ByteStream
   readonly #options: ConnectionOptions
   readonly #reader: FrameReader
@@ -134,6 +136,7 @@ export class Connection {
   constructor(stream: ByteStream, options: ConnectionOptions) {
     this.#stream = stream
     this.#options = options
+    this.#turns = options.turns.client
     this.#reader = new FrameReader({
       maxBytes: options.maxFrameBytes,
       isPooled: key => key === PRODUCE,
@@ -142,13 +145,14 @@ export class Connection {
     this.#deferred = new DeferredQueue(options.budget, (slot, response) => this.#await(slot, response))
     this.#outlet = new Outlet({
       stream,
-      turnWork: options.sendWork,
+      turnWork: this.#turns.sendWork,
       onSent: () => this.#onSent(),
       mayPin: bytes => this.#memory.mayPin(bytes)
     })
     this.#memory = new ConnectionMemory({
       budget: options.budget,
       isController: options.isController,
+      isOfNode: () => this.isOfNode,
       reader: this.#reader,
       outlet: this.#outlet,
       nowMs: options.nowMs,
@@ -167,7 +171,7 @@ export class Connection {
     this.localPort = stream.localPort ?? 0
     this.connectedMs = this.#lastActiveMs = this.#receivedMs = options.nowMs()
     stream.setNoDelay(true)
-    stream.on('data', chunk => this.#onData(chunk))
+    stream.on('data', chunk => this.receive(chunk))
     stream.on('drain', () => this.#resumeIfPossible())
     stream.on('end', () => this.#onEnd())
     stream.on('error', error => this.destroy(error))
@@ -178,6 +182,26 @@ export class Connection {
    *  once. */
   get signal(): AbortSignal {
     return this.#abort.signal
+  }
+
+  get isOfNode(): boolean {
+    return this.#role === 'node'
+  }
+
+  /** Received and sent. */
+  get movedBytes(): number {
+    return this.#reader.receivedBytes + this.#outlet.sentBytes
+  }
+
+  /** Counts the sockets that the broker opens for this client. */
+  get sockets(): Pick<Admission, 'takeOutgoing' | 'giveOutgoing'> {
+    return this.#options.admission
+  }
+
+  setRole(role: Role): void {
+    this.#role = role
+    this.#turns = this.#options.turns[role]
+    this.#outlet.turnWork = this.#turns.sendWork
   }
 
   /** True once either side has closed. */
@@ -301,7 +325,7 @@ export class Connection {
     this.#abort.abort()
   }
 
-  #onData(chunk: Buffer): void {
+  receive(chunk: Buffer): void {
     if (this.#draining) return
     this.#lastActiveMs = this.#receivedMs = this.#options.nowMs()
     this.#reader.push(chunk)
@@ -310,7 +334,7 @@ export class Connection {
 
   /** Handles received frames until this connection, or all connections together, have reached a limit. */
   #work(receivedBytes = 0): void {
-    const { turnWork, greedyWork, describeTurns } = this.#options
+    const { turnWork, greedyWork, describeTurns } = this.#turns
     const lateFrame = this.#lateFrame
     let isOver = this.#isLate
     try {
@@ -361,12 +385,12 @@ export class Connection {
   #describeLater(frame: Buffer): void {
     this.#lateFrame = frame
     this.#isLate = true
-    this.#options.describeTurns.later(this.#describedBytes, this.#goOn)
+    this.#turns.describeTurns.later(this.#describedBytes, this.#goOn)
   }
 
   #described(response: Response): void {
     this.#describedBytes = memoryOf(response)
-    this.#options.describeTurns.built(this.#describedBytes)
+    this.#turns.describeTurns.built(this.#describedBytes)
   }
 
   #takeLateFrame(): Buffer | null {
@@ -376,6 +400,7 @@ export class Connection {
   }
 
   #take(frame: Buffer, describes: boolean): void {
+    this.requestCount++
     this.onNextRequest?.()
     const response = this.#options.onFrame(frame, this)
     const isDeferred = response instanceof DeferredRequest
@@ -508,7 +533,7 @@ export class Connection {
       this.#pendingBytes >= MAX_PENDING_BYTES ||
       this.#isUnread(this.#memory.queuedBytes) ||
       // The reports of a follower, which let Produce requests end, come behind its waiting fetches.
-      (this.#slots.length > (this.isOfFollower ? USUAL_IN_FLIGHT : 0) && this.#options.budget.isTight)
+      (this.#slots.length > (this.isOfFollower || this.isOfNode ? USUAL_IN_FLIGHT : 0) && this.#options.budget.isTight)
     )
   }
 
@@ -520,7 +545,9 @@ export class Connection {
 
   #pauseOrResume(): void {
     if (this.#draining) return
-    const full = this.#isFull() || this.#memory.isWaiting || this.#isLate
+    // While only a describing request waits, reading goes on, to notice if its client leaves.
+    const isWatching = this.#lateFrame !== null && this.#reader.bufferedBytes === 0
+    const full = this.#isFull() || this.#memory.isWaiting || (this.#isLate && !isWatching)
     if (full && !this.#paused) this.#stream.pause()
     else if (!full && this.#paused) {
       this.#memory.resumed()
@@ -549,6 +576,7 @@ export class Connection {
     this.#hasPeerEnded = true
     this.#isEndPostponed = this.#paused && !this.#draining
     if (this.#isEndPostponed || (this.staysHalfOpen && this.#responsesLeft > 0)) return
+    this.#lateFrame = null
     if (this.#slots.length === 0 && this.#outlet.isEmpty) this.#stream.end()
     else this.#stopTaking()
   }

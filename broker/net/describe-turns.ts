@@ -20,7 +20,7 @@ export function isDescribing(frame: Buffer): boolean {
 
 export class DescribeTurns {
   readonly #clock: Clock
-  readonly #bursts: AcceptBursts
+  readonly #bursts: Pick<AcceptBursts, 'isHurried'>
   /** The waiting connections whose previous response was large, and all others. */
   readonly #heavy: (() => void)[] = []
   readonly #others: (() => void)[] = []
@@ -28,7 +28,7 @@ export class DescribeTurns {
   #isRationed = false
   #turn = 0
 
-  constructor(clock: Clock, bursts: AcceptBursts) {
+  constructor(clock: Clock, bursts: Pick<AcceptBursts, 'isHurried'>) {
     this.#clock = clock
     this.#bursts = bursts
   }

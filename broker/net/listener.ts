@@ -8,15 +8,16 @@ import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { QuietPeriods } from '../runtime/quiet-periods.ts'
 import { AcceptBursts } from './accept-bursts.ts'
-import { readClientHello } from './client-hello.ts'
+import { Admission, type Applicant, type ConnectionLimits } from './admission.ts'
 import { Connection, type OnFrame } from './connection.ts'
-import { DescribeTurns } from './describe-turns.ts'
+import { FirstBytes } from './first-bytes.ts'
 import { Handshakes } from './handshakes.ts'
 import type { MemoryBudget } from './memory/budget.ts'
 import { type ByteStream, type Listening, type Network, plainAddress, systemCode } from './network.ts'
-import { ANONYMOUS } from './request-context.ts'
-import { acceptTls, type ServerTls } from './tls.ts'
-import { GreedyWork, SENT_BYTES, TAKEN_BYTES, TurnWork } from './turn-work.ts'
+import { ANONYMOUS, type Caller } from './request-context.ts'
+import { claimedRole, type Role } from './roles.ts'
+import { acceptTls, PRIORITY_PROTOCOL, type ServerTls } from './tls.ts'
+import { type TurnLimits, turnLimits } from './turn-work.ts'
 
 export interface Endpoint {
   /** Name of the listener: PLAINTEXT, INTERNAL, ... */
@@ -49,21 +50,15 @@ export interface SaslEndpoint {
 }
 
 /** An accepted socket, tracked until it is closed. */
-interface Accepted {
+interface Accepted extends Applicant {
   /** Replaced by the decrypted stream after a TLS handshake. */
   stream: ByteStream
   readonly endpoint: Endpoint
-  readonly address: string
   endHandshake: () => void
 }
 
-export interface Limits {
+export interface Limits extends ConnectionLimits {
   readonly maxFrameBytes: () => number
-  /** The connection limit of the named listener, or of the whole broker if no name is given. */
-  readonly maxConnections: (listenerName?: string) => number
-  /** The number of connections that the limit of open files allows. */
-  readonly maxSockets: number
-  readonly maxConnectionsPerIp: (address: string) => number
   readonly maxIdleMs: () => number
 }
 
@@ -75,15 +70,18 @@ export interface ListenerOptions {
   readonly logger: Logger
   readonly onFrame: OnFrame
   /** Applies the quotas for new connections. If the result is false, the connection is closed. */
-  readonly admit?: (address: string, listenerName: string) => boolean | Promise<boolean>
+  readonly admit?: (address: string, listenerName: string, hasLeft: () => boolean) => boolean | Promise<boolean>
+  readonly mayHaveRole?: (caller: Caller, role: Role) => boolean
 }
 
 const BACKLOG = 1024
 /** How long requests in progress and unread responses may delay shutdown. */
 const DRAIN_MS = 1500
-const REFUSALS_QUIET_MS = 10_000
+/** How long a connection in the reserve may take for its first request. */
+const SILENT_MS = 2000
 
 export class Listeners {
+  readonly admission: Admission
   readonly #options: ListenerOptions
   readonly #forControllers: Listening[] = []
   readonly #forClients: Listening[] = []
@@ -91,32 +89,23 @@ export class Listeners {
   readonly #accepted = new Set<Accepted>()
   readonly #handshakes: Handshakes
   readonly #quiet: QuietPeriods
-  readonly #perListener = new Map<string, number>()
-  readonly #perAddress = new Map<string, number>()
-  readonly #turnWork: TurnWork
-  readonly #greedyWork: GreedyWork
-  readonly #sendWork: TurnWork
-  readonly #describeTurns: DescribeTurns
+  readonly #turns: Readonly<Record<Role, TurnLimits>>
   readonly #bursts: AcceptBursts
   #dirty: Connection[] = []
   #sweep: Timer | null = null
   #nextId = 1
   #closing = false
-  /** Number of connections refused since a refusal was last logged. */
-  #refused = 0
   /** Number of connections closed for their memory since that was last logged. */
   #abandoned = 0
-  #refusalsQuietUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(options: ListenerOptions) {
     this.#options = options
-    this.#handshakes = new Handshakes(options.clock)
-    this.#quiet = new QuietPeriods(options.clock)
-    this.#bursts = new AcceptBursts(options.clock)
-    this.#turnWork = new TurnWork(options.clock, TAKEN_BYTES, this.#bursts)
-    this.#greedyWork = new GreedyWork(options.clock, this.#bursts)
-    this.#sendWork = new TurnWork(options.clock, SENT_BYTES, this.#bursts)
-    this.#describeTurns = new DescribeTurns(options.clock, this.#bursts)
+    const { limits, clock, logger } = options
+    this.admission = new Admission(limits, clock, logger)
+    this.#quiet = new QuietPeriods(clock)
+    this.#bursts = new AcceptBursts(clock)
+    this.#handshakes = new Handshakes(clock, this.#bursts)
+    this.#turns = { client: turnLimits(clock, this.#bursts), node: turnLimits(clock), operator: turnLimits(clock) }
   }
 
   get connections(): ReadonlySet<Connection> {
@@ -176,50 +165,81 @@ export class Listeners {
   #accept(stream: ByteStream, endpoint: Endpoint): void {
     const address = plainAddress(stream.remoteAddress)
     this.#bursts.accepted()
-    const refusal = this.#refusal(address, endpoint.name)
     // Also refuse a socket without an address, because host ACLs could not be checked. A socket has no address if it
     // was reset before it was accepted.
-    if (refusal !== null || this.#closing || address === '') {
+    if (this.#closing || address === '') {
       stream.destroy()
-      if (refusal) this.#tellRefused(address, refusal)
       return
     }
-    const accepted: Accepted = { stream, endpoint, address, endHandshake: () => {} }
-    this.#count(accepted, 1)
+    const accepted: Accepted = {
+      stream,
+      endpoint,
+      address,
+      listenerName: endpoint.name,
+      standing: endpoint.controller ? 'claimed' : 'unknown',
+      close: () => accepted.stream.destroy(),
+      endHandshake: () => {}
+    }
+    this.#accepted.add(accepted)
     // Errors need no handling here, because 'close' always follows.
-    stream.on('error', () => {}).once('close', () => this.#count(accepted, -1))
-    const isAdmitted = this.#options.admit?.(address, endpoint.name) ?? true
+    stream.on('error', () => {}).once('close', () => this.#forget(accepted))
+    this.admission.add(accepted)
+    if (stream.destroyed) return
+    const isAdmitted = this.#options.admit?.(address, endpoint.name, () => stream.destroyed) ?? true
     if (isAdmitted === true && endpoint.protocol === 'PLAINTEXT') this.#open(accepted)
     else this.#admit(accepted, isAdmitted).catch(error => this.#refuse(accepted, error))
   }
 
   async #admit(accepted: Accepted, isAdmitted: boolean | Promise<boolean>): Promise<void> {
     const { stream, endpoint, address } = accepted
-    stream.pause()
+    const firstBytes = new FirstBytes(stream)
     if (!(await isAdmitted)) stream.destroy()
     if (stream.destroyed) return
     accepted.endHandshake = this.#handshakes.begin(address, reason =>
       this.#refuse(accepted, new MoldauError('ERR_AUTHENTICATION', reason))
     )
     const { tls, sasl } = endpoint
-    if (tls === undefined) this.#open(accepted)
-    else {
-      const hello = await readClientHello(stream)
-      if (hello !== null) await this.#handshakes.turn()
-      const encrypted = hello === null || stream.destroyed ? null : await acceptTls(stream, hello, tls.current())
-      if (encrypted === null || encrypted.stream.destroyed) return
-      accepted.stream = encrypted.stream
-      this.#open(accepted, sasl === undefined ? tls.identify(encrypted.certificate) : undefined)
+    if (tls === undefined) {
+      const received = firstBytes.take()
+      const connection = this.#open(accepted)
+      stream.resume()
+      connection.receive(received)
+      return
     }
+    const hello = await firstBytes.clientHello()
+    if (hello === null) return
+    if (hello.includes(PRIORITY_PROTOCOL)) accepted.standing = 'claimed'
+    await this.#handshakes.turn(stream, accepted.standing === 'claimed')
+    const encrypted = stream.destroyed ? null : await acceptTls(stream, firstBytes.take(), tls.current())
+    if (encrypted === null || encrypted.stream.destroyed) return
+    accepted.stream = encrypted.stream
+    this.#open(accepted, sasl === undefined ? tls.identify(encrypted.certificate) : undefined)
     accepted.stream.resume()
   }
 
-  #open(accepted: Accepted, principal = ANONYMOUS): void {
+  #open(accepted: Accepted, principal = ANONYMOUS): Connection {
     const { stream, endpoint, address } = accepted
     const { limits, budget, clock, onFrame } = this.#options
+    let claimed: Role | undefined
     const loggedIn = (): void => {
       accepted.endHandshake()
       connection.limitFrames(limits.maxFrameBytes())
+      this.#confirmRole(accepted, connection, claimed!)
+    }
+    const next = endpoint.sasl?.guard(onFrame, loggedIn, error => this.#tellUnauthenticated(accepted, error)) ?? onFrame
+    const identified: OnFrame = frame => {
+      if (claimed !== undefined) return next(frame, connection)
+      claimed = endpoint.controller ? 'node' : claimedRole(frame)
+      accepted.standing = 'claimed'
+      // The few requests of a login must not wait behind clients either.
+      connection.setRole(claimed)
+      if (endpoint.sasl === undefined || claimed === 'client') this.#confirmRole(accepted, connection, claimed)
+      return stream.destroyed ? null : next(frame, connection)
+    }
+    // After a long turn, timers run before the requests that have arrived meanwhile are read.
+    if (this.admission.isInReserve(accepted)) {
+      const timer = clock.after(SILENT_MS, () => clock.endOfTurn(() => claimed ?? this.admission.expel(accepted)))
+      stream.once('close', () => timer.cancel())
     }
     const connection = new Connection(stream, {
       id: this.#nextId++,
@@ -227,11 +247,9 @@ export class Listeners {
       isController: endpoint.controller === true,
       maxFrameBytes: endpoint.sasl?.maxFrameBytes ?? limits.maxFrameBytes(),
       budget,
-      turnWork: this.#turnWork,
-      greedyWork: this.#greedyWork,
-      sendWork: this.#sendWork,
-      describeTurns: this.#describeTurns,
-      onFrame: endpoint.sasl?.guard(onFrame, loggedIn, error => this.#tellUnauthenticated(accepted, error)) ?? onFrame,
+      admission: this.admission,
+      turns: this.#turns,
+      onFrame: identified,
       scheduleFlush: each => this.#scheduleFlush(each),
       onClosed: (each, error) => this.#onClosed(each, accepted, error),
       nowMs: () => clock.monotonicMs(),
@@ -241,16 +259,22 @@ export class Listeners {
     if (endpoint.sasl === undefined) accepted.endHandshake()
     this.#connections.add(connection)
     if (this.#closing) connection.destroy(null)
+    return connection
   }
 
-  #count(accepted: Accepted, change: 1 | -1): void {
-    if (change === 1) this.#accepted.add(accepted)
-    else {
-      this.#accepted.delete(accepted)
-      accepted.endHandshake()
-    }
-    addTo(this.#perAddress, accepted.address, change)
-    addTo(this.#perListener, accepted.endpoint.name, change)
+  /** The controller listener asks for no permission, because the quorum has to work before the ACLs are loaded. */
+  #confirmRole(accepted: Accepted, connection: Connection, claimed: Role): void {
+    const isPermitted = () => accepted.endpoint.controller || this.#options.mayHaveRole?.(connection.caller, claimed)
+    const role = claimed !== 'client' && isPermitted() ? claimed : 'client'
+    connection.setRole(role)
+    if (role === 'node') accepted.standing = 'node'
+    if (role === 'client') this.admission.expel(accepted)
+  }
+
+  #forget(accepted: Accepted): void {
+    this.#accepted.delete(accepted)
+    this.admission.remove(accepted)
+    accepted.endHandshake()
   }
 
   #refuse(accepted: Accepted, error: Error): void {
@@ -272,17 +296,6 @@ export class Listeners {
     else logger.warn(fields, 'authentication-failed')
   }
 
-  /** Logs refused connections. Clients reconnect repeatedly, so one log line covers all connections that were refused
-   *  since the previous line. */
-  #tellRefused(address: string, limit: string): void {
-    const nowMs = this.#options.clock.monotonicMs()
-    this.#refused++
-    if (nowMs < this.#refusalsQuietUntilMs) return
-    this.#options.logger.warn({ address, limit, refused: this.#refused }, 'connection-refused')
-    this.#refused = 0
-    this.#refusalsQuietUntilMs = nowMs + REFUSALS_QUIET_MS
-  }
-
   /** Logs connections that were closed to free their memory. One line covers all since the previous line. */
   #tellAbandoned({ remoteAddress, remotePort, caller }: Connection, { message: reason }: Error): void {
     this.#abandoned++
@@ -293,15 +306,6 @@ export class Listeners {
       'slow-client-closed'
     )
     this.#abandoned = 0
-  }
-
-  #refusal(address: string, name: string): string | null {
-    const { limits } = this.#options
-    if (this.#accepted.size >= limits.maxConnections()) return 'max.connections'
-    if ((this.#perListener.get(name) ?? 0) >= limits.maxConnections(name)) return `max.connections of ${name}`
-    if (this.#accepted.size >= limits.maxSockets) return 'open files (ulimit -n)'
-    if ((this.#perAddress.get(address) ?? 0) >= limits.maxConnectionsPerIp(address)) return 'max.connections.per.ip'
-    return null
   }
 
   #onClosed(connection: Connection, accepted: Accepted, error: Error | null): void {
@@ -363,12 +367,6 @@ export class Listeners {
     resolve()
     for (const { stream } of this.#accepted) stream.destroy()
   }
-}
-
-function addTo(counts: Map<string, number>, key: string, change: number): void {
-  const count = (counts.get(key) ?? 0) + change
-  if (count === 0) counts.delete(key)
-  else counts.set(key, count)
 }
 
 function timeLimit(clock: Clock, ms: number): { promise: Promise<void>; resolve: () => void } {

@@ -66,8 +66,10 @@ export class Outlet {
   #hasSentSpan = false
   /** The part of `unsentBytes` that is in spans of files. */
   unsentSpanBytes = 0
+  turnWork: TurnWork
 
   constructor(options: OutletOptions) {
+    this.turnWork = options.turnWork
     this.#o = options
   }
 
@@ -170,7 +172,8 @@ export class Outlet {
   }
 
   #send(): void {
-    const { stream, turnWork } = this.#o
+    const { stream } = this.#o
+    const { turnWork } = this
     if (this.#isSending || this.#isLate || this.#parcels.length === 0 || stream.destroyed) return
     if (turnWork.isOver) {
       this.#isLate = true
@@ -200,7 +203,8 @@ export class Outlet {
   }
 
   #sendSpan(parcel: Parcel, span: FileSpan): void {
-    const { stream, turnWork } = this.#o
+    const { stream } = this.#o
+    const { turnWork } = this
     const wanted = Math.min(span.length - parcel.offset, SPAN_PIECE_BYTES)
     try {
       // Disable pacing for a connection within one machine, which has no congestion. The BBR congestion control

@@ -5,7 +5,7 @@ import { Duplex } from 'node:stream'
 import type { DetailedPeerCertificate, SecureContext, SecureContextOptions, TLSSocket } from 'node:tls'
 import { MoldauError } from '../../protocol/failure.ts'
 import { lookupOption } from '../../storage/files/name-look-ups.ts'
-import { RECORD_BYTES_MAX } from './client-hello.ts'
+import { RECORD_BYTES_MAX } from './first-bytes.ts'
 import { type ByteStream, type FindAddresses, opened, systemCode } from './network.ts'
 import { quickAck } from './quick-ack.ts'
 
@@ -35,7 +35,12 @@ export interface ServerTls extends Trust {
 export interface ClientTls extends Trust {
   /** Whether the certificate of the server must contain its host name. */
   readonly checksHost: boolean
+  readonly asksForPriority?: boolean
 }
+
+/** Nodes and operators offer this application protocol (RFC 7301), so that a broker knows them before it computes a
+ *  signature. No server selects it. */
+export const PRIORITY_PROTOCOL = 'moldau-priority'
 
 export interface Encrypted {
   readonly stream: ByteStream
@@ -146,6 +151,7 @@ function connectTlsOver(
     secureContext: tls.context,
     rejectUnauthorized: tls.verifyAgain === undefined,
     ...(isIP(host) === 0 && { servername: host }),
+    ...(tls.asksForPriority && { ALPNProtocols: [PRIORITY_PROTOCOL] }),
     ...(!tls.checksHost && { checkServerIdentity: () => undefined })
   })
   // Node emits this event before it sends data, at the place where it would refuse the certificate itself.

@@ -4,10 +4,11 @@
 // also passes while this process is not running.
 import { type Clock, inNextTurn } from '../runtime/clock.ts'
 import type { AcceptBursts } from './accept-bursts.ts'
+import { DescribeTurns } from './describe-turns.ts'
 
 /** Limit on the bytes received per turn. The limit leaves time for the file writes and responses of the same turn.
  *  Counting may start in the middle of a turn, so a turn can receive up to twice this amount. */
-export const TAKEN_BYTES = 512 * 1024
+const TAKEN_BYTES = 512 * 1024
 /** Limit for sent bytes of large responses. Copying this many bytes takes one or two milliseconds. */
 export const SENT_BYTES = 4 * 1024 * 1024
 /** The default max.in.flight.requests.per.connection of clients. */
@@ -84,7 +85,7 @@ export class TurnWork {
 export class GreedyWork extends TurnWork {
   #inRow = 0
 
-  constructor(clock: Clock, bursts: AcceptBursts) {
+  constructor(clock: Clock, bursts: Pick<AcceptBursts, 'isHurried'>) {
     super(clock, GREEDY_REQUESTS * REQUEST_COST_BYTES, bursts, true)
   }
 
@@ -92,5 +93,22 @@ export class GreedyWork extends TurnWork {
   took(isGreedy: boolean): boolean {
     this.#inRow = isGreedy ? Math.min(this.#inRow + 1, GREEDY_ALONE) : 0
     return !isGreedy || this.#inRow === GREEDY_ALONE || this.spend(REQUEST_COST_BYTES)
+  }
+}
+
+/** What some connections together may do in one turn. Nodes have their own, so that they never wait behind clients. */
+export interface TurnLimits {
+  readonly turnWork: TurnWork
+  readonly greedyWork: GreedyWork
+  readonly sendWork: TurnWork
+  readonly describeTurns: DescribeTurns
+}
+
+export function turnLimits(clock: Clock, bursts = { isHurried: false }): TurnLimits {
+  return {
+    turnWork: new TurnWork(clock, TAKEN_BYTES, bursts),
+    greedyWork: new GreedyWork(clock, bursts),
+    sendWork: new TurnWork(clock, SENT_BYTES, bursts),
+    describeTurns: new DescribeTurns(clock, bursts)
   }
 }

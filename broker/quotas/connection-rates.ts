@@ -25,13 +25,16 @@ export interface ConnectionRateOptions {
   readonly listenerLimit: (listener: string) => number | null
 }
 
-type Decide = (isAdmitted: boolean) => void
+interface Waiter {
+  readonly hasLeft: () => boolean
+  readonly decide: (isAdmitted: boolean) => void
+}
 
 interface Queue {
   readonly listener: string
   readonly rate: SampledRate
   /** The connections that wait to be accepted. Only the first connection has been counted in the rates. */
-  readonly waiting: Decide[]
+  readonly waiting: Waiter[]
 }
 
 export class ConnectionRates {
@@ -52,14 +55,14 @@ export class ConnectionRates {
     return [...this.#queues.values()].reduce((sum, { waiting }) => sum + waiting.length, this.#refusals)
   }
 
-  admit(address: string, listener: string): boolean | Promise<boolean> {
+  admit(address: string, listener: string, hasLeft = () => false): boolean | Promise<boolean> {
     // Check the per-address limit first, so that connections refused by that limit do not count against the broker's
     // limit.
     const refusalMs = this.#chargeAddress(address, listener)
     if (refusalMs > 0) return this.#refuseAfter(refusalMs)
     const queue = this.#queueOf(listener)
     if (queue.waiting.length === 0 && !this.#delayNext(queue)) return true
-    if (queue.waiting.length < WAITING_MAX) return new Promise(decide => queue.waiting.push(decide))
+    if (queue.waiting.length < WAITING_MAX) return new Promise(decide => queue.waiting.push({ decide, hasLeft }))
     this.#o.counts.add(CREATION_RATE, 0, { listener })
     return false
   }
@@ -107,8 +110,10 @@ export class ConnectionRates {
     if (delayMs === 0) return false
     counts.add(CREATION_RATE, delayMs, { listener })
     clock.after(delayMs, () => {
-      do waiting.shift()?.(true)
-      while (waiting.length > 0 && !this.#delayNext(queue))
+      do {
+        while (waiting[0]?.hasLeft()) waiting.shift()!.decide(false)
+        waiting.shift()?.decide(true)
+      } while (waiting.length > 0 && !this.#delayNext(queue))
     })
     return true
   }

@@ -1,5 +1,6 @@
 // The client side of TLS and SASL, for commands, the console, and connections between nodes. The settings are those of
 // Kafka's Java client.
+import { DOCTOR_CLIENT_ID } from '../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
@@ -53,7 +54,8 @@ export async function clientNetwork(
     failSetting(`security.protocol=${protocol}: expected one of ${PROTOCOLS.join(', ')}`)
   if (protocol === 'PLAINTEXT') return plain
   const files = new NodeFiles()
-  const tls = usesTls(protocol) ? await loadTlsMaterial(await readTlsSources(properties, files)) : null
+  const material = usesTls(protocol) ? await loadTlsMaterial(await readTlsSources(properties, files)) : null
+  const tls = material && { ...material, asksForPriority: properties.get('client.id') === DOCTOR_CLIENT_ID }
   const credentials = usesSasl(protocol) ? credentialsOf(properties, files, clock) : null
   return securedNetwork(plain, { tls: tls && (() => tls), credentials: credentials && (() => credentials) }, clock)
 }

@@ -120,7 +120,7 @@ export class SecureListener {
    * The network for connections to other nodes. A refused login counts as a lost connection, so that callers retry: the
    * other node may be waiting for a restart with new settings.
    */
-  outgoing(plain: Network): Network {
+  outgoing(plain: Network, asksForPriority: boolean): Network {
     const { files, clock, logger } = this.#o
     const { tls } = this
     const quiet = new QuietPeriods(clock)
@@ -135,7 +135,7 @@ export class SecureListener {
     }
     return securedNetwork(
       plain,
-      { tls: tls && (() => tls.current), credentials: this.sasl && credentials, onRefused },
+      { tls: tls && (() => ({ ...tls.current, asksForPriority })), credentials: this.sasl && credentials, onRefused },
       clock
     )
   }

@@ -11,10 +11,12 @@ import { type Endpoint, Listeners } from '../net/listener.ts'
 import { MemoryBudget } from '../net/memory/budget.ts'
 import { WITHOUT_ACCOUNT } from '../net/memory/responses.ts'
 import type { Network } from '../net/network.ts'
+import { mayHaveRole } from '../net/roles.ts'
 import { DeferredRequest } from '../net/slot.ts'
 import type { Quotas } from '../quotas/quotas.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
+import type { Authorizer } from '../security/acls/authorizer.ts'
 import type { Security } from '../security/security.ts'
 
 interface SocketParts {
@@ -68,7 +70,7 @@ export function openListeners(
   { config, clock, logger, network, files }: SocketParts,
   gates: Gates,
   budget: MemoryBudget,
-  quotas: () => Quotas | undefined
+  services: () => { quotas: Quotas; authorizer: Authorizer } | undefined
 ): Listeners {
   const controllers = new Set(config.listeners.filter(each => each.controller).map(({ name }) => name))
   return new Listeners({
@@ -78,7 +80,11 @@ export function openListeners(
     budget,
     onFrame: (frame, connection) =>
       (controllers.has(connection.listenerName) ? gates.controller : gates.broker).onFrame(frame, connection),
-    admit: (address, listenerName) => quotas()?.admit(address, listenerName) ?? true,
+    admit: (address, listenerName, hasLeft) => services()?.quotas.admit(address, listenerName, hasLeft) ?? true,
+    mayHaveRole(caller, role) {
+      const authorizer = services()?.authorizer
+      return authorizer === undefined || mayHaveRole(authorizer, caller, role)
+    },
     limits: {
       maxFrameBytes: () => config.get('socket.request.max.bytes'),
       maxConnections: name =>

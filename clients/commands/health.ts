@@ -7,6 +7,7 @@ import type { BrokerConfig, Listener } from '../../broker/config/config.ts'
 import { readSettingsFile } from '../../broker/config/sources/file-text.ts'
 import { loadStartSettings } from '../../broker/config/start-settings.ts'
 import type { Address, Network } from '../../broker/net/network.ts'
+import { DOCTOR_CLIENT_ID } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
@@ -95,7 +96,13 @@ async function checkListener(config: BrokerConfig): Promise<void> {
 }
 
 async function checkHasJoined(config: BrokerConfig, address: Address, network: Network): Promise<void> {
-  const remote = await Remote.connect({ addresses: [address], network, requestTimeoutMs: LIMIT_MS, apiTimeoutMs: 0 })
+  const remote = await Remote.connect({
+    addresses: [address],
+    network,
+    clientId: DOCTOR_CLIENT_ID,
+    requestTimeoutMs: LIMIT_MS,
+    apiTimeoutMs: 0
+  })
   try {
     if (!config.isBroker) return await checkController(config, remote)
     const { brokers } = await remote.metadata([])

@@ -2,6 +2,7 @@
 import type { BrokerConfig, Listener } from '../../broker/config/config.ts'
 import type { Network } from '../../broker/net/network.ts'
 import { clientNetwork } from '../../broker/security/client-network.ts'
+import { DOCTOR_CLIENT_ID } from '../../protocol/constants.ts'
 
 export function networkOfNode(
   config: BrokerConfig,
@@ -15,6 +16,7 @@ export function networkOfNode(
   properties.set('security.protocol', protocol)
   properties.set('sasl.mechanism', mechanism)
   if (!isLocal) return clientNetwork(properties)
+  properties.set('client.id', DOCTOR_CLIENT_ID)
   // Disables host name verification: the certificate names the advertised host, but a health check connects to the local
   // address.
   properties.set('ssl.endpoint.identification.algorithm', '')

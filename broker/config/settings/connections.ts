@@ -46,7 +46,7 @@ export const connectionsSettings = {
   'connections.max.idle.ms': long(600000, 'A connection is closed if no request arrives on it for this long.'),
   'max.connections': int(
     2147483647,
-    'The maximum number of open connections. Additional connections are closed immediately. With a heap below 1 GiB, the default is one connection per 64 KiB of heap.',
+    'The maximum number of open connections. Additional connections of clients are closed; nodes and moldau doctor have a reserve. With a heap below 1 GiB, the default is one connection per 64 KiB of heap.',
     {
       update: 'cluster-wide',
       min: 0

@@ -183,7 +183,7 @@ export class Client {
 
   closeLink(brokerId: BrokerId): void {
     this.#links.get(brokerId)?.close()
-    this.#links.delete(brokerId)
+    if (this.#links.delete(brokerId)) this.connection.sockets.giveOutgoing()
   }
 
   /** Called when the broker stops. */
@@ -195,6 +195,7 @@ export class Client {
   #linkTo(brokerId: BrokerId): PeerLink {
     const open = this.#links.get(brokerId)
     if (open) return open
+    if (!this.connection.sockets.takeOutgoing()) throw new MoldauError('ERR_LIMIT', 'no file descriptor is left')
     const { network, clock } = this.broker
     const link = new PeerLink({
       network,

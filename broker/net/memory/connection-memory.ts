@@ -41,6 +41,7 @@ export interface Traffic {
 export interface ConnectionMemoryOptions extends Traffic {
   readonly budget: MemoryBudget
   readonly isController: boolean
+  readonly isOfNode: () => boolean
   readonly nowMs: () => number
   /** True if reading waits for a later turn of the event loop. */
   readonly isLate: () => boolean
@@ -128,7 +129,7 @@ export class ConnectionMemory implements Holders {
   }
 
   #kindOf(apiKey: number): RequestKind {
-    if (this.#o.isController) return 'controller'
+    if (this.#o.isController || this.#o.isOfNode()) return 'controller'
     return apiKey === PRODUCE || apiKey === FETCH ? 'records' : 'other'
   }
 

@@ -94,7 +94,7 @@ let isProfileShown = false
 export async function withRemote<T>(
   flags: ConnectionFlags,
   action: (remote: Remote, properties: ClientProperties) => Promise<T>,
-  limits: Pick<RemoteOptions, 'requestTimeoutMs' | 'apiTimeoutMs' | 'securityOrigin'> = {}
+  limits: Pick<RemoteOptions, 'requestTimeoutMs' | 'apiTimeoutMs' | 'securityOrigin' | 'clientId'> = {}
 ): Promise<T> {
   const profile = chosenProfile(flags)
   const { properties, origin } = connectionOf(flags)
@@ -103,10 +103,11 @@ export async function withRemote<T>(
     hint(`profile ${profile.name}: ${addresses.map(addressText).join(',')} (${profile.origin})`)
     isProfileShown = true
   }
+  const clientId = limits.clientId ?? properties.get('client.id') ?? 'moldau'
   const remote = await Remote.connect({
     addresses,
-    network: await networkOf(properties, origin),
-    clientId: properties.get('client.id') ?? 'moldau',
+    network: await networkOf(new Map(properties).set('client.id', clientId), origin),
+    clientId,
     onWait: reason => note(`moldau: still trying: ${reason} ('moldau doctor' looks for the cause)`),
     ...limits,
     ...timeLimits(properties, origin)

@@ -1,6 +1,7 @@
 // What `moldau doctor` and `moldau cluster` share: how long they wait for a node, and how they print findings.
 import type { Command } from 'commander'
 import colors from 'picocolors'
+import { DOCTOR_CLIENT_ID } from '../../../protocol/constants.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { hasExpired, RENEWAL_ADVICE } from '../../admin/checks/expiry.ts'
 import type { Finding } from '../../admin/checks/finding.ts'
@@ -35,7 +36,15 @@ export async function withImpatientRemote<T>(
   if (silenceMs <= 0) throw new MoldauError('ERR_USAGE', '--patience must be more than 0')
   // Without a bootstrap broker there is no report at all, so it gets more time.
   const limits = { requestTimeoutMs: 5 * silenceMs, apiTimeoutMs: 2000, silenceMs: 1.4 * silenceMs }
-  return await withRemote(flags, remote => action(remote, silenceMs), limits).catch(withAdvice)
+  const run = (remote: Remote) => action(remote, silenceMs)
+  return await withRemote(flags, run, { ...limits, clientId: DOCTOR_CLIENT_ID })
+    .catch(error => (refusesPriority(error) ? withRemote(flags, run, limits) : Promise.reject(error)))
+    .catch(withAdvice)
+}
+
+/** A proxy that terminates TLS may refuse an application protocol that it does not know. */
+function refusesPriority(error: unknown): boolean {
+  return isFailure(error) && error.message.includes('no application protocol')
 }
 
 function withAdvice(error: unknown): never {

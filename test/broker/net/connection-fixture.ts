@@ -22,6 +22,7 @@ export async function serve(
     budget,
     logger: logger as never,
     onFrame,
+    mayHaveRole: () => true,
     limits: {
       maxFrameBytes: () => 1_000_000,
       maxConnections: () => limits.connections ?? 100,

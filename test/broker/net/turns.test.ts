@@ -2,7 +2,7 @@
 
 import { test } from 'tap'
 import { AcceptBursts } from '../../../broker/net/accept-bursts.ts'
-import { Handshakes } from '../../../broker/net/handshakes.ts'
+import { Handshakes, PATIENT_MS } from '../../../broker/net/handshakes.ts'
 import { GREEDY_ALONE, GREEDY_REQUESTS, GreedyWork, USUAL_IN_FLIGHT } from '../../../broker/net/turn-work.ts'
 import { systemClock } from '../../../broker/runtime/clock.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
@@ -90,12 +90,28 @@ test('while connections arrive in every turn, most turns leave out postponed wor
   t.strictSame([working, clock.endTurn()], [[1, 2, 3, 32, 64, 71, 72], 0])
 })
 
-test('the oldest and the newest TLS handshake take turns', async t => {
-  const handshakes = new Handshakes(systemClock)
-  const order: number[] = []
-  await Promise.all([0, 1, 2, 3, 4].map(index => handshakes.turn().then(() => order.push(index))))
-  t.strictSame(order, [0, 4, 1, 3, 2])
-})
+for (const [what, waitedMs, node, gone, expected] of [
+  ['the newest go first', 0, -1, -1, [3, 4, 1, 2, 0]],
+  ['a patient client has a turn too', PATIENT_MS, -1, -1, [0, 4, 1, 3, 2]],
+  ['a node goes before all', PATIENT_MS, 2, -1, [2, 4, 0, 3, 1]],
+  ['a client that has left takes no turn', PATIENT_MS, -1, 0, [0, 1, 4, 2, 3]]
+] as const) {
+  test(`TLS handshakes: ${what}`, async t => {
+    let nowMs = 0
+    const bursts = { isHurried: true }
+    const handshakes = new Handshakes({ ...systemClock, monotonicMs: () => nowMs }, bursts)
+    const order: number[] = []
+    const turns = [0, 1, 2, 3, 4].map(index =>
+      handshakes.turn({ destroyed: index === gone }, index === node).then(() => order.push(index))
+    )
+    await new Promise(setImmediate)
+    t.strictSame(order, [], 'new connections are accepted first')
+    bursts.isHurried = false
+    nowMs = waitedMs
+    await Promise.all(turns)
+    t.strictSame(order, expected)
+  })
+}
 
 test('responses that wait behind an unanswered request count as memory, and stop further requests', async t => {
   const large = Buffer.alloc(2 ** 20)

@@ -166,6 +166,15 @@ test("connections above the broker's connection rate wait in a bounded queue, an
   t.equal(clock.timerCount, 0)
 })
 
+test('a waiting connection whose client has left does not use up the connection rate', async t => {
+  const { clock, rates, admit } = ratesOf({ broker: 1 })
+  admit(10)
+  const waiting = [true, true, false].map(hasLeft => rates.admit('192.0.2.1', 'CLIENTS', () => hasLeft))
+  clock.advance(1000)
+  t.equal(rates.waiting, 0)
+  t.strictSame(await Promise.all(waiting), [false, false, true])
+})
+
 test("connections above the per-IP rate are refused, and do not count against the broker's rate", async t => {
   const { clock, rates, admit } = ratesOf({ address: 1, broker: 2 })
   t.strictSame(admit(10), Array(10).fill(true))

@@ -69,6 +69,7 @@ class Peer {
 
   constructor({ memory: budget, clock }: Scene) {
     this.memory = new ConnectionMemory({
+      isOfNode: () => false,
       budget,
       isController: false,
       reader: this.reader,
