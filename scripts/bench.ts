@@ -12,6 +12,7 @@ import { benchGoals } from './bench/goals.ts'
 import { benchHalfBroken } from './bench/half-broken/command.ts'
 import { benchHeadline } from './bench/headline/command.ts'
 import { benchClients } from './bench/node-clients/command.ts'
+import { benchOverload } from './bench/overload/command.ts'
 import { profile } from './bench/profile.ts'
 import { benchQueues } from './bench/queues/command.ts'
 import { benchRented } from './bench/rented/command.ts'
@@ -38,6 +39,7 @@ if (process.argv[2] === 'cluster' || process.argv[2] === 'goals') {
 if (process.argv[2] === 'headline') process.exit(await benchHeadline(process.argv.slice(3)))
 if (process.argv[2] === 'clients') process.exit(await benchClients(process.argv.slice(3)))
 if (process.argv[2] === 'deploy') process.exit(await benchDeploy(process.argv.slice(3)))
+if (process.argv[2] === 'overload') process.exit(await benchOverload(process.argv.slice(3)))
 if (process.argv[2] === 'queues') process.exit(await benchQueues(process.argv.slice(3)))
 if (process.argv[2] === 'half-broken') process.exit(await benchHalfBroken(process.argv.slice(3)))
 if (process.argv[2] === 'rented') process.exit(await benchRented(process.argv.slice(3)))
@@ -75,6 +77,7 @@ npm run bench -- headline [options]     measure the README's table, and draw its
 npm run bench -- cluster [options]      measure three brokers; see cluster --help
 npm run bench -- clients [options]      compare moldau/kafkajs with other Node.js clients; see clients --help
 npm run bench -- deploy [options]       measure the pauses in a rolling deploy of consumers; see deploy --help
+npm run bench -- overload [options]     measure three brokers with more load than they can handle; see overload --help
 npm run bench -- queues [options]       measure moldau/queue with order, delays and retries; see queues --help
 npm run bench -- half-broken [options]  measure three brokers of which one has partly failed; see half-broken --help
 npm run bench -- rented [options]       measure three brokers with simulated cloud latency; see rented --help
