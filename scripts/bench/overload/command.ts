@@ -104,7 +104,7 @@ export async function benchOverload(args: string[]): Promise<number> {
     const cluster = await Cluster.start(resolve(values.build, 'bin/moldau.cjs'))
     const producers = new Producers(cluster, { ...client, inFlight })
     // Under the limit, the brokers would take minutes to warm up.
-    await saturate(producers, seconds / 2)
+    await saturate(producers, seconds)
     try {
       for (const pid of cluster.nodes.pids) limitCpu(pid, cores)
     } catch (error) {

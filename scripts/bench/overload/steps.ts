@@ -11,8 +11,8 @@ export interface Step {
 }
 
 const TICK_MS = 10
-/** Enough to keep all brokers busy. */
-const OPEN_AT_CAPACITY = 5 * PRODUCERS
+/** Five requests on each connection. Throughput grows with the requests that share an fsync. */
+const OPEN_AT_CAPACITY = 5 * 3 * PRODUCERS
 export const PATIENCE_SECONDS = 90
 
 async function run(producers: Producers, seconds: number, countAt: (elapsedMs: number) => number): Promise<Step> {
@@ -29,8 +29,11 @@ async function run(producers: Producers, seconds: number, countAt: (elapsedMs: n
   return { perSecond: (latencies.count * 1000) / elapsedMs(), expired: producers.expired - expired, latencies }
 }
 
-export function saturate(producers: Producers, seconds: number): Promise<Step> {
-  return run(producers, seconds, () => OPEN_AT_CAPACITY - producers.open)
+/** Leaves no send open. */
+export async function saturate(producers: Producers, seconds: number): Promise<Step> {
+  const step = await run(producers, seconds, () => OPEN_AT_CAPACITY - producers.open)
+  await offerUntil(producers, 0, () => producers.open === 0)
+  return step
 }
 
 /** Sends at this rate, however fast the brokers respond. */
