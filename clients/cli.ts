@@ -231,7 +231,10 @@ program
   .option('--hours <H>', 'simulated hours with faults for each run', '0.25')
   .option('--brokers <N>', 'number of brokers', '3')
   .option('--machines <N>', 'number of machines that the brokers share; by default each broker has its own')
-  .option('--with <LIST>', 'a comma-separated list of voters, directories, throttles, racks and tiering, or all')
+  .option(
+    '--with <LIST>',
+    'a comma-separated list of voters, directories, throttles, racks, tiering and cpu-limits, or all'
+  )
   .option('--mirror', 'simulate two clusters: the second mirrors the first and is then promoted')
   .option('--backup', 'simulate a cluster with a backup, including restores, takeovers, outdated disks and clones')
   .option('--faults <LIST>', 'a comma-separated list of kinds of faults, or all, or none', 'all')

@@ -8,6 +8,7 @@ import { checkEndings } from './checkers/endings.ts'
 import { checkPlacement, type Placed } from './checkers/placement.ts'
 import { checkCommittedViews } from './checkers/replicas/committed-views.ts'
 import { History } from './checkers/replicas/history.ts'
+import { SettledLeaders } from './checkers/settled-leaders.ts'
 import { ARCHIVE_PREFIX, Tiers } from './checkers/tiers/tiers.ts'
 import { Watch } from './checkers/watch.ts'
 import { WatchedNode } from './checkers/watched-node.ts'
@@ -150,6 +151,7 @@ class Run {
     })
     this.#injector = injector
     this.#arena.deleter = this.#newDeleter(injector)
+    this.#arena.hotTopic = TOPIC
     this.#workload.beginChanges(
       { isDiskDamaged: () => injector.damaged >= 0, restart: node => injector.restart(node.id - 1) },
       this.#frame.fail
@@ -162,6 +164,7 @@ class Run {
         if (!endangersQuorum || fault.kind === 'failed-directory') injector.strike(fault, node)
       })
     }
+    const leaders = new SettledLeaders(!world.layout.features.includes('voters'))
     this.#frame.watchFaults(injector, () => {
       const isWhole = this.#lack() === null
       // A node with a slow disk can still be in sync while it records that its directory has failed.
@@ -170,6 +173,8 @@ class Run {
       injector.repair()
       this.#workload.voterChanger?.tick(isWhole && injector.isQuiet)
       this.#lookAtAvailability(injector, isWhole)
+      const areAllUp = world.nodes.every(node => node.status === 'up')
+      leaders.look({ nowMs: clock.monotonicMs(), struck: injector.struck, areAllUp, heard: world.heard })
       addUnderLoad(this.#statistics, {
         isBusy: this.#workload.load.isBusy(world.nowMs - this.#startedMs),
         hasAcks: world.nowMs - this.#history.lastAckMs < ACK_GAP_MS,

@@ -39,6 +39,7 @@ function story(arena: Partial<Arena> = {}): Story {
     setDiskUnreadable: () => {},
     setDiskSlow: (node, isSlow) => note(`${isSlow ? 'slow' : 'fast'} ${node}`),
     hangDisk: () => {},
+    setOverloaded: () => {},
     setPortBlocked: () => {},
     failSync: () => () => true,
     wipe: node => note(`wipe ${node}`),

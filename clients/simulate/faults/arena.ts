@@ -25,6 +25,8 @@ export interface Arena {
   resume(node: number): void
   /** Begins or ends a fault in one direction of a link. The index `nodeCount` stands for the clients. */
   setLink(from: number, to: number, how: LinkFault, isOn: boolean): void
+  /** Begins or ends an overload of all nodes. */
+  setOverloaded(isOn: boolean): void
   reset(node: number): void
   setDiskFull(node: number, isFull: boolean): void
   /** While the disk is unreadable, reads of log files fail. */

@@ -173,6 +173,7 @@ export class Injector {
       case 'slow-disk':
       case 'hung-disk':
       case 'blocked-port':
+      case 'overload':
       case 'clock-jump':
       case 'unclean-election':
       case 'power-loss-all':
@@ -259,6 +260,8 @@ export class Injector {
         return this.#state(key, isOn => arena.setDiskSlow(node, isOn))
       case 'blocked-port':
         return this.#state(key, isOn => arena.setPortBlocked(node, isOn))
+      case 'overload':
+        return this.#state(kind, isOn => arena.setOverloaded(isOn))
       case 'unreadable-disk':
         return this.#state(key, isOn => arena.setDiskUnreadable(node, isOn))
       case 'clock-jump': {

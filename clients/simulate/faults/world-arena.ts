@@ -12,6 +12,7 @@ import type { SimulatedCluster } from '../world/world.ts'
 import type { Arena, Death, LinkFault } from './arena.ts'
 import { damageRecords } from './damaged-records.ts'
 import { prepareSideFileDamage } from './damaged-side-files.ts'
+import { overload } from './overload.ts'
 
 /** The value of moldau.disk.reserve.bytes for all brokers. A run writes less than this. */
 export const DISK_RESERVE_BYTES = 20_000_000
@@ -25,6 +26,8 @@ const SYNCED_ENDS = 'moldau-synced-end-checkpoint'
 export class WorldArena implements Arena {
   /** Null in a run that deletes no topics. */
   deleter: { readonly lack: string | null; strike(fault: Fault): Promise<boolean> } | null = null
+  /** The topic that has the hot partition in an overload. */
+  hotTopic: string | null = null
   readonly #world: SimulatedCluster
   readonly #clientHosts: readonly string[]
   readonly #dice: Dice
@@ -38,6 +41,7 @@ export class WorldArena implements Arena {
   readonly #recoveryPoints = new Map<string, ReadonlyMap<string, number>>()
   /** The damaged node's faulty directories, including those whose fault has ended. */
   #faulty: string[] = []
+  #endOverload: (() => void) | null = null
 
   constructor(
     world: SimulatedCluster,
@@ -110,6 +114,11 @@ export class WorldArena implements Arena {
         else network.heal(one, other)
       }
     }
+  }
+
+  setOverloaded(isOn: boolean): void {
+    this.#endOverload?.()
+    this.#endOverload = isOn ? overload(this.#world, this.#dice, this.#dice.isOneIn(3) ? null : this.hotTopic) : null
   }
 
   reset(index: number): void {

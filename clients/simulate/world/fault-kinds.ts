@@ -40,7 +40,8 @@ export const FAULTS = {
   'store-down': 'the object store rejects all requests, or does not respond',
   'store-lost-answers': 'requests to the object store take effect, but fail',
   'store-late-writes': 'writes and deletions in the object store fail, and take effect later',
-  'store-damaged-reads': 'one bit is wrong in what the object store returns'
+  'store-damaged-reads': 'one bit is wrong in what the object store returns',
+  overload: 'all nodes are busy; either all of them are saturated, or whichever leads a hot partition'
 } as const
 
 export type FaultKind = keyof typeof FAULTS
@@ -58,13 +59,14 @@ export function isOfTopic(kind: FaultKind): kind is 'undelete' | 'purge' {
 /** The feature without which this fault cannot occur. */
 export function featureOf(kind: FaultKind): Feature | null {
   if (isOfStore(kind) || kind === 'unclean-election') return 'tiering'
+  if (kind === 'overload') return 'cpu-limits'
   return kind === 'failed-directory' ? 'directories' : null
 }
 
 export function kindsWith(features: readonly Feature[], hasMirror = false): FaultKind[] {
   if (hasMirror)
     return FAULT_KINDS.filter(
-      kind => !['flipped-bit', 'damaged-records', 'old-snapshot'].includes(kind) && !isOfTopic(kind)
+      kind => !['flipped-bit', 'damaged-records', 'old-snapshot', 'overload'].includes(kind) && !isOfTopic(kind)
     )
   return FAULT_KINDS.filter(kind => [null, ...features].includes(featureOf(kind)))
 }
@@ -204,6 +206,8 @@ function drawDuration(random: Random, kind: FaultKind): number {
       // Half of these faults are short. The long ones keep the node down for longer, possibly beyond its session
       // timeout.
       return random.below(2) === 0 ? 50 + random.below(1500) : 1000 + random.below(14_000)
+    case 'overload':
+      return 10_000 + random.below(30_000)
     case 'unclean-election':
       return 2000 + random.below(6000)
     case 'damaged-side-file':
@@ -247,7 +251,8 @@ export function parseKinds(text: string): { kinds: FaultKind[]; unknown: string[
 
 /** Describes a fault using broker ids, which begin at 1, instead of node indexes. */
 export function shownFault({ atMs, kind, node, other, ms }: Fault, brokers: number): string {
-  const where = kind.endsWith('-all') || isOfTopic(kind) || featureOf(kind) === 'tiering' ? '' : ` broker ${node + 1}`
+  const isOfAll = kind.endsWith('-all') || kind === 'overload'
+  const where = isOfAll || isOfTopic(kind) || featureOf(kind) === 'tiering' ? '' : ` broker ${node + 1}`
   const end = other === brokers ? 'the clients' : `broker ${other + 1}`
   const link = ['cut', 'cut-one-way', 'slow-link'].includes(kind) ? ` - ${end}` : ''
   return `${(atMs / 1000).toFixed(3)} s: ${kind}${where}${link}${ms > 0 ? ` for ${ms} ms` : ''}`

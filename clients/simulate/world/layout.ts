@@ -3,7 +3,7 @@ import { SYSTEMS, type System } from '../../../storage/files/files-memory.ts'
 
 /** The optional features of a run. Without them, the cluster has fixed voters, one log directory per node, and no
  *  object store. */
-export const FEATURES = ['voters', 'directories', 'throttles', 'racks', 'tiering'] as const
+export const FEATURES = ['voters', 'directories', 'throttles', 'racks', 'tiering', 'cpu-limits'] as const
 export type Feature = (typeof FEATURES)[number]
 
 export const BROKER_PORT = 9092

@@ -32,6 +32,9 @@ export class SimProcess {
   #ends: (() => void)[] = []
   #isPaused = false
   #isDead = false
+  #isWorking = false
+  /** Only `work` takes time. */
+  readonly #usage = { busyMs: 0, cpuMs: 0 }
   /** Called before each event that the process handles. */
   onEvent: (() => void) | null = null
   readonly clock: Clock
@@ -57,7 +60,7 @@ export class SimProcess {
   /** Runs `fn`, which handles an event for this process. */
   run(kind: EventKind, fn: () => void): void {
     if (this.#isDead) return
-    if (this.#isPaused) {
+    if (this.#isPaused || this.#isWorking) {
       this.#held.push({ kind, fn })
       return
     }
@@ -75,6 +78,23 @@ export class SimProcess {
   resume(): void {
     if (!this.#isPaused) return
     this.#isPaused = false
+    this.#release()
+  }
+
+  /** Holds all events during a turn of `ms`, in which the process gets this share of a core. */
+  work(ms: number, cpuShare: number): void {
+    if (this.#isWorking) return
+    this.#isWorking = true
+    this.#o.agenda.after(ms * 1000, () => {
+      this.#isWorking = false
+      this.#usage.busyMs += ms
+      this.#usage.cpuMs += ms * cpuShare
+      this.#release()
+    })
+  }
+
+  #release(): void {
+    if (this.#isPaused || this.#isWorking) return
     const held = this.#held.splice(0)
     // The held events are queued one by one, so that pending promises run between two of them, as in a real event loop.
     for (const kind of ['timer', 'io'] as const) {
@@ -101,6 +121,7 @@ export class SimProcess {
     return {
       nowMs: () => EPOCH_MS + skewMs() + Math.floor(agenda.nowUs / 1000),
       monotonicMs: () => (agenda.nowUs - this.#bornUs) / 1000,
+      usage: () => ({ ...this.#usage }),
       after: (ms, fn) => {
         // The timer waits at least one millisecond and never fires early, like setTimeout.
         const us = Math.max(1000, Math.ceil(Math.min(ms, 2 ** 31 - 1) * 1000)) + lateness.below(LATE_US)

@@ -55,6 +55,7 @@ export const INVARIANTS = {
   operations: 'acknowledged admin requests take effect, and failed requests return a specific error',
   'healthy-broker': 'a broker ends only because of an injected fault, and its log shows no bug',
   available: 'with one faulty node, the others still accept and return records and finish reassignments',
+  'leaders-settle': 'while the nodes are only busy, none is degraded, fenced or isolated, and the controller stays',
   timestamps: 'no record is deleted too early or rejected for a right timestamp, and a lookup by timestamp finds it',
   compaction: 'consumers of a compacted topic get the newest record of each key, and reach the end',
   'committed-views': 'every in-sync replica gives a consumer with read_committed the same records and keys',

@@ -365,6 +365,13 @@ export const PLANTS: readonly Plant[] = [
     )
   },
   {
+    name: 'a busy broker is degraded as slow',
+    expected: ['leaders-settle'],
+    changes: one('replication/controller/health/causes.js', 'isBusy(broker, heard) || ', ''),
+    kinds: ['overload'],
+    layout: { features: ['cpu-limits'] }
+  },
+  {
     name: 'a broker with a full disk stays the leader',
     expected: ['available'],
     changes: one('replication/controller/health/sick-replicas.js', 'if (fullLogDirs.length === 0)', 'if (true)'),

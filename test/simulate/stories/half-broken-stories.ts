@@ -4,6 +4,7 @@ import { History } from '../../../clients/simulate/checkers/replicas/history.ts'
 import { Watch } from '../../../clients/simulate/checkers/watch.ts'
 import { WatchedNode } from '../../../clients/simulate/checkers/watched-node.ts'
 import { lackOf } from '../../../clients/simulate/checkers/whole.ts'
+import { overload } from '../../../clients/simulate/faults/overload.ts'
 import { createOwnTopic } from '../../../clients/simulate/models/delivery.ts'
 import { Courier, type Room } from '../../../clients/simulate/world/courier.ts'
 import { BROKER_PORT, CONTROLLER_PORT } from '../../../clients/simulate/world/layout.ts'
@@ -274,7 +275,8 @@ export const SLOWDOWNS = {
   'all disks are a hundred times slower': everywhere((_, { disk }) => Object.assign(disk, { slowness: 100 })),
   'all disks hang for 20 s': everywhere((_, { disk }) => disk.stall(20_000)),
   'all links are slow': everywhere((stage, node) => stage.delay(node, stage.othersThan(node), 300)),
-  'all processes are starved': everywhere((stage, node) => stage.starve(node, 600, 20))
+  'all processes are starved': everywhere((stage, node) => stage.starve(node, 600, 20)),
+  'a hot partition saturates its leader': ({ world }) => overload(world, world.dice, TOPIC)
 } satisfies Record<string, (stage: Stage) => void>
 
 /** Returns what has changed while all nodes were slow, and after that had ended. Meanwhile a client changes the metadata. */
