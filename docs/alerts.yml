@@ -137,7 +137,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: The event loop of {{ $labels.instance }} is busy for more than 90 % of the time.
+          summary: The event loop of {{ $labels.instance }} is saturated (busy for more than 90 % of the time). moldau doctor names the busiest clients.
       - alert: MoldauGroupBehind
         # A delayed job keeps a queue's oldest record old. Such a queue is behind only if over 10 minutes of work wait.
         expr: >-

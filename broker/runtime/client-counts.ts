@@ -1,10 +1,25 @@
-// Counts the open connections of a broker by client.
+// Counts the open connections of a broker, and their traffic, by client.
+import { loadOf } from './load.ts'
 
 export interface OpenConnection {
   readonly listenerName: string
   /** Null until the first request, or if the client sends none. */
   readonly clientId: string | null
   readonly caller: { readonly principal: string; readonly clientHost: string }
+}
+
+export interface CountingConnection extends OpenConnection {
+  readonly isOfNode: boolean
+  /** Both since the connection was opened. */
+  readonly requestCount: number
+  readonly movedBytes: number
+}
+
+export interface BusyClient extends Omit<ClientCount, 'listener'> {
+  /** The number of its addresses, of which `host` is one. */
+  readonly hostCount: number
+  readonly requestsPerSecond: number
+  readonly bytesPerSecond: number
 }
 
 export interface ClientCount {
@@ -16,6 +31,9 @@ export interface ClientCount {
 }
 
 const CLIENTS_MAX = 500
+const BUSIEST_MAX = 3
+/** A client with less than this share of the busiest client's load is not named beside it. */
+const BUSIEST_SHARE_MIN = 0.05
 /** A client chooses its id, which may have 32 KB. */
 const ID_LENGTH_MAX = 256
 
@@ -24,7 +42,7 @@ export function clientCounts(connections: Iterable<OpenConnection>): ClientCount
   const clients = new Map<string, ClientCount>()
   for (const { listenerName: listener, clientId: id, caller } of connections) {
     const client = {
-      clientId: (id ?? '').slice(0, ID_LENGTH_MAX),
+      clientId: shortId(id),
       principal: caller.principal,
       host: caller.clientHost,
       listener
@@ -35,4 +53,44 @@ export function clientCounts(connections: Iterable<OpenConnection>): ClientCount
     clients.set(key, counted)
   }
   return [...clients.values()].sort((a, b) => b.connections - a.connections).slice(0, CLIENTS_MAX)
+}
+
+/** Begins to measure the traffic of a changing set of connections. The returned function gives the busiest clients. */
+export function sampleClients(connections: ReadonlySet<CountingConnection>): (elapsedMs: number) => BusyClient[] {
+  const before = new Map([...connections].map(each => [each, { requests: each.requestCount, bytes: each.movedBytes }]))
+  return elapsedMs => {
+    // The instances of an application are counted together, whatever their addresses are.
+    const clients = new Map<string, CountingConnection[]>()
+    for (const connection of new Set([...before.keys(), ...connections])) {
+      if (connection.isOfNode) continue
+      const key = JSON.stringify([shortId(connection.clientId), connection.caller.principal])
+      const own = clients.get(key) ?? []
+      own.push(connection)
+      clients.set(key, own)
+    }
+    const rated = [...clients.values()].map((own): BusyClient => {
+      const { clientId, caller } = own[0]!
+      const rateOf = (growthOf: (connection: CountingConnection) => number): number =>
+        Math.ceil((own.reduce((sum, each) => sum + growthOf(each), 0) * 1000) / elapsedMs)
+      return {
+        clientId: shortId(clientId),
+        principal: caller.principal,
+        host: caller.clientHost,
+        hostCount: new Set(own.map(each => each.caller.clientHost)).size,
+        connections: own.length,
+        requestsPerSecond: rateOf(each => each.requestCount - (before.get(each)?.requests ?? 0)),
+        bytesPerSecond: rateOf(each => each.movedBytes - (before.get(each)?.bytes ?? 0))
+      }
+    })
+    const busiest = rated.sort((a, b) => loadOfClient(b) - loadOfClient(a)).slice(0, BUSIEST_MAX)
+    return busiest.filter(each => loadOfClient(each) > BUSIEST_SHARE_MIN * loadOfClient(busiest[0]!))
+  }
+}
+
+function loadOfClient({ bytesPerSecond, requestsPerSecond }: BusyClient): number {
+  return loadOf({ bytesIn: bytesPerSecond, bytesOut: 0, requests: requestsPerSecond })
+}
+
+function shortId(clientId: string | null): string {
+  return (clientId ?? '').slice(0, ID_LENGTH_MAX)
 }

@@ -3,7 +3,7 @@
 // every request, so an update takes only tens of nanoseconds and allocates almost no memory.
 import type { Api } from '../../protocol/schema.ts'
 import { Times } from '../../protocol/times.ts'
-import type { OpenConnection } from './client-counts.ts'
+import type { CountingConnection } from './client-counts.ts'
 import { ErrorCounts } from './error-counts.ts'
 import { LagHistory } from './lag-history.ts'
 import { TrafficHistory } from './traffic-history.ts'
@@ -82,7 +82,7 @@ export class Measures {
   isrShrinks = 0
   isrExpands = 0
   /** The set that the listeners keep current. */
-  connections: ReadonlySet<OpenConnection> = new Set()
+  connections: ReadonlySet<CountingConnection> = new Set()
   readonly lagHistory = new LagHistory()
   readonly trafficHistory = new TrafficHistory(() => {
     const { recordsIn, bytesIn, bytesOut } = this.allTopics()

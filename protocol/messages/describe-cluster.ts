@@ -195,6 +195,20 @@ export const describeCluster = api({
         /** The client ids of some stock kafkajs producers that write through this broker while it is degraded. */
         forwardedProducers: array(text).tag(1000, 0)
       }).tag(1005, 0),
+      /** One element while the broker is saturated: its Utilization (../health.ts), and its busiest clients. */
+      saturation: array({
+        busyMsPerSecond: i32,
+        cpuMsPerSecond: i32,
+        clients: array({
+          clientId: text,
+          principal: text,
+          host: text,
+          hostCount: i32,
+          connections: i32,
+          requestsPerSecond: i32,
+          bytesPerSecond: i64
+        })
+      }).tag(1006, 0),
       /** The host names whose look-ups are slow or fail (NameTrouble in broker/net/network.ts). */
       nameTroubles: array({ host: text, nodeId: i32, text, hasAddress: bool }).tag(1010, 0),
       /** For each log directory that has any, the records that were set aside after unclean elections: the number of

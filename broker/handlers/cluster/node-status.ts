@@ -11,6 +11,7 @@ import { hasLostData, identify } from '../../quorum/identify.ts'
 import { troubleOf } from '../../quorum/peers.ts'
 import { integrityOf } from '../../repair/status.ts'
 import type { Services } from '../base/services.ts'
+import { saturationOf } from './saturation.ts'
 import { type StoreNeeds, storeStatusOf } from './store-status.ts'
 
 type StatusNeeds = Pick<
@@ -25,6 +26,7 @@ type StatusNeeds = Pick<
   | 'console'
   | 'repairs'
   | 'health'
+  | 'measures'
   | 'kafkajs'
 > &
   StoreNeeds
@@ -50,10 +52,11 @@ async function readStatus(services: StatusNeeds) {
   const { health, clock } = services
   const { clusterClock } = health
   const { names } = security.networkFor(services.config.controllerListener)
-  const [controllers, isChecked, cutRecords] = await Promise.all([
+  const [controllers, isChecked, cutRecords, saturation] = await Promise.all([
     Promise.all(controllersOf(services).map(each => probed(each, services))),
     services.tiering.access.refresh(STORE_AGE_MS, PROBE_MS),
     cutRecordsOf(services),
+    saturationOf(services),
     names?.check(),
     // A broker checks its free space only while records arrive. The disk may hang.
     ...catalog.online.map(each => Promise.race([each.diskSpace.check(), pause(clock, PROBE_MS)]))
@@ -76,6 +79,7 @@ async function readStatus(services: StatusNeeds) {
       .map(([name, error]) => ({ name, reason: isFailure(error) ? error.message : String(error) })),
     nameTroubles: names?.troubles ?? [],
     cutRecords,
+    saturation,
     health: [
       {
         oldestSyncMs: health.oldestSyncMs,

@@ -46,6 +46,7 @@ function viewOf(nodeId: number, scene: Scene): View {
     controllers,
     fullDirectories: [],
     cutRecords: [],
+    saturation: [],
     clock: [],
     health: [],
     integrity: [],
@@ -121,6 +122,15 @@ const withHealth = (...each: Status['health']): Scene => ({
   probes: {},
   status: Object.fromEntries(each.map((health, index) => [index + 1, { health: [health] }]))
 })
+const SHOP = {
+  clientId: 'shop',
+  principal: 'User:a',
+  host: 'x',
+  hostCount: 4,
+  connections: 8,
+  requestsPerSecond: 900,
+  bytesPerSecond: 5000
+}
 const JUST_HUNG = { ...WELL, oldestSyncMs: 2000, disks: [{ directory: '/data', waitMs: 2000, medianMs: 2 }] }
 const THIRD_DOWN: Scene = { reach: { 3: 'refused' }, fenced: [3], unheard: { 3: 60_000 }, probes: { 3: ['refused'] } }
 
@@ -132,6 +142,13 @@ const SCENES: Readonly<Record<string, readonly [Scene, RegExp]>> = {
   'the producers that stay on a slow broker are named': [
     withHealth({ ...WELL, degraded: verdict('slow', [1, 3]) }, { ...WELL, forwardedProducers: ['shop'] }),
     /\nwarning producers of stock kafkajs still write through the slow broker 2: "shop" -> .*'moldau\/kafkajs'/
+  ],
+  'a saturated broker is named with its busiest clients': [
+    {
+      ...withHealth(),
+      status: { 2: { saturation: [{ busyMsPerSecond: 990, cpuMsPerSecond: 200, clients: [SHOP] }] } }
+    },
+    /^warning broker 2 is saturated .*99%.*20% of a core.*"shop" .User:a at 4 addresses.* 900 requests.* -> raise its CPU/
   ],
   'a hung disk is named without a verdict too': [withHealth(WELL, HUNG), /^problem the disk of broker 2 hangs[^\n]*$/],
   'a short wait for a disk is left to the controller': [withHealth(WELL, JUST_HUNG), /^$/],
