@@ -169,7 +169,7 @@ export class Health {
   }
 
   get utilization(): Utilization {
-    return this.#utilization.value
+    return this.#utilization.average
   }
 
   get disks(): (Timing & { readonly directory: string })[] {
@@ -211,7 +211,7 @@ export class Health {
     const { clock, config } = this.#o
     this.#notePauses()
     return {
-      ...this.utilization,
+      ...this.#utilization.current,
       intervalMs: config.get('broker.heartbeat.interval.ms'),
       peakMs: wholeMs(Math.max(this.#peak.at(clock.monotonicMs()), this.diskWaitMs)),
       disk: this.#diskTiming(),

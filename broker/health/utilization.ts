@@ -4,6 +4,7 @@ import type { Clock, Usage } from '../runtime/clock.ts'
 
 /** As long as the ten pings by which a link is judged. */
 const WINDOW_MS = 5000
+const RISE_MS = 1000
 
 export class RecentUtilization {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'usage'>
@@ -22,14 +23,26 @@ export class RecentUtilization {
     while (atMs - (this.#samples[1]?.atMs ?? atMs) >= WINDOW_MS) this.#samples.shift()
   }
 
+  get average(): Utilization {
+    return this.#over(WINDOW_MS)
+  }
+
+  /** Rises within a second, because a new leader gets its clients all at once, and falls with the average. */
+  get current(): Utilization {
+    const { average } = this
+    const latest = this.#over(RISE_MS)
+    return latest.busyMsPerSecond > average.busyMsPerSecond ? latest : average
+  }
+
   /** The time before the first sample counts as idle, so that a start does not look like saturation. */
-  get value(): Utilization {
-    const growthOf = (key: keyof Usage | 'atMs'): number =>
-      (this.#samples.at(-1)?.[key] ?? 0) - (this.#samples[0]?.[key] ?? 0)
-    const seconds = Math.max(WINDOW_MS, growthOf('atMs')) / 1000
+  #over(ms: number): Utilization {
+    const last = this.#samples.at(-1)
+    if (last === undefined) return { busyMsPerSecond: 0, cpuMsPerSecond: 0 }
+    const first = this.#samples.findLast(each => last.atMs - each.atMs >= ms) ?? this.#samples[0]!
+    const seconds = Math.max(ms, last.atMs - first.atMs) / 1000
     return {
-      busyMsPerSecond: Math.round(growthOf('busyMs') / seconds),
-      cpuMsPerSecond: Math.round(growthOf('cpuMs') / seconds)
+      busyMsPerSecond: Math.round((last.busyMs - first.busyMs) / seconds),
+      cpuMsPerSecond: Math.round((last.cpuMs - first.cpuMs) / seconds)
     }
   }
 }

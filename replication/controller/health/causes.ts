@@ -25,6 +25,8 @@ export interface Found {
 
 /** An operation hangs if it takes this many times as long as the other brokers' worst pause. */
 const HANG_FACTOR = 4
+/** A ping that times out is repeated on a new connection, whose handshake and login take many turns of a busy broker. */
+const RECONNECT_FACTOR = 12
 /** An operation is slow if it usually takes this many times as long as on the other brokers, and reaches its limit. */
 const SLOW_FACTOR = 5
 const SLOW_SYNC_MS = 100
@@ -32,11 +34,13 @@ const SLOW_PING_MS = 150
 /** A starved process runs in bursts, so its pings take anything up to the length of its pauses. The median has to reach
  *  SLOW_PING_MS, and nearly all pings this. */
 const DELAYED_PING_MS = SLOW_PING_MS / SLOW_FACTOR
-/** From here on, a broker's own work can explain its delays. It is well below saturation, because the average lags
- *  behind the pings when a load begins, and the reports of the others lag behind it when the load ends. */
+/** From here on, a broker's own work can explain its delays. It is well below saturation, because the others still
+ *  report slow pings for a moment after a load has ended. */
 const BUSY_MS_PER_SECOND = 600
 /** A broker is starved if another gets this many times as much CPU time while it has work. */
 const STARVED_FACTOR = 3
+/** Within one second, a process can exceed its CPU limit by about a tenth, or fall short of it. */
+const LIMIT_TOLERANCE = 1.3
 /** This many times the others' traffic may saturate a broker's network, and would saturate that of its successor. */
 const TRAFFIC_FACTOR = 2
 const TRAFFIC_MIN = 1024 * 1024
@@ -59,12 +63,17 @@ export function findCauses(brokers: readonly Observed[], timeoutMs: number): Map
   }
   const hangs = (broker: Observed, waitMs: number): boolean =>
     waitMs >= timeoutMs * shareOf(broker) && waitMs >= hangLimitMs(broker, brokers) * shareOf(broker)
+  const outlastsWork = (link: Link): boolean =>
+    brokers
+      .filter(({ brokerId }) => brokerId === link.from || brokerId === link.brokerId)
+      .every(end => link.waitMs >= RECONNECT_FACTOR * workDelayMs(end, links, heard))
 
   for (const broker of heard) if (hangs(broker, broker.report?.disk.waitMs ?? 0)) note(broker, 'disk-hangs')
   const waiting = links.filter(each => each.waitMs >= timeoutMs / 2)
   for (const [broker, own] of blame(waiting, brokers, isSilent)) {
-    const ownPauseMs = isBusy(broker, heard) ? (broker.report?.peakMs ?? 0) : 0
-    if (!own.some(each => hangs(broker, each.waitMs) && each.waitMs >= HANG_FACTOR * ownPauseMs)) continue
+    const unheardMs = broker.overdueMs + (broker.report?.intervalMs ?? timeoutMs)
+    const hasStopped = isSilent(broker) && unheardMs >= HANG_FACTOR * workDelayMs(broker, links, heard)
+    if (!own.some(each => hangs(broker, each.waitMs) && (hasStopped || outlastsWork(each)))) continue
     const reachesAll = own.every(each => each.from !== broker.brokerId)
     const isReached = links.some(each => each.brokerId === broker.brokerId && each.waitMs < timeoutMs / 4)
     if (isSilent(broker)) note(broker, isReached ? 'cut-off' : 'silent', own)
@@ -117,13 +126,22 @@ function hangLimitMs(broker: Observed, brokers: readonly Observed[]): number {
 /**
  * Whether the broker is delayed by work that would delay a successor as much. That the others are idle proves nothing:
  * under a CPU limit, a process runs at full speed until it reaches the limit. So another broker counts as faster only
- * if it already uses as much CPU time. A degraded broker has handed over its work.
+ * if it already uses more CPU time than this one can get. A degraded broker has handed over its work. One that has not
+ * yet reached a new controller may well be busy.
  */
 function isBusy({ report: own, isDegraded }: Observed, heard: readonly Observed[]): boolean {
-  if (own === null || isDegraded || own.busyMsPerSecond < BUSY_MS_PER_SECOND) return false
+  if (own === null) return !isDegraded
+  if (isDegraded || own.busyMsPerSecond < BUSY_MS_PER_SECOND) return false
   const isFaster = (other: Utilization): boolean =>
-    other.cpuMsPerSecond >= own.cpuMsPerSecond && speedOf(other) > STARVED_FACTOR * speedOf(own)
+    other.cpuMsPerSecond / 1000 > LIMIT_TOLERANCE * speedOf(own) && speedOf(other) > STARVED_FACTOR * speedOf(own)
   return !heard.some(({ report }) => report !== null && isFaster(report))
+}
+
+/** By how much a broker's own work has lately delayed its responses. */
+function workDelayMs(broker: Observed, links: readonly Link[], heard: readonly Observed[]): number {
+  if (!isBusy(broker, heard)) return 0
+  const pings = links.filter(each => each.brokerId === broker.brokerId)
+  return Math.max(broker.report?.peakMs ?? 0, ...pings.map(each => each.medianMs))
 }
 
 /** The share of a core that a broker gets while it has work. An event loop can use no more than one. */

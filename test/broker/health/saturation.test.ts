@@ -11,12 +11,14 @@ test('the utilization is the average of the last five seconds, or of a longer tu
     nowMs += ms
     busyMs += ms * share
     utilization.sample()
-    return Object.values(utilization.value)
+    return Object.values(utilization.average)
   }
   t.strictSame(after(0, 0), [0, 0])
   t.strictSame(after(1000, 1), [200, 40], 'a busy start')
+  t.equal(utilization.current.busyMsPerSecond, 1000)
   t.strictSame(after(4000, 1), [1000, 200])
   t.strictSame(after(1000, 0), [800, 160])
+  t.equal(utilization.current.busyMsPerSecond, 800)
   t.strictSame(after(9000, 1), [1000, 200])
 })
 

@@ -12,7 +12,7 @@ import { type ControllerState, electLeaderless, partition, run, withTopic } from
 
 const QUICK: Timing = { waitMs: 0, lowMs: 1, medianMs: 2 }
 
-interface Seen extends Partial<Omit<Observed, 'report'>> {
+interface Seen extends Partial<Observed> {
   readonly peakMs?: number
   /** Both in milliseconds per second. */
   readonly busy?: number
@@ -92,17 +92,17 @@ test('a broker that answers late is degraded, unless all do or its load explains
   t.strictSame(causesAmong(late, { load: 50_000_000 }, { ...late, load: 1_000_000 }), [])
 })
 
-test('a busy broker is slow only if another one uses as much CPU time, and gets it much faster', async t => {
+test('a busy broker is slow only if another one uses more CPU time, and gets it much faster', async t => {
   const seen = (own: Seen, others: Seen): string => {
     const late = { ...others, links: { 2: slow(400) } }
     return causesAmong(late, own, late).join()
   }
   const atLimit = { busy: 1000, cpu: 200 }
   t.equal(seen(atLimit, { busy: 40, cpu: 50 }), '', 'a hot partition; the others may have the same limit')
-  t.equal(seen(atLimit, { busy: 500, cpu: 205 }), '', 'the others are close to that limit')
+  t.equal(seen(atLimit, { busy: 280, cpu: 210 }), '', 'the others are close to that limit')
   t.equal(seen(atLimit, {}), '', 'the others run an older release')
   t.equal(seen({ busy: 1000, cpu: 1000 }, { busy: 300, cpu: 2000 }), '', 'the others have busy threads')
-  t.equal(seen(atLimit, { busy: 250, cpu: 250 }), '2 slow 1,3', 'starved')
+  t.equal(seen(atLimit, { busy: 300, cpu: 300 }), '2 slow 1,3', 'starved')
   t.equal(seen({ busy: 300, cpu: 300 }, { busy: 40, cpu: 50 }), '2 slow 1,3', 'slow links')
   t.equal(seen({ ...atLimit, isDegraded: true }, {}), '2 slow 1,3', 'still slow without leaderships')
 })
@@ -120,6 +120,20 @@ test('the long turns of a busy broker are neither silence nor a slow disk', asyn
   t.strictSame(causesAmong({}, { ...busy, disk: slow(200), links: { 1: slow(60) } }, {}), [])
   t.strictSame(causesAmong({}, { ...busy, disk: slow(200) }, {}), ['2 disk-slow'])
   t.strictSame(causesAmong({}, { ...busy, disk: HANGS }, {}), ['2 disk-hangs'])
+})
+
+test('a ping to or from a busy broker has time for a new connection', async t => {
+  const busy = { busy: 1000, cpu: 200, peakMs: 300 }
+  t.strictSame(causesAmong({ links: { 2: { waitMs: 3000 } } }, busy, {}), [])
+  t.strictSame(causesAmong({}, { ...busy, links: { 3: { waitMs: 3000 } } }, {}), [])
+  t.strictSame(causesAmong({ links: { 2: { waitMs: 3600 } } }, busy, {}), ['2 unreachable 1'])
+  const waiting = { ...busy, links: { 2: HANGS } }
+  t.strictSame(causesAmong(waiting, { overdueMs: 1000 }, waiting), ['2 silent 1,3'], 'but not to a frozen one')
+})
+
+test('a new controller calls no broker slow before its first report', async t => {
+  const late = { links: { 2: slow(400) } }
+  t.strictSame(causesAmong(late, { report: null }, late), [])
 })
 
 function judged() {
