@@ -37,6 +37,8 @@ const DELAYED_PING_MS = SLOW_PING_MS / SLOW_FACTOR
 /** From here on, a broker's own work can explain its delays. It is well below saturation, because the others still
  *  report slow pings for a moment after a load has ended. */
 const BUSY_MS_PER_SECOND = 600
+const LONG_TURN_MS = 100
+const FULL_SPEED = 0.6
 /** A broker is starved if another gets this many times as much CPU time while it has work. */
 const STARVED_FACTOR = 3
 /** Within one second, a process can exceed its CPU limit by about a tenth, or fall short of it. */
@@ -149,6 +151,13 @@ function speedOf({ busyMsPerSecond, cpuMsPerSecond }: Utilization): number {
   return Math.min(1, cpuMsPerSecond / Math.max(1, busyMsPerSecond))
 }
 
+/** At full speed and with short turns, even a busy broker responds at once. */
+function delaysItsPings(broker: Observed, heard: readonly Observed[]): boolean {
+  const { report } = broker
+  const isPrompt = report !== null && report.peakMs < LONG_TURN_MS && speedOf(report) >= FULL_SPEED
+  return !isPrompt && isBusy(broker, heard)
+}
+
 function hasMostTraffic({ load }: Observed, others: readonly Observed[]): boolean {
   return load >= TRAFFIC_MIN && others.every(each => load > TRAFFIC_FACTOR * each.load)
 }
@@ -163,7 +172,7 @@ function hasSlowDisk(broker: Observed, heard: readonly Observed[]): boolean {
 
 function hasSlowLinks(broker: Observed, own: readonly Link[], links: readonly Link[], heard: readonly Observed[]) {
   const others = othersOf(broker, heard)
-  if (isBusy(broker, heard) || hasMostTraffic(broker, others)) return false
+  if (delaysItsPings(broker, heard) || hasMostTraffic(broker, others)) return false
   const ids = new Set(others.map(each => each.brokerId))
   const usualMs = worstOf(links.filter(each => ids.has(each.from) && ids.has(each.brokerId)).map(each => each.medianMs))
   return own.some(link => isSlowLink(link, usualMs, shareOf(broker)))

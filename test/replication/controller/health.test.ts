@@ -101,9 +101,10 @@ test('a busy broker is slow only if another one uses more CPU time, and gets it 
   t.equal(seen(atLimit, { busy: 40, cpu: 50 }), '', 'a hot partition; the others may have the same limit')
   t.equal(seen(atLimit, { busy: 280, cpu: 210 }), '', 'the others are close to that limit')
   t.equal(seen(atLimit, {}), '', 'the others run an older release')
-  t.equal(seen({ busy: 1000, cpu: 1000 }, { busy: 300, cpu: 2000 }), '', 'the others have busy threads')
+  t.equal(seen({ busy: 1000, cpu: 1000, peakMs: 300 }, { busy: 300, cpu: 2000 }), '', 'the others have busy threads')
   t.equal(seen(atLimit, { busy: 300, cpu: 300 }), '2 slow 1,3', 'starved')
   t.equal(seen({ busy: 300, cpu: 300 }, { busy: 40, cpu: 50 }), '2 slow 1,3', 'slow links')
+  t.equal(seen({ busy: 900, cpu: 900 }, {}), '2 slow 1,3', 'slow links, and short turns')
   t.equal(seen({ ...atLimit, isDegraded: true }, {}), '2 slow 1,3', 'still slow without leaderships')
 })
 

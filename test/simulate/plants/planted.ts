@@ -367,7 +367,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'a busy broker is degraded as slow',
     expected: ['leaders-settle'],
-    changes: one('replication/controller/health/causes.js', 'isBusy(broker, heard) || ', ''),
+    changes: one('replication/controller/health/causes.js', 'delaysItsPings(broker, heard) || ', ''),
     kinds: ['overload'],
     layout: { features: ['cpu-limits'] }
   },
