@@ -156,6 +156,7 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
     await Promise.race([createFirstTopics({ topics: firstTopics, isAwaited, ...running.services }), parts.cancelled])
     const { measures, health } = running.services
     measures.connections = listeners.connections
+    measures.admission = listeners.admission
     health.onIsolation(() => sendProducersAway(listeners.connections, health.isolation))
     const dispatch = new Dispatch(running.services, parts.handlers)
     gates.broker.open((frame, connection) => {

@@ -138,6 +138,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The event loop of {{ $labels.instance }} is saturated (busy for more than 90 % of the time). moldau doctor names the busiest clients.
+      - alert: MoldauConnectionsRefused
+        expr: increase(moldau_connections_refused_total[5m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: The broker on {{ $labels.instance }} refuses clients at a connection limit. moldau doctor names the clients with the most connections.
       - alert: MoldauGroupBehind
         # A delayed job keeps a queue's oldest record old. Such a queue is behind only if over 10 minutes of work wait.
         expr: >-

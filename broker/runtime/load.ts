@@ -1,13 +1,16 @@
 // The load that clients put on a partition or a broker, as one number that combines bytes and requests. The controller
 // uses this number to place new leaders, and `moldau cluster balance` uses it to move existing leaders.
 import type { Clock } from './clock.ts'
-import type { Measures } from './measures.ts'
 
 export interface Traffic {
   bytesIn: number
   bytesOut: number
   /** The number of appends plus the number of consumer fetches that returned records. */
   requests: number
+}
+
+interface Totals {
+  allTopics(): { readonly bytesIn: number; readonly bytesOut: number; readonly produceRequests: number }
 }
 
 /** The fixed CPU cost of a request is roughly the cost of handling this many bytes. */
@@ -22,7 +25,7 @@ export function loadOf({ bytesIn, bytesOut, requests }: Readonly<Traffic>): numb
 
 /** Returns a function that gives the recent load of this broker per second. The returned function has to be called
  *  regularly. */
-export function recentLoad(measures: Measures, clock: Clock): () => number {
+export function recentLoad(measures: Totals, clock: Clock): () => number {
   let sampledMs = clock.monotonicMs()
   let sampled = 0
   let average = 0

@@ -83,6 +83,11 @@ export class Measures {
   isrExpands = 0
   /** The set that the listeners keep current. */
   connections: ReadonlySet<CountingConnection> = new Set()
+  /** What the connection limits have refused (broker/net/admission.ts). */
+  admission: { readonly refusingLimit: string | null; readonly refusedCount: number } = {
+    refusingLimit: null,
+    refusedCount: 0
+  }
   readonly lagHistory = new LagHistory()
   readonly trafficHistory = new TrafficHistory(() => {
     const { recordsIn, bytesIn, bytesOut } = this.allTopics()

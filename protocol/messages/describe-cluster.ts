@@ -38,6 +38,8 @@ const integrity = array({
   scrubAgeMs: i64
 })
 
+const clientCounts = array({ clientId: text, principal: text, host: text, listener: text, connections: i32 })
+
 /** Describes the nodes of the cluster. */
 export const describeCluster = api({
   key: 60,
@@ -209,6 +211,8 @@ export const describeCluster = api({
           bytesPerSecond: i64
         })
       }).tag(1006, 0),
+      /** One element if a limit has lately refused connections, with the clients that have the most. */
+      refusals: array({ limit: text, connections: i32, clients: clientCounts }).tag(1007, 0),
       /** The host names whose look-ups are slow or fail (NameTrouble in broker/net/network.ts). */
       nameTroubles: array({ host: text, nodeId: i32, text, hasAddress: bool }).tag(1010, 0),
       /** For each log directory that has any, the records that were set aside after unclean elections: the number of
@@ -225,7 +229,7 @@ export const describeCluster = api({
     details: array({
       connections: i32,
       /** Those with the most connections. */
-      clients: array({ clientId: text, principal: text, host: text, listener: text, connections: i32 }),
+      clients: clientCounts,
       certificates: array({ listener: text, store: text, subject: text, notAfterMs: i64 }),
       integrity: integrity.tag(1030, 0)
     }).tag(1003, 0),

@@ -11,7 +11,7 @@ import { hasLostData, identify } from '../../quorum/identify.ts'
 import { troubleOf } from '../../quorum/peers.ts'
 import { integrityOf } from '../../repair/status.ts'
 import type { Services } from '../base/services.ts'
-import { saturationOf } from './saturation.ts'
+import { refusalsOf, saturationOf } from './overload-status.ts'
 import { type StoreNeeds, storeStatusOf } from './store-status.ts'
 
 type StatusNeeds = Pick<
@@ -80,6 +80,7 @@ async function readStatus(services: StatusNeeds) {
     nameTroubles: names?.troubles ?? [],
     cutRecords,
     saturation,
+    refusals: refusalsOf(services),
     health: [
       {
         oldestSyncMs: health.oldestSyncMs,

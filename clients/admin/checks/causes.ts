@@ -15,7 +15,7 @@ import { certificatesOf, expiryFindings, isReportedAsExpired, RENEWAL_ADVICE } f
 import { type Finding, type NamedFinding, named } from './finding.ts'
 import { hostNameCauses, lacksNodeAddress } from './host-names.ts'
 import { type Survey, statusesOf } from './observations.ts'
-import { saturationCauses } from './saturation.ts'
+import { overloadCauses } from './overload.ts'
 
 const WITHOUT_CONTROLLER = 'no leader can be elected, and no topic or setting can be changed'
 const KEEP_THE_DATA = 'do not format a node or delete its data, and leave the running nodes running'
@@ -44,7 +44,7 @@ export function causesOf(survey: Survey, state: Nodes): readonly NamedFinding[] 
   // A certificate or a disk cannot explain why a port is closed, but it can explain a lack of contact.
   const isWorst = out[0]?.level === 'problem'
   const others = [...certificates, ...disks, ...rest]
-  const last = [...late, ...named('load', saturationCauses(survey))]
+  const last = [...late, ...named('load', overloadCauses(survey))]
   return isWorst ? [...out, ...others, ...last] : [...others, ...out, ...last]
 }
 

@@ -47,6 +47,7 @@ function viewOf(nodeId: number, scene: Scene): View {
     fullDirectories: [],
     cutRecords: [],
     saturation: [],
+    refusals: [],
     clock: [],
     health: [],
     integrity: [],
@@ -149,6 +150,13 @@ const SCENES: Readonly<Record<string, readonly [Scene, RegExp]>> = {
       status: { 2: { saturation: [{ busyMsPerSecond: 990, cpuMsPerSecond: 200, clients: [SHOP] }] } }
     },
     /^warning broker 2 is saturated .*99%.*20% of a core.*"shop" .User:a at 4 addresses.* 900 requests.* -> raise its CPU/
+  ],
+  'a broker at its connection limit is named with the clients that have the most': [
+    {
+      ...withHealth(),
+      status: { 2: { refusals: [{ limit: 'max.connections', connections: 9, clients: [{ ...SHOP, listener: 'A' }] }] } }
+    },
+    /^problem broker 2 has refused clients .* max.connections; open connections: 9, 8 from "shop" .User:a at x/
   ],
   'a hung disk is named without a verdict too': [withHealth(WELL, HUNG), /^problem the disk of broker 2 hangs[^\n]*$/],
   'a short wait for a disk is left to the controller': [withHealth(WELL, JUST_HUNG), /^$/],

@@ -69,6 +69,7 @@ const HEALTHY: Series = {
   moldau_heap_used_bytes: always(30e6),
   moldau_disk_free_bytes: always(201),
   moldau_disk_reserve_bytes: always(100),
+  moldau_connections_refused_total: always(4),
   moldau_share_sessions_refused_total: always(4),
   moldau_store_up: always(1),
   moldau_oldest_pending_sync_seconds: always(9),
@@ -165,6 +166,11 @@ const SCENES: readonly Scene[] = [
   { name: 'a mirror without offsets', first: { [MIRROR_FAILING]: always(1) }, fires: ['MoldauMirrorIncomplete'] },
   { name: 'a mirror with an obstacle', first: { [MIRROR_OBSTACLES]: always(1) }, fires: ['MoldauMirrorIncomplete'] },
   { name: 'a busy node', first: { [IDLE]: always(0.09) }, fires: ['MoldauBusy'] },
+  {
+    name: 'refused connections',
+    first: { moldau_connections_refused_total: perSecond(0.1) },
+    fires: ['MoldauConnectionsRefused']
+  },
   { name: 'a group behind', first: { [LAG]: always(601) }, fires: ['MoldauGroupBehind'] },
   { name: 'a stuck group', first: { [STALLED]: always(1) }, fires: ['MoldauGroupStuck'] },
   { name: 'an overtaken group', first: { [DELETED_UNREAD]: always(1) }, fires: ['MoldauGroupLostRecords'] },
