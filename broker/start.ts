@@ -18,6 +18,7 @@ import { keepHeapHeadroom, keepQuietHeapSmall } from './runtime/heap-headroom.ts
 import { createLogger, type Logger, setLogLevel } from './runtime/logger.ts'
 import { LoopTurns } from './runtime/loop-turns.ts'
 import { onEndSignals } from './runtime/signals.ts'
+import { enforceThreadHeaps } from './runtime/thread.ts'
 import { keepSecretsOutOfReports } from './security/crash-reports.ts'
 import { addressHelp, greetingOf, shownHost } from './startup/greeting.ts'
 
@@ -126,6 +127,7 @@ async function runBroker(
     if (schemas !== null)
       process.stdout.write(`  schemas ${schemas.scheme}://${shownHost(schemas.host)}:${schemas.port}\n`)
     keepQuietHeapSmall()
+    enforceThreadHeaps()
     const lags = recordLags(broker.services)
     const why = await ended
     lags.cancel()

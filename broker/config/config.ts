@@ -11,7 +11,14 @@ import { directoriesOf } from './directories.ts'
 import { type AdvertisedListener, type Endpoints, endpointsOf, type Listener } from './endpoints.ts'
 import { groupRefusal } from './group-bounds.ts'
 import { logConfigOf, topicRefusal } from './log-settings.ts'
-import { type MemoryFacts, memoryFacts, type ProcessMemory, processMemory, withDefaultsFor } from './process-memory.ts'
+import {
+  type MemoryFacts,
+  memoryFacts,
+  memoryWarnings,
+  type ProcessMemory,
+  processMemory,
+  withDefaultsFor
+} from './process-memory.ts'
 import { differsByListener, namesFor } from './settings/of-listener.ts'
 import { canonicalText, parseSetting } from './settings/setting.ts'
 import { type BrokerKey, brokerSettings, settingOf, type ValueOf } from './settings/table.ts'
@@ -64,7 +71,8 @@ export function loadConfig(sources: Sources = {}, facts: MemoryFacts = memoryFac
   const prefixes = config.listeners.concat(config.outgoingListener ?? []).map(({ name }) => namesFor(name, '')[0]!)
   const strays = config.prefixedKeys.filter(key => /[A-Z]/.test(key) || !prefixes.some(each => key.startsWith(each)))
   const why = `the name must be in lower case and begin with ${prefixes.join(' or ')}`
-  return { config, warnings: [...warnings, ...strays.map(key => `without effect: ${key} (${why})`)] }
+  const ofStrays = strays.map(key => `without effect: ${key} (${why})`)
+  return { config, warnings: [...warnings, ...ofStrays, ...memoryWarnings(memory)] }
 }
 
 interface Unknown {

@@ -50,6 +50,18 @@ export function processMemory(facts: MemoryFacts, brokers: string): ProcessMemor
   return { heapBytes: Math.floor(Math.min(oldBytes, heapSizeLimit, totalBytes / 2)), totalBytes }
 }
 
+/** docs/reference/limits.md has the sum. */
+const SUPPORTED_MIB = 512
+
+export function memoryWarnings({ totalBytes }: ProcessMemory): string[] {
+  const mib = Math.floor(totalBytes / MIB)
+  if (mib >= SUPPORTED_MIB) return []
+  return [
+    `a node has ${mib} MiB of memory here, and the smallest supported size is ${SUPPORTED_MIB} MiB; ` +
+      'it may run out of memory under load, or when the web console or schemas are used'
+  ]
+}
+
 const THREAD_HEAP_MB = { least: 96, most: 512 }
 
 /** The heap of a further thread. A thread that needs more ends alone, before the system ends the whole process. */

@@ -18,6 +18,12 @@ export interface ThreadOptions<Received> {
   readonly onExit?: (code: number) => void
 }
 
+/** V8 prefers --max-old-space-size to `heapMb`, so each thread could take as much as the main one, which keeps its limit.
+ *  Affects the whole process, and makes V8 reject its caches of compiled code. */
+export function enforceThreadHeaps(): void {
+  process.getBuiltinModule('node:v8').setFlagsFromString('--max-old-space-size=0')
+}
+
 export class Thread<Sent, Received> {
   readonly #o: ThreadOptions<Received>
   #worker: Worker | null = null

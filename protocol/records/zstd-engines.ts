@@ -96,19 +96,18 @@ export function engineInWasm(): Engine {
 
 function decompressInWasm(wasm: WasmModule): Decompress {
   const reused = wasm._malloc(REUSED_BYTES)
+  /** Freed only by the next call, because it may contain a borrowed result. */
+  let input = 0
   return (frame, maxBytes, isBorrowed) => {
     const isLarge = maxBytes > REUSED_BYTES
-    const input = wasm._malloc(frame.length + (isLarge ? maxBytes : 0))
+    wasm._free(input)
+    input = wasm._malloc(frame.length + (isLarge ? maxBytes : 0))
     if (input === 0) throw new Error('WebAssembly has no memory left')
-    try {
-      const output = isLarge ? input + frame.length : reused
-      wasm.HEAPU8.set(frame, input)
-      const size = checked(wasm._ZSTD_decompress(output, maxBytes, input, frame.length))
-      const result = asBuffer(wasm.HEAPU8.subarray(output, output + size))
-      return isBorrowed && !isLarge ? result : Buffer.from(result)
-    } finally {
-      wasm._free(input)
-    }
+    const output = isLarge ? input + frame.length : reused
+    wasm.HEAPU8.set(frame, input)
+    const size = checked(wasm._ZSTD_decompress(output, maxBytes, input, frame.length))
+    const result = asBuffer(wasm.HEAPU8.subarray(output, output + size))
+    return isBorrowed ? result : Buffer.from(result)
   }
 }
 

@@ -42,14 +42,21 @@ export interface Arrival {
 
 class Pool {
   readonly limitBytes: number
+  /** Only a request that would take more than half of this share may go beyond it. */
+  readonly #shareBytes: number
   readonly line = new WaitingLine<Pending>()
   usedBytes = 0
 
-  constructor(limitBytes: number) {
-    this.limitBytes = limitBytes
+  constructor(shareBytes: number, largestBytes = 0) {
+    this.#shareBytes = shareBytes
+    this.limitBytes = Math.max(shareBytes, largestBytes)
   }
 
-  readonly fits = ({ bytes }: { readonly bytes: number }): boolean => this.usedBytes + bytes <= this.limitBytes
+  readonly fits = ({ bytes }: { readonly bytes: number }): boolean => bytes <= this.freeBytesFor(bytes)
+
+  freeBytesFor(bytes: number): number {
+    return (2 * bytes > this.#shareBytes ? this.limitBytes : this.#shareBytes) - this.usedBytes
+  }
 
   isFreeFor(arrival: Arrival): boolean {
     return this.line.all.length === 0 && this.fits(arrival)
@@ -104,7 +111,7 @@ export class RequestAccount {
       controller: new Pool(LEAST_RESERVE_BYTES)
     }
     const reserveBytes = Object.values(this.#reserves).reduce((sum, each) => sum + each.limitBytes, 0)
-    this.#main = new Pool(Math.max(o.limitBytes - reserveBytes, o.maxFrameBytes))
+    this.#main = new Pool(Math.max(o.limitBytes - reserveBytes, LEAST_RESERVE_BYTES), o.maxFrameBytes)
     this.limitBytes = this.#main.limitBytes + reserveBytes
     this.#watch = new ProgressWatch({
       clock: o.clock,
@@ -213,7 +220,7 @@ export class RequestAccount {
       return holder.heldBytes() < pending.bytes || (isHopeless && nowMs - sinceMs >= overdueMs(pending))
     })
     const main = this.#main
-    if (!main.fits({ bytes: pending.bytes - bytesOf(closable) })) return
+    if (pending.bytes > main.freeBytesFor(pending.bytes) + bytesOf(closable)) return
     this.#preferred = pending
     this.#watch.close(closable, SLOW, () => !main.fits(pending))
     this.#preferred = null

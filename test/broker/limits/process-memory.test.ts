@@ -65,3 +65,11 @@ test('by default, one request takes at most a quarter of a small container', asy
     loadConfig({}, { ...LARGE, controlGroupBytes: mib * MIB }).config.get('socket.request.max.bytes') / MIB
   t.strictSame([128, 512].map(largest), [32, 100])
 })
+
+test('there is a warning below 512 MiB for each node, whatever the heap is', async t => {
+  const warningsOf = (facts: Partial<MemoryFacts>, ...set: string[]) =>
+    loadConfig({ set }, { ...LARGE, ...facts }).warnings
+  t.match(warningsOf({ controlGroupBytes: 256 * MIB }).join(), /has 256 MiB .* is 512 MiB/)
+  t.strictSame(warningsOf({ controlGroupBytes: 512 * MIB }), [])
+  t.strictSame(warningsOf({ nodeOptions: '--max-old-space-size=128' }, `moldau.heap.bytes=${64 * MIB}`), [])
+})

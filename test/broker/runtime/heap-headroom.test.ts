@@ -81,3 +81,17 @@ test('the young generation stays small while collections are rare, and grows whe
   const ran = spawnSync(process.execPath, ['--input-type=module', '--eval', source], { env, encoding: 'utf8' })
   t.strictSame([ran.stdout.trim(), ran.stderr], ['true true', ''], 'and V8 knows all flags')
 })
+
+test('a thread has its own heap limit in a process with --max-old-space-size', async t => {
+  const source = `
+    import { getHeapStatistics } from 'node:v8'
+    import { Worker } from 'node:worker_threads'
+    import { enforceThreadHeaps } from '${new URL('../../../broker/runtime/thread.js', import.meta.url)}'
+    enforceThreadHeaps()
+    console.log(getHeapStatistics().heap_size_limit > 2 ** 29)
+    const program = 'console.log(require("node:v8").getHeapStatistics().heap_size_limit > 2 ** 29)'
+    new Worker(program, { eval: true, execArgv: [], resourceLimits: { maxOldGenerationSizeMb: 96 } })`
+  const env = { ...process.env, NODE_OPTIONS: '--max-old-space-size=600', FORCE_COLOR: '0' }
+  const ran = spawnSync(process.execPath, ['--input-type=module', '--eval', source], { env, encoding: 'utf8' })
+  t.strictSame([ran.stdout, ran.stderr], ['true\nfalse\n', ''])
+})

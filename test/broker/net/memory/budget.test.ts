@@ -11,8 +11,8 @@ const MIB = 2 ** 20
 const PRODUCE = 0
 const JOIN_GROUP = 11
 
-/** For large requests, a main pool of 96 MiB and a reserve of 8 MiB for records. 32 MiB for responses, and 32 MiB more
- *  for those that cannot be made smaller. */
+/** For large requests, a main pool of 96 MiB, of which 48 MiB are only for very large ones, and a reserve of
+ *  8 MiB for records. 32 MiB for responses, and 32 MiB more for those that cannot be made smaller. */
 class Scene {
   readonly clock = new TestClock(0)
   readonly memory = new MemoryBudget({
@@ -121,7 +121,7 @@ test('an announced size takes no memory', async t => {
 
 test('slow senders wait for each other, stay connected, and leave a reserve for fast ones', async t => {
   const scene = new Scene()
-  const slow = scene.slowSenders(130, 1)
+  const slow = scene.slowSenders(82, 1)
   t.equal(scene.memory.waiting, 34)
   t.ok(scene.peer().sends(1).memory.isReceiving)
   scene.pass(40_000)
@@ -176,7 +176,7 @@ test('a very large fast request displaces as few slow ones as it needs, but not 
   const large = scene.peer().sends(60)
   large.bytesPerLook = MIB
   scene.pass(4400)
-  t.strictSame([scene.closed.length, large.memory.isReceiving], [60, true])
+  t.strictSame([scene.closed.length, large.memory.isReceiving], [12, true])
   const rival = scene.peer().sends(60)
   scene.pass(10_000)
   t.strictSame([large.ended, rival.memory.isWaiting], [null, true])
