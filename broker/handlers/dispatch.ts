@@ -299,6 +299,7 @@ function contextOf(
     arrivedMs: connection.receivedMs,
     connectedMs: connection.connectedMs,
     signal: connection.signal,
+    connection,
     canSendFiles: connection.canSendFiles,
     holds,
     kafkajs: undefined,

@@ -52,12 +52,18 @@ export interface RequestContext extends Caller {
   readonly connectedMs?: number
   /** Aborted when the connection has ended or the broker stops. A waiting request can then be dropped. */
   readonly signal: AbortSignal
+  readonly connection?: { readonly isClosing: boolean }
   /** Keeps the pooled memory of the response's records from being reused until the records are sent. */
   readonly holds?: Holds | undefined
   /** True if records can go from a file directly to the socket, which is not possible with TLS. */
   readonly canSendFiles?: boolean
   /** Reserves memory for a large response, before its records are read. */
   responseMemory?: ResponseMemory | undefined
+}
+
+/** True if the connection of the request has ended. A graceful shutdown aborts the signal too, but still responds. */
+export function hasLeft({ connection, signal }: Pick<RequestContext, 'connection' | 'signal'>): boolean {
+  return connection?.isClosing === true && signal.aborted
 }
 
 /** `User:alice` has the type `User` and the name `alice`. The name may contain further colons. */

@@ -21,6 +21,7 @@ import type { Clock, Timer } from '../runtime/clock.ts'
 import { Deadlines } from '../runtime/deadlines.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { inSlices } from '../runtime/slices.ts'
+import { ClientAppends } from './client-appends.ts'
 import { DamagedLogs, type Sickness } from './damaged-logs.ts'
 import { ReplicaDirectories } from './directories/directories.ts'
 import { DirectoryMoves } from './directories/directory-moves.ts'
@@ -63,6 +64,7 @@ export interface PartitionsOptions {
 
 export class Partitions {
   readonly deadlines: Deadlines
+  readonly appends: ClientAppends
   readonly directories: ReplicaDirectories
   readonly moves: DirectoryMoves
   /** The time by which leaders measure the lag of followers. */
@@ -89,6 +91,7 @@ export class Partitions {
   constructor(options: PartitionsOptions) {
     this.#options = options
     this.deadlines = new Deadlines(options.clock)
+    this.appends = new ClientAppends(options.clock)
     const { nodeId, config, clock, logger, replication } = options
     if (replication) {
       this.#fetchers = new ReplicaFetchers({ nodeId, config, clock, logger, ...replication })

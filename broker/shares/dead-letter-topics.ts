@@ -8,7 +8,7 @@ import { topicSettings } from '../config/settings/topics.ts'
 import { linkTo } from '../controller/links.ts'
 import type { PeerLink } from '../net/peers.ts'
 import { whenCommitted } from '../partitions/acknowledged.ts'
-import { appendFromClient } from '../partitions/client-appends.ts'
+import { appendNow } from '../partitions/client-appends.ts'
 import type { Partition } from '../partitions/partition/partition.ts'
 import type { ShareParts } from './parts.ts'
 
@@ -80,9 +80,10 @@ export class DeadLetterTopics {
   }
 
   async #appendHere(partition: Partition, batch: Buffer): Promise<string | null> {
-    const { dataClock, measures } = this.#parts
+    const { dataClock, measures, partitions } = this.#parts
     if (partition.hasTooFewWritableReplicas) return errorMessage(ErrorCode.NOT_ENOUGH_REPLICAS)
-    const result = await appendFromClient(partition, batch, dataClock)
+    const sent = { partition, records: batch, clock: dataClock, sender: null, append: appendNow, check: null }
+    const result = await partitions.appends.append(sent)
     if (result.kind === 'refused') return failureOf(result)
     const counts = measures.topic(partition.topicPartition.topic)
     counts.bytesIn += batch.length

@@ -13,6 +13,7 @@ import type { Files } from '../../storage/files/files.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { bootstrapCheckpoint, wasUsedBefore } from '../controller/open.ts'
 import type { Limits } from '../limits/limits.ts'
+import { withCodecInThread } from '../partitions/validation-thread.ts'
 import { quorumSetupOf } from '../quorum/setup.ts'
 import { hasGrowthMark } from '../quorum/stored/growth-mark.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
@@ -58,6 +59,7 @@ export async function openCatalog({
     openKeyStore,
     policy: config.get('moldau.log.flush.policy') as 'group-commit' | 'page-cache',
     settings: catalogSettings(config),
+    withCodec: (batch, codec) => withCodecInThread(batch, codec, clock),
     tailCacheBytes: config.get('moldau.tail.cache.bytes'),
     producerLimits: { heap: limits.producers, packed: limits['packed-producers'] },
     segmentLimit: limits.segments,

@@ -144,6 +144,13 @@ export function setMaxTimestampAndType(
   setCrc(buffer, position)
 }
 
+/** Corrects the header of a batch whose records were replaced by the same records in another codec. */
+export function setCodec(batch: Buffer, codec: Codec): void {
+  batch.writeInt32BE(batch.length - LOG_OVERHEAD, 8)
+  batch.writeInt16BE((attributes(batch, 0) & ~CODEC_MASK) | CODECS.indexOf(codec), ATTRIBUTES_AT)
+  setCrc(batch, 0)
+}
+
 export function setCrc(buffer: Buffer, position: number): void {
   buffer.writeUInt32BE(computeCrc(buffer, position), position + CRC_AT)
 }

@@ -10,10 +10,12 @@ import {
   NO_PRODUCER_ID,
   NO_SEQUENCE,
   NO_TIMESTAMP,
+  setCodec,
   type TimestampType,
   writeHeader
 } from './batch.ts'
 import { compress } from './compression.ts'
+import { MAX_DECOMPRESSED_BYTES, RecordCursor } from './records.ts'
 
 export interface RecordDraft {
   readonly timestamp: TimestampMs
@@ -217,6 +219,14 @@ export function sealBatch(draft: Omit<BatchDraft, 'records'>, header: BatchFrame
     recordCount: header.recordCount
   })
   return batch
+}
+
+/** Returns a copy of the batch in another codec. Throws ERR_TOO_LARGE if it decompresses to more than `maxBytes`. */
+export function withCodec(batch: Buffer, codec: Codec, maxBytes = MAX_DECOMPRESSED_BYTES): Buffer {
+  const { payload } = new RecordCursor(batch, 0, { maxBytes, isBorrowed: codec === 'none' })
+  const copy = Buffer.concat([batch.subarray(0, BATCH_HEADER_BYTES), compress(codec, payload)])
+  setCodec(copy, codec)
+  return copy
 }
 
 /** The header fields that depend on the records. */

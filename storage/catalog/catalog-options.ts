@@ -3,7 +3,7 @@
 import type { MoldauError } from '../../protocol/failure.ts'
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
-import type { CleanerEvent, CleanerSettings } from '../cleaner/cleaner.ts'
+import type { CleanerEvent, CleanerOptions, CleanerSettings } from '../cleaner/cleaner.ts'
 import { shareDescriptors } from '../files/descriptors.ts'
 import type { Files } from '../files/files.ts'
 import { OpenFiles } from '../files/open-files.ts'
@@ -69,7 +69,7 @@ export type CatalogEvent =
   | 'log-directory-offline'
   | 'too-many-open-files'
 
-export interface CatalogOptions {
+export interface CatalogOptions extends Pick<CleanerOptions, 'withCodec'> {
   readonly files: Files
   readonly directory: string
   readonly nodeId: BrokerId

@@ -67,6 +67,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory, names: 
   const journal = bytes > 0 ? new Journal(ofJournal) : undefined
   const caches = o.caches ?? cachesOf(o)
   const housekeeping = new Housekeeping({
+    withCodec: o.withCodec,
     diskSpace,
     openFiles: caches.openFiles,
     clock,

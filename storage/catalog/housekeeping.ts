@@ -28,7 +28,7 @@ const SMALL_CHECKPOINTS_MAX = 256
 const TINY_CHECKPOINTS_MAX = 32
 const TINY_BYTES = 4096
 
-export interface HousekeepingOptions {
+export interface HousekeepingOptions extends Pick<CleanerOptions, 'withCodec'> {
   readonly clock: StorageClock
   readonly settings: CatalogSettings
   readonly files: CatalogFiles
@@ -60,6 +60,7 @@ export class Housekeeping {
     this.cleaner = new Cleaner({
       clock,
       settings: settings.cleaner,
+      withCodec: o.withCodec,
       logs,
       highWatermarkOf: log => files.highWatermarkOf(partitionName(log.topicPartition)),
       recorded: {

@@ -1,9 +1,18 @@
 // Compacts one log once. It collects the newest offset of each key in the dirty part of the log. Then it copies each
-// segment without the superseded records, and replaces the segment by the copy. It yields to the event loop between
-// batches, about every 128 KiB or 1,000 records. Every batch is checked before it is used. A damaged batch ends the
-// compaction of this log.
+// segment without the superseded records, and replaces the segment by the copy. It yields to the event loop about
+// every 128 KiB or 1,000 records. Every batch is checked before it is used. A damaged batch ends the compaction of this
+// log.
 import { isFailure } from '../../protocol/failure.ts'
-import { baseOffset, isControl, lastOffset, recordCount, sizeInBytes } from '../../protocol/records/batch.ts'
+import {
+  baseOffset,
+  type Codec,
+  compressionOf,
+  isControl,
+  lastOffset,
+  recordCount,
+  sizeInBytes
+} from '../../protocol/records/batch.ts'
+import { withCodec } from '../../protocol/records/builder.ts'
 import { RecordCursor } from '../../protocol/records/records.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { Log } from '../log/log.ts'
@@ -14,8 +23,17 @@ import { BatchCheck } from '../log/segments/batch-check.ts'
 import { positionsIn } from '../log/segments/scan.ts'
 import type { Segment } from '../log/segments/segment.ts'
 import type { LogState } from '../log/state/state.ts'
+import { QUICK_BYTES } from '../log/write/validate.ts'
 import { abandoned, CleanedSegment, isCutSince } from './cleaned-segment.ts'
-import { type Cleanable, groupSegments, holdsProducerState, type LogView, type SegmentView } from './compaction.ts'
+import {
+  type Cleanable,
+  groupSegments,
+  holdsProducerState,
+  type LogView,
+  type SegmentView,
+  STEP_RECORDS,
+  type Steps
+} from './compaction.ts'
 import type { OffsetMap } from './offset-map.ts'
 import { type FoundBatch, TransactionCompaction } from './transactions.ts'
 
@@ -27,6 +45,8 @@ export interface CleanOptions {
    *  the cleaner's disk throughput is limited. */
   readonly pace: (bytes: number) => Promise<void> | undefined
   readonly isStopped: () => boolean
+  /** `withCodec` for large batches, in another thread. */
+  readonly withCodec?: ((batch: Buffer, codec: Codec) => Promise<Buffer>) | undefined
 }
 
 export interface CleanResult {
@@ -136,7 +156,10 @@ class Round {
       for await (const { buffer, at, aborted } of this.#batchesOf(segment, firstDirtyOffset)) {
         if (lastOffset(buffer, at) < firstDirtyOffset) continue
         if (baseOffset(buffer, at) >= firstUncleanableOffset) break
-        if (aborted === null && !this.#putKeys(buffer, at, firstDirtyOffset)) return
+        if (aborted === null && !isControl(buffer, at)) {
+          const plain = await this.#withCodec(batchAt(buffer, at), 'none')
+          if (!(await this.#run(this.#putKeys(plain, firstDirtyOffset)))) return
+        }
         map.latestOffset = lastOffset(buffer, at)
       }
     }
@@ -147,12 +170,12 @@ class Round {
 
   /** Adds the keys of a batch to the map. Returns false if the map is full. The range to compact then ends before the
    *  first record that did not fit. */
-  #putKeys(buffer: Buffer, at: number, firstDirtyOffset: Offset): boolean {
-    if (isControl(buffer, at)) return true
+  *#putKeys(batch: Buffer, firstDirtyOffset: Offset): Steps<boolean> {
     const { map } = this.#o
-    const cursor = new RecordCursor(buffer, at)
-    const base = baseOffset(buffer, at)
-    while (cursor.next()) {
+    const cursor = new RecordCursor(batch, 0)
+    const base = baseOffset(batch, 0)
+    for (let count = 1; cursor.next(); count++) {
+      if (count % STEP_RECORDS === 0) yield
       const offset = base + cursor.offsetDelta
       if (offset < firstDirtyOffset || cursor.keyLength < 0) continue
       if (!map.put(cursor.key as Buffer, offset)) return false
@@ -205,22 +228,47 @@ class Round {
   async #copy(group: Segment[], cleaned: CleanedSegment): Promise<boolean> {
     let isChanged = group.length > 1
     let last: FoundBatch | undefined
-    const take = (batch: FoundBatch, isLast: boolean): void => {
-      const { buffer, at } = batch
+    const take = async ({ buffer, at, aborted }: FoundBatch, isLast: boolean): Promise<void> => {
+      const original = batchAt(buffer, at)
+      const plain = aborted === null ? await this.#withCodec(original, 'none') : original
       const keepsEmpty = isLast || holdsProducerState(this.#log.producers, buffer, at)
-      const { batch: kept, aborted } = this.#compaction.compact(batch, keepsEmpty)
-      if (aborted !== null) cleaned.segment.noteAborted(aborted)
-      if (kept === null || kept.buffer !== buffer.buffer || kept.byteOffset !== buffer.byteOffset + at) isChanged = true
+      const remains = await this.#run(this.#compaction.compact({ buffer: plain, at: 0, aborted }, keepsEmpty))
+      const { batch } = remains
+      const isSame = batch?.buffer === plain.buffer && batch.byteOffset === plain.byteOffset
+      const kept = isSame ? original : batch && (await this.#withCodec(batch, compressionOf(original, 0)))
+      isChanged ||= !isSame
+      this.#checkCurrent()
+      if (remains.aborted !== null) cleaned.segment.noteAborted(remains.aborted)
       if (kept !== null) cleaned.add(kept)
     }
     for (const segment of group) {
       for await (const batch of this.#batchesOf(segment, segment.baseOffset)) {
-        if (last !== undefined) take(last, false)
+        if (last !== undefined) await take(last, false)
         last = batch
       }
     }
-    if (last !== undefined) take(last, true)
+    if (last !== undefined) await take(last, true)
     return isChanged
+  }
+
+  async #withCodec(batch: Buffer, codec: Codec): Promise<Buffer> {
+    if (compressionOf(batch, 0) === codec || recordCount(batch, 0) === 0) return batch
+    const changed = withCodecQuickly(batch, codec) ?? (await (this.#o.withCodec ?? withCodec)(batch, codec))
+    this.#work += changed.length
+    return changed
+  }
+
+  async #run<T>(steps: Steps<T>): Promise<T> {
+    for (;;) {
+      const step = steps.next()
+      if (step.done) return step.value
+      await this.#o.pace(0)
+      this.#checkCurrent()
+    }
+  }
+
+  #checkCurrent(): void {
+    if (this.#o.isStopped() || this.#isOvertaken) throw abandoned()
   }
 
   /** Yields the verified batches of a segment from `from` or an earlier offset on. Other work can run between two
@@ -237,7 +285,7 @@ class Round {
       const check = new BatchCheck(await trustedStartFor(source, from), rulesOf(this.#log, segment, true))
       for await (const { buffer } of checkedSlices(source, check, { sliceBytes: this.#o.ioBufferBytes })) {
         for (const at of positionsIn(buffer)) {
-          if (this.#o.isStopped() || this.#isOvertaken) throw abandoned()
+          this.#checkCurrent()
           yield { buffer, at, aborted: aborts.of(buffer, at) }
           await this.#pace(sizeInBytes(buffer, at), recordCount(buffer, at))
         }
@@ -262,5 +310,17 @@ class Round {
     const paced = this.#unpaced
     this.#unpaced = this.#work = 0
     return this.#o.pace(paced)
+  }
+}
+
+const batchAt = (buffer: Buffer, at: number): Buffer => buffer.subarray(at, at + sizeInBytes(buffer, at))
+
+/** Null if the records are too large for the event loop. */
+function withCodecQuickly(batch: Buffer, codec: Codec): Buffer | null {
+  try {
+    return batch.length > QUICK_BYTES ? null : withCodec(batch, codec, QUICK_BYTES)
+  } catch (error) {
+    if (isFailure(error, 'ERR_TOO_LARGE')) return null
+    throw error
   }
 }

@@ -5,15 +5,15 @@
 import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
-import { pause } from '../files/pause.ts'
 import { Periodic } from '../files/periodic.ts'
 import { expiryMs, latestMs, type StorageClock } from '../files/storage-clock.ts'
 import type { Log } from '../log/log.ts'
 import { partitionName } from '../log/segments/partition-name.ts'
-import { type CleanResult, cleanLog, viewOf } from './clean-log.ts'
+import { type CleanOptions, type CleanResult, cleanLog, viewOf } from './clean-log.ts'
 import { type Cleanable, cleanableOf } from './compaction.ts'
 import { beingCompacted, isHeld } from './holds.ts'
 import { OffsetMap } from './offset-map.ts'
+import { pacing } from './pacing.ts'
 
 /** The cleaner reads each setting again at every use. Pass getters for settings that may change while the broker
  *  runs. */
@@ -44,6 +44,7 @@ export interface CleanerOptions {
   /** Writes the synced end offsets and recovery points to their checkpoint files. Called before each compaction,
    *  because compaction leaves gaps between offsets, and recovery accepts gaps only below the checkpointed offsets. */
   readonly recordDurable?: () => Promise<void>
+  readonly withCodec?: CleanOptions['withCodec']
   readonly onEvent: (level: 'info' | 'warn' | 'error', event: CleanerEvent, data: object) => void
 }
 
@@ -177,7 +178,8 @@ export class Cleaner {
         map,
         ioBufferBytes: settings.ioBufferBytes,
         nowMs: horizonTime(clock),
-        pace: bytes => this.#pace(bytes),
+        pace: pacing(clock, settings),
+        withCodec: this.#o.withCodec,
         isStopped: () => this.#isStopping || this.#paused.has(log)
       })
       await recorded.record(log, result.endOffset)
@@ -215,14 +217,6 @@ export class Cleaner {
 
   #turn(): Promise<void> {
     return new Promise(resolve => this.#o.clock.endOfTurn(resolve))
-  }
-
-  /** Yields to the event loop after `bytes` were processed. Waits longer if log.cleaner.io.max.bytes.per.second
-   *  requires it. */
-  #pace(bytes: number): Promise<void> {
-    const waitMs = (bytes / this.#o.settings.ioMaxBytesPerSecond) * 1000
-    if (waitMs < 1) return this.#turn()
-    return pause(this.#o.clock, waitMs)
   }
 }
 

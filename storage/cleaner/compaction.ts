@@ -137,6 +137,10 @@ export function groupSegments<S extends SegmentView>(
   return groups
 }
 
+/** Work that yields after every STEP_RECORDS records, so that its caller can let other work run. */
+export type Steps<T> = Generator<void, T, void>
+export const STEP_RECORDS = 1024
+
 export interface CompactionRules {
   readonly map: OffsetMap
   /** -Infinity while the time is in doubt. No delete horizon is then set, and none has passed. */
@@ -168,18 +172,28 @@ export function holdsProducerState(producers: ProducerStates, buffer: Buffer, at
 
 /** Compacts a marker after all batches of its transaction were removed. Like a tombstone, the marker stays until its
  *  delete horizon, because a consumer may have read the records before they were removed. */
-export function compactMarker(buffer: Buffer, at: number, rules: CompactionRules, keepsEmpty: boolean): Buffer | null {
+export function* compactMarker(
+  buffer: Buffer,
+  at: number,
+  rules: CompactionRules,
+  keepsEmpty: boolean
+): Steps<Buffer | null> {
   const hasHorizon = hasDeleteHorizon(buffer, at)
   const isOver = recordCount(buffer, at) === 0 || expire(buffer, at, rules)
   if (isOver) return keepsEmpty ? emptied(buffer, at) : null
   const horizon = rules.nowMs + rules.deleteRetentionMs
   if (hasHorizon || !Number.isSafeInteger(horizon)) return buffer.subarray(at, at + sizeInBytes(buffer, at))
-  return rewritten(buffer, at, new RecordCursor(buffer, at), [true], horizon)
+  return yield* rewritten(buffer, at, new RecordCursor(buffer, at), [true], horizon)
 }
 
 /** Returns what remains of a batch: the original bytes, a smaller batch, or null. With `keepsEmpty`, the header remains
  *  even if no record does. The caller must have checked the batch. */
-export function compactBatch(buffer: Buffer, at: number, rules: CompactionRules, keepsEmpty: boolean): Buffer | null {
+export function* compactBatch(
+  buffer: Buffer,
+  at: number,
+  rules: CompactionRules,
+  keepsEmpty: boolean
+): Steps<Buffer | null> {
   const original = buffer.subarray(at, at + sizeInBytes(buffer, at))
   if (isControl(buffer, at)) return original
   const cursor = new RecordCursor(buffer, at)
@@ -189,6 +203,7 @@ export function compactBatch(buffer: Buffer, at: number, rules: CompactionRules,
   while (cursor.next()) {
     const stays = recordStays(cursor, buffer, at, rules)
     kept.push(stays)
+    if (kept.length % STEP_RECORDS === 0) yield
     if (!stays) continue
     keptCount++
     if (cursor.valueLength < 0) hasTombstone = true
@@ -197,7 +212,7 @@ export function compactBatch(buffer: Buffer, at: number, rules: CompactionRules,
   const horizon = rules.nowMs + rules.deleteRetentionMs
   const setsHorizon = hasTombstone && !hasDeleteHorizon(buffer, at) && Number.isSafeInteger(horizon)
   if (keptCount === kept.length && !setsHorizon) return original
-  return rewritten(buffer, at, cursor, kept, setsHorizon ? horizon : undefined)
+  return yield* rewritten(buffer, at, cursor, kept, setsHorizon ? horizon : undefined)
 }
 
 /** Whether a record stays, as in Kafka's Cleaner.shouldRetainRecord. Records without a key are removed; they can only
@@ -211,13 +226,13 @@ function recordStays(cursor: RecordCursor, buffer: Buffer, at: number, rules: Co
   return cursor.valueLength >= 0 || !expire(buffer, at, rules)
 }
 
-function rewritten(
+function* rewritten(
   buffer: Buffer,
   at: number,
   cursor: RecordCursor,
   kept: readonly boolean[],
   newHorizon: TimestampMs | undefined
-): Buffer {
+): Steps<Buffer> {
   const base = baseTimestamp(buffer, at)
   const newBase = newHorizon ?? base
   const writer = new RecordsWriter(cursor.payload.length)
@@ -232,6 +247,7 @@ function rewritten(
     writer.recordOf(timestamp - newBase, cursor.offsetDelta, body)
     largest = Math.max(largest, timestamp)
     count++
+    if (count % STEP_RECORDS === 0) yield
   }
   const isAppendTime = timestampTypeOf(buffer, at) === 'LogAppendTime'
   return seal(buffer, at, {

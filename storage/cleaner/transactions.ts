@@ -11,7 +11,7 @@ import {
   sizeInBytes
 } from '../../protocol/records/batch.ts'
 import type { AbortedTransaction } from '../log/segments/aborted-index.ts'
-import { type CompactionRules, compactBatch, compactMarker, emptied } from './compaction.ts'
+import { type CompactionRules, compactBatch, compactMarker, emptied, type Steps } from './compaction.ts'
 
 export interface FoundBatch {
   readonly buffer: Buffer
@@ -39,9 +39,10 @@ export class TransactionCompaction {
     this.#rules = rules
   }
 
-  compact({ buffer, at, aborted }: FoundBatch, keepsEmpty: boolean): Remains {
+  *compact({ buffer, at, aborted }: FoundBatch, keepsEmpty: boolean): Steps<Remains> {
     const rules = this.#rules
-    if (!isTransactional(buffer, at)) return { batch: compactBatch(buffer, at, rules, keepsEmpty), aborted: null }
+    if (!isTransactional(buffer, at))
+      return { batch: yield* compactBatch(buffer, at, rules, keepsEmpty), aborted: null }
     const original = buffer.subarray(at, at + sizeInBytes(buffer, at))
     // The last segment may extend beyond the range being compacted. Transactions may still be open there, so batches
     // beyond the range are kept unchanged.
@@ -49,13 +50,13 @@ export class TransactionCompaction {
     if (isControl(buffer, at)) {
       const hasBatches = recordCount(buffer, at) > 0 && this.#withBatches.delete(producerId(buffer, at))
       if (hasBatches || isBeyond) return { batch: original, aborted }
-      const batch = compactMarker(buffer, at, rules, keepsEmpty)
+      const batch = yield* compactMarker(buffer, at, rules, keepsEmpty)
       if (batch === null || recordCount(batch, 0) === 0) this.removedMarkerOffset = baseOffset(buffer, at)
       return { batch, aborted: null }
     }
     this.#withBatches.add(producerId(buffer, at))
     if (isBeyond) return { batch: original, aborted: null }
-    if (aborted === null) return { batch: compactBatch(buffer, at, rules, keepsEmpty), aborted: null }
+    if (aborted === null) return { batch: yield* compactBatch(buffer, at, rules, keepsEmpty), aborted: null }
     return { batch: keepsEmpty ? emptied(buffer, at) : null, aborted: null }
   }
 }

@@ -43,7 +43,10 @@ export type { ReadOptions, ReadResult } from './state/read-result.ts'
 export type { RemoteEnd } from './tiers.ts'
 
 /** The part of the producer state that code outside of storage/ may use. Only appends change the state. */
-type Producers = Pick<ProducerStates, 'size' | 'get' | 'all' | 'unpacked' | 'checkMarker' | 'firstUndecidedOffset'>
+type Producers = Pick<
+  ProducerStates,
+  'size' | 'check' | 'get' | 'all' | 'unpacked' | 'checkMarker' | 'firstUndecidedOffset'
+>
 
 type OffsetListener = (endOffset: Offset) => void
 

@@ -6,10 +6,12 @@
 
 import { EARLIEST, EARLIEST_LOCAL, LATEST, MAX_TIMESTAMP, READ_COMMITTED } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { isFailure } from '../../../protocol/failure.ts'
+import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
+import { Limiter } from '../../../storage/files/limiter.ts'
 import { errorCodeOf } from '../../net/error-code.ts'
+import { hasLeft, type RequestContext } from '../../net/request-context.ts'
 import { whenAcknowledgedIsCommitted } from '../../partitions/acknowledged.ts'
 import { refusalOf } from '../../partitions/epoch-check.ts'
 import { CONSUMER, DEBUGGING_CONSUMER, localReplica } from '../../partitions/local-replica.ts'
@@ -37,6 +39,14 @@ const SINCE_VERSION: Readonly<Record<number, number>> = {
 }
 /** The first version with the error code OFFSET_NOT_AVAILABLE (KIP-207). */
 const NOT_AVAILABLE_SINCE = 5
+const LOOKUPS_AT_ONCE = 32
+
+interface Call {
+  readonly request: Request
+  readonly context: RequestContext
+  /** Spreads the request's lookups by time over several turns. */
+  readonly lookups: Limiter
+}
 
 interface Found {
   readonly timestamp: number
@@ -64,7 +74,8 @@ export const onListOffsets = handler({
     if (request.shareGroupId === '') return { topics: merged(topics) }
     return { topics: merged(topics?.map(each => (check.has('keys', each.name) ? each : withoutKeys(each)))) }
   },
-  handle: async (request, { apiVersion }, services: Needs) => {
+  handle: async (request, context, services: Needs) => {
+    const call = { request, context, lookups: new Limiter(LOOKUPS_AT_ONCE, { clock: services.clock }) }
     const seen = new Map<string, number>()
     for (const { name, partitions } of request.topics) {
       for (const { partitionIndex } of partitions) {
@@ -80,7 +91,7 @@ export const onListOffsets = handler({
             const isTwice = (seen.get(`${name}/${each.partitionIndex}`) ?? 0) > 1
             const answer = isTwice
               ? { errorCode: ErrorCode.INVALID_REQUEST }
-              : await answerOne(request, name, each, apiVersion, services)
+              : await answerOne(call, name, each, services)
             return { partitionIndex: each.partitionIndex, ...answer }
           })
         )
@@ -106,17 +117,18 @@ function distinct(partitions: readonly Asked[]): Asked[] {
   return [...new Map(partitions.map(each => [each.partitionIndex, each])).values()]
 }
 
-async function answerOne(request: Request, topic: string, asked: Asked, version: number, services: Needs) {
+async function answerOne(call: Call, topic: string, asked: Asked, services: Needs) {
+  const { request, context } = call
   const { timestamp, partitionIndex, currentLeaderEpoch } = asked
   const since = SINCE_VERSION[timestamp]
-  if (since !== undefined && version < since) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
+  if (since !== undefined && context.apiVersion < since) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
   if (timestamp < EARLIEST_PENDING_UPLOAD) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
   const leader = services.partitions.locate(topic, null, partitionIndex)
   const located = request.replicaId === DEBUGGING_CONSUMER ? localReplica(leader, partitionIndex, services) : leader
   const errorCode = refusalOf(currentLeaderEpoch, located)
   if (located.partition === null || errorCode !== ErrorCode.NONE) return { errorCode }
   try {
-    const found = await find(located.partition, timestamp, request, version, services)
+    const found = await find(located.partition, timestamp, call, services)
     if (request.shareGroupId === '' || 'errorCode' in found) return found
     return {
       ...found,
@@ -131,8 +143,7 @@ async function answerOne(request: Request, topic: string, asked: Asked, version:
 async function find(
   partition: Partition,
   timestamp: number,
-  request: Request,
-  version: number,
+  { request, context, lookups }: Call,
   services: Needs
 ): Promise<Found | { errorCode: number }> {
   if (timestamp === EARLIEST) return at(partition, partition.logStartOffset)
@@ -142,7 +153,7 @@ async function find(
   const timeoutMs =
     request.timeoutMs > 0 ? request.timeoutMs : services.config.get('remote.list.offsets.request.timeout.ms')
   const deadlineMs = services.clock.monotonicMs() + timeoutMs
-  const knowsCode = version >= NOT_AVAILABLE_SINCE
+  const knowsCode = context.apiVersion >= NOT_AVAILABLE_SINCE
   const notAvailable = { errorCode: knowsCode ? ErrorCode.OFFSET_NOT_AVAILABLE : ErrorCode.LEADER_NOT_AVAILABLE }
   if (isClient(request)) {
     const errorCode = await whenAcknowledgedIsCommitted(partition, services.config.get('request.timeout.ms'), services)
@@ -156,8 +167,14 @@ async function find(
   if (timestamp === LATEST) {
     return mayGoBack ? notAvailable : { ...at(partition, upto), leaderEpoch: partition.leaderEpoch }
   }
-  const lookup = { reads: services.tiering.reads, partition, upto, deadlineMs }
-  const found = await (timestamp === MAX_TIMESTAMP ? maxTimestampOffset(lookup) : offsetForTimestamp(lookup, timestamp))
+  const { leaderEpoch, isLeader } = partition
+  const lookup = { reads: services.tiering.reads, partition, upto, deadlineMs, isAbandoned: () => hasLeft(context) }
+  const found = await lookups.run(() => {
+    // The log may have been truncated or closed since `upto` was read.
+    if (partition.leaderEpoch !== leaderEpoch || partition.isLeader !== isLeader)
+      throw new MoldauError('ERR_NOT_LEADER', `the leader of ${partition} has changed`)
+    return timestamp === MAX_TIMESTAMP ? maxTimestampOffset(lookup) : offsetForTimestamp(lookup, timestamp)
+  })
   return found ?? (mayGoBack ? notAvailable : NOTHING)
 }
 

@@ -17,8 +17,8 @@ import { isInCluster } from '../../kafkajs/clients/surroundings.ts'
 import { appendUnlessCopied } from '../../kafkajs/forwarding/copies.ts'
 import { isPlain, type Write, type WriteResult } from '../../kafkajs/forwarding/writes.ts'
 import { errorCodeOf } from '../../net/error-code.ts'
-import { CONDITIONAL_CLIENT_ID, type RequestContext } from '../../net/request-context.ts'
-import { type AppendValid, appendFromClient, appendNow } from '../../partitions/client-appends.ts'
+import { CONDITIONAL_CLIENT_ID, hasLeft, type RequestContext } from '../../net/request-context.ts'
+import { type AppendValid, appendNow, type Sender } from '../../partitions/client-appends.ts'
 import { appendIfAtEnd } from '../../partitions/conditional-appends.ts'
 import type { Waiter } from '../../partitions/partition/offset-waiters.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
@@ -31,6 +31,7 @@ import { type Check, divide, on } from '../base/check.ts'
 import { endpointOf, type NodeEndpoint } from '../base/endpoints.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
+import { needsSlices, type Position, visitInSlices } from './produce-slices.ts'
 
 /** The parts of the broker that this file uses. */
 type Needs = Pick<
@@ -63,6 +64,9 @@ const ACKS_ALL = -1
  *  timeout only covers replication after the leader's write. In moldau the timeout also covers the leader's own sync,
  *  which may take this long. */
 const LEAST_WAIT_MS = 1_000
+/** No check begins after this share of the timeout. Under overload the oldest batch is always close to its timeout, so
+ *  every check would otherwise end too late. */
+const LATE_SHARE = 0.9
 const BATCH_HEADER_BYTES = 61
 /** The first Produce version that may contain zstd batches. A client that uses an older version might not be able to
  *  read zstd back from the topic (KIP-110). */
@@ -92,14 +96,17 @@ export const onProduce = handler({
   handle: (request, context, services: Needs) => {
     if (request.acks < -1 || request.acks > 1) return refuseAll(request, ErrorCode.INVALID_REQUIRED_ACKS)
     const pending = new Pending(request, context, services)
+    const isSliced = needsSlices(request, context)
     for (let t = 0; t < request.topicData.length; t++) {
       const topic = request.topicData[t]!
       const partitionResponses = new Array<PartitionResponse>(topic.partitionData.length)
       pending.responses[t] = { name: topic.name, topicId: topic.topicId, partitionResponses }
+      if (isSliced) continue
       for (let p = 0; p < partitionResponses.length; p++) {
         partitionResponses[p] = pending.forwardIfRefused(append(topic, topic.partitionData[p]!, pending))
       }
     }
+    if (isSliced) pending.awaitSlices(visitInSlices(request, context, services.clock, at => appendAt(at, pending)))
     return pending.answer()
   }
 })
@@ -131,7 +138,7 @@ async function producePartly(request: RequestOf<typeof produce>, check: ProduceC
 
 /** A Produce request that waits for acknowledgements. The response is sent when all partitions are acknowledged, or
  *  when the request times out. */
-class Pending implements Releasable {
+class Pending implements Releasable, Sender {
   readonly request: Request
   readonly context: KafkajsContext
   readonly services: Needs
@@ -142,6 +149,9 @@ class Pending implements Releasable {
   /** Copies of the batches that can still be forwarded. */
   #kept: Map<PartitionResponse, Write> | null = null
   #remaining = 0
+  #isSliced = false
+  #hasTimedOut = false
+  #lateMs: number | null = null
   #later: Later<Response<typeof produce>> | null = null
   #deadline: Deadline | null = null
 
@@ -152,10 +162,34 @@ class Pending implements Releasable {
     this.services = services
   }
 
+  get connectionId(): number {
+    return this.context.connectionId
+  }
+
+  get arrivedMs(): number {
+    return this.context.arrivedMs ?? this.services.clock.monotonicMs()
+  }
+
+  /** Nobody repeats a batch with acks=0, or one that its forwarder has acknowledged. A stopping broker ends connections of
+   *  kafkajs whose batches it still stores. */
+  get mayBeDropped(): boolean {
+    const { stamp, kafkajs } = this.context
+    return this.request.acks !== 0 && stamp?.patienceMs !== 0 && !stamp?.isAcknowledged && !kafkajs?.isEndedByStop
+  }
+
+  get isGone(): boolean {
+    return this.#hasTimedOut || hasLeft(this.context)
+  }
+
+  get isLate(): boolean {
+    return this.#lateMs !== null && this.services.clock.monotonicMs() >= this.#lateMs
+  }
+
   /** A request that only waits for followers needs its batches no more, because they read them from the log. Those of
    *  kafkajs stay: the leader may move before the followers have them, and they are then forwarded. */
   release(): boolean {
-    if (this.#kept?.size || this.#unappended?.size || !this.#acks.every(each => each.isSynced)) return false
+    if (this.#isSliced || this.#kept?.size || this.#unappended?.size) return false
+    if (!this.#acks.every(each => each.isSynced)) return false
     for (const { partitionData } of this.request.topicData) for (const each of partitionData) each.records = null
     return true
   }
@@ -241,16 +275,38 @@ class Pending implements Releasable {
 
   answer(): Response<typeof produce> | Later<Response<typeof produce>> {
     if (this.#remaining === 0) return this.#response()
-    const { partitions } = this.services
     this.#later = new Later()
     this.#later.releasable = this
-    this.#deadline = partitions.deadlines.add(Math.max(this.request.timeoutMs, LEAST_WAIT_MS), () => {
+    if (!this.#isSliced) this.#setDeadline()
+    return this.#later
+  }
+
+  /** The request is appended over several turns. Its timeout begins after them. */
+  awaitSlices(appended: Promise<void>): void {
+    this.#isSliced = true
+    this.#remaining++
+    const onAppended = (): void => {
+      this.#isSliced = false
+      this.#setDeadline()
+      this.partitionDone()
+    }
+    appended.then(onAppended, error => this.#later?.fail(error))
+  }
+
+  #setDeadline(): void {
+    // With acks=0, a timeout would close the connection, and take batches that are still to be stored out of its account.
+    if (this.request.acks === 0) return
+    const { partitions, clock } = this.services
+    const timeoutMs = Math.max(this.request.timeoutMs, LEAST_WAIT_MS)
+    if (this.#unappended !== null) this.#lateMs = clock.monotonicMs() + timeoutMs * LATE_SHARE
+    this.#deadline = partitions.deadlines.add(timeoutMs, () => {
+      this.#hasTimedOut = true
+      partitions.appends.dropBatchesOf(this)
       for (const each of this.#acks) each.giveUp()
       for (const each of this.#unappended ?? []) fail(each, ErrorCode.REQUEST_TIMED_OUT)
       this.#unappended = null
       this.#end()
     })
-    return this.#later
   }
 
   /** Called when one partition has succeeded or failed. */
@@ -320,6 +376,15 @@ class Acks implements Waiter {
   }
 }
 
+function appendAt({ topicAt, partitionAt }: Position, pending: Pending): void {
+  const topic = pending.request.topicData[topicAt]!
+  const sent = topic.partitionData[partitionAt]!
+  pending.responses[topicAt]!.partitionResponses[partitionAt] =
+    pending.mayBeDropped && pending.isGone
+      ? fail(emptyResponse(sent.index), ErrorCode.REQUEST_TIMED_OUT)
+      : pending.forwardIfRefused(append(topic, sent, pending))
+}
+
 function append(topic: TopicRequest, sent: PartitionRequest, pending: Pending): PartitionResponse {
   const { index, records } = sent
   const { request, context, services } = pending
@@ -342,7 +407,14 @@ function append(topic: TopicRequest, sent: PartitionRequest, pending: Pending): 
   const isUnchecked = partition.log.config.schemaChecks === undefined || partition.clientRules.isStaged
   const check = isUnchecked ? null : services.schemaChecks
   try {
-    const result = appendFromClient(partition, records as Buffer, services.clock, appendValid, check)
+    const result = services.partitions.appends.append({
+      partition,
+      records: records as Buffer,
+      clock: services.clock,
+      sender: pending,
+      append: appendValid,
+      check
+    })
     return result instanceof Promise
       ? pending.appending(response, partition, result)
       : answered(response, result, partition, pending)
@@ -352,9 +424,12 @@ function append(topic: TopicRequest, sent: PartitionRequest, pending: Pending): 
   }
 }
 
-function appendOf(records: Buffer, { copies }: PartitionRequest, { request, context, services }: Pending): AppendValid {
+function appendOf(records: Buffer, { copies }: PartitionRequest, pending: Pending): AppendValid {
+  const { request, context, services } = pending
   if (request.transactionalId !== null && isTransactional(records, 0))
-    return appendInTransaction(request.transactionalId, context.apiVersion, services.verification)
+    return appendInTransaction(request.transactionalId, context.apiVersion, services.verification, (partition, batch) =>
+      services.partitions.appends.appendAfterWait(partition, batch, pending)
+    )
   if (context.clientId === CONDITIONAL_CLIENT_ID) return appendIfAtEnd(records)
   if (context.kafkajs !== undefined && copies.length > 0) return appendUnlessCopied(copies)
   return appendNow

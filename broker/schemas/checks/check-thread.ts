@@ -1,5 +1,6 @@
 // The thread that runs jobs.ts. It starts on first use, and ends when it is idle, stuck or out of memory. It is not the
 // registry's thread, so that a registration delays no batch.
+import { Limiter } from '../../../storage/files/limiter.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import { JobThread, NoResult } from '../../runtime/job-thread.ts'
 import type { Logger } from '../../runtime/logger.ts'
@@ -9,6 +10,8 @@ import { Undecided } from './verdicts.ts'
 const PROGRAM = new URL('./check-worker.js', import.meta.url)
 const IDLE_MS = 60_000
 const STUCK_MS = 15_000
+/** The thread gets a copy of each job, and cannot drop one. With fewer, it would be idle between small batches. */
+const POSTED_MAX = 8
 
 const REASONS: Readonly<Record<NoResult['why'], string>> = {
   'not-started': 'the thread for the checks cannot start',
@@ -18,6 +21,7 @@ const REASONS: Readonly<Record<NoResult['why'], string>> = {
 
 export class CheckThread {
   readonly #thread: JobThread<Job, Results[Job['kind']]>
+  readonly #slots = new Limiter(POSTED_MAX)
 
   constructor(clock: Clock, logger: Logger, heapMb: number) {
     this.#thread = new JobThread({
@@ -32,8 +36,11 @@ export class CheckThread {
   }
 
   /** The whole ArrayBuffer of a batch is copied. Rejects with Undecided. */
-  async run<J extends Job>(job: J): Promise<Results[J['kind']]> {
-    const result = await this.#thread.run(job)
+  async run<J extends Job>(job: J, isWanted = () => true): Promise<Results[J['kind']]> {
+    const result = await this.#slots.run(() => {
+      if (!isWanted()) throw new Undecided('too many batches are waiting for their check')
+      return this.#thread.run(job)
+    })
     if (result instanceof NoResult) throw new Undecided(REASONS[result.why])
     return result as Results[J['kind']]
   }

@@ -16,7 +16,6 @@ import { CheckThread } from './check-thread.ts'
 import type { BatchSchema } from './jobs.ts'
 import { lookUp } from './look-up.ts'
 import { NAMED_MAX, type Named, namedSchemas } from './named-schemas.ts'
-import { ProducerOrder } from './producer-order.ts'
 import { type Fault, invalidRecords, tryAgain, Undecided } from './verdicts.ts'
 
 export interface ChecksOptions {
@@ -37,14 +36,12 @@ export class Checks implements BatchCheck {
   readonly #o: ChecksOptions
   readonly #thread: CheckThread
   readonly #accepted: AcceptedSchemas
-  readonly #order: ProducerOrder
   readonly #loggedMs = new WeakMap<TopicCounts, number>()
 
   constructor(options: ChecksOptions) {
     const { registry, clock, logger } = options
     this.#o = options
     this.#thread = new CheckThread(clock, logger, options.threadHeapMb)
-    this.#order = new ProducerOrder(clock)
     this.#accepted = new AcceptedSchemas(
       wanted => lookUp(wanted, registry.call, source => this.#thread.run({ kind: 'names', source })),
       clock
@@ -57,44 +54,42 @@ export class Checks implements BatchCheck {
   now(partition: Partition, batch: Buffer, decompressed: Buffer | undefined): Refusal | null | 'later' {
     const topic = topicOf(partition)
     if (topic === null) return null
-    if (topic.checks.payloads || this.#order.isEarly(partition, batch)) return 'later'
+    if (topic.checks.payloads) return 'later'
     const named = namedQuickly(topic, batch, decompressed)
     if (named === null || named.length > NAMED_MAX) return 'later'
     for (const { side, schemaId } of named)
       if (schemaId === null || this.#accepted.get(topic, side, schemaId) === undefined) return 'later'
-    this.#order.decided(partition, batch)
     return null
   }
 
-  async later(partition: Partition, batch: Buffer): Promise<Refusal | null> {
+  async later(partition: Partition, batch: Buffer, isWanted: () => boolean): Promise<Refusal | null> {
     const topic = topicOf(partition)
     if (topic === null) return null
-    if (this.#order.isEarly(partition, batch)) return tryAgain('an earlier batch of this producer must be sent again')
     try {
       const maxBytes = partition.log.config.maxDecompressedBatchBytes ?? MAX_DECOMPRESSED_BYTES
-      const faults = await this.#faultsOf(topic, batch, maxBytes)
-      this.#order.decided(partition, batch)
+      const faults = await this.#faultsOf(topic, batch, maxBytes, isWanted)
       if (faults.length === 0) return null
       this.#o.measures.topic(topic.name).schemaRefusedRecords += recordCount(batch, 0)
       return this.#logged(topic.name, invalidRecords(topic.name, faults))
     } catch (error) {
       if (!(error instanceof Undecided)) throw error
-      return this.postponed(partition, batch, error.message)
+      return this.#logged(topic.name, tryAgain(error.message))
     }
-  }
-
-  postponed(partition: Partition, batch: Buffer, reason: string): Refusal {
-    this.#order.awaitRetry(partition, batch)
-    return this.#logged(partition.topicPartition.topic, tryAgain(reason))
   }
 
   close(): void {
     this.#thread.close()
   }
 
-  async #faultsOf(topic: CheckedTopic, batch: Buffer, maxBytes: number): Promise<readonly Fault[]> {
+  async #faultsOf(
+    topic: CheckedTopic,
+    batch: Buffer,
+    maxBytes: number,
+    isWanted: () => boolean
+  ): Promise<readonly Fault[]> {
     const { checks } = topic
-    const named = namedQuickly(topic, batch) ?? (await this.#thread.run({ kind: 'ids', batch, maxBytes, checks }))
+    const named =
+      namedQuickly(topic, batch) ?? (await this.#thread.run({ kind: 'ids', batch, maxBytes, checks }, isWanted))
     const unnamed = named.filter(each => each.schemaId === null)
     if (unnamed.length > 0) return unnamed.map(withoutSchema)
     if (named.length > NAMED_MAX)
@@ -106,13 +101,19 @@ export class Checks implements BatchCheck {
       if (typeof found === 'string') return [{ index, side, problem: found }]
       schemas.push({ side, schemaId, ...found })
     }
-    return checks.payloads && schemas.length > 0 ? this.#payloadFaults(batch, maxBytes, schemas) : []
+    return checks.payloads && schemas.length > 0 ? this.#payloadFaults(batch, maxBytes, schemas, isWanted) : []
   }
 
-  async #payloadFaults(batch: Buffer, maxBytes: number, schemas: readonly BatchSchema[]): Promise<readonly Fault[]> {
+  async #payloadFaults(
+    batch: Buffer,
+    maxBytes: number,
+    schemas: readonly BatchSchema[],
+    isWanted: () => boolean
+  ): Promise<readonly Fault[]> {
     const job = { kind: 'payloads', batch, maxBytes } as const
-    let result = await this.#thread.run({ ...job, schemas: schemas.map(each => ({ ...each, source: null })) })
-    if (result === 'needs-sources') result = await this.#thread.run({ ...job, schemas })
+    const withoutSources = schemas.map(each => ({ ...each, source: null }))
+    let result = await this.#thread.run({ ...job, schemas: withoutSources }, isWanted)
+    if (result === 'needs-sources') result = await this.#thread.run({ ...job, schemas }, isWanted)
     if (typeof result === 'string') throw new Undecided('decoding the batch takes too long; send smaller batches')
     return result
   }

@@ -18,16 +18,12 @@ export class LazyChecks implements BatchCheck {
     return this.#checks === null ? 'later' : this.#checks.now(partition, batch, decompressed)
   }
 
-  async later(partition: Partition, batch: Buffer): Promise<Refusal | null> {
+  async later(partition: Partition, batch: Buffer, isWanted: () => boolean): Promise<Refusal | null> {
     if (this.#checks === null) {
       const { Checks } = await import('./checks.ts')
       this.#checks ??= new Checks(this.#options)
     }
-    return this.#isClosed ? tryAgain('the broker is stopping') : this.#checks.later(partition, batch)
-  }
-
-  postponed(partition: Partition, batch: Buffer, reason: string): Refusal {
-    return this.#checks?.postponed(partition, batch, reason) ?? tryAgain(reason)
+    return this.#isClosed ? tryAgain('the broker is stopping') : this.#checks.later(partition, batch, isWanted)
   }
 
   close(): void {

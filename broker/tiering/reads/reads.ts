@@ -198,13 +198,18 @@ export class RemoteReads {
   }
 
   /** Runs a search in the store. Few run at once, so that a request for many partitions does not delay consumers. Rejects
-   *  with ERR_TIMEOUT at `deadlineMs`. */
-  search<T>(partition: TieredPartition, deadlineMs: number, find: () => Promise<T>): Promise<T> {
+   *  with ERR_TIMEOUT at `deadlineMs`, or if it is abandoned before it begins. */
+  search<T>(
+    partition: TieredPartition,
+    deadlineMs: number,
+    find: () => Promise<T>,
+    isAbandoned = () => false
+  ): Promise<T> {
     const { clock } = this.#parts
     return new Promise((resolve, reject) => {
       const timer = clock.after(deadlineMs - clock.monotonicMs(), () => reject(tooSlow()))
       const inTime = async (): Promise<T> => {
-        if (clock.monotonicMs() >= deadlineMs) throw tooSlow()
+        if (clock.monotonicMs() >= deadlineMs || isAbandoned()) throw tooSlow()
         return await find().catch(error => {
           throw this.#loader.requests.failed(partition, error)
         })

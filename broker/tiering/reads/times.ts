@@ -18,6 +18,8 @@ export interface Lookup {
   readonly upto: Offset
   /** When a lookup that needs the store rejects with ERR_TIMEOUT. */
   readonly deadlineMs: number
+  /** If true before a search begins, the lookup rejects with ERR_TIMEOUT. */
+  readonly isAbandoned?: () => boolean
 }
 
 type Part = RemoteList | RemoteSegment | MappedChunk
@@ -45,6 +47,7 @@ export function maxTimestampOffset(lookup: Lookup): Promise<Found> {
 async function whileUnchanged(lookup: Lookup, find: (search: Search) => Promise<Found>): Promise<Found> {
   const { partition, upto } = lookup
   for (;;) {
+    if (lookup.isAbandoned?.()) throw new MoldauError('ERR_TIMEOUT', 'the client has left')
     const { remote, log } = partition
     const search = new Search(lookup)
     const hasMoved = (): boolean =>
@@ -75,7 +78,7 @@ class Search {
 
   /** Null without a request if no part of the remote log reaches `timestamp`. */
   async inStore(timestamp: TimestampMs, find: (parts: readonly Part[]) => Promise<Found>): Promise<Found> {
-    const { reads, partition, deadlineMs } = this.#lookup
+    const { reads, partition, deadlineMs, isAbandoned } = this.#lookup
     if (this.from >= this.upto) return null
     if (partition.remote.endOffset < this.upto)
       throw new MoldauError(
@@ -83,7 +86,7 @@ class Search {
         `this broker does not know all remote segments of ${partition.log.name} yet`
       )
     const parts = this.#candidates(rangesOf(partition.remote), timestamp)
-    return parts.length === 0 ? null : await reads.search(partition, deadlineMs, () => find(parts))
+    return parts.length === 0 ? null : await reads.search(partition, deadlineMs, () => find(parts), isAbandoned)
   }
 
   async first(parts: readonly Part[], timestamp: TimestampMs): Promise<Found> {

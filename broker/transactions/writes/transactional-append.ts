@@ -27,7 +27,8 @@ const TEMPORARY: ReadonlySet<number> = new Set([
 export function appendInTransaction(
   transactionalId: string,
   apiVersion: number,
-  verification: Verification
+  verification: Verification,
+  appendAfterWait: typeof appendNow
 ): AppendValid {
   const verifyOnly = apiVersion < ADDS_SINCE
   return (partition, batch) => {
@@ -37,16 +38,14 @@ export function appendInTransaction(
       producerEpoch: producerEpoch(batch, 0),
       verifyOnly
     }
-    const finish = (errorCode: number, bytes: Buffer): AppendResult =>
-      errorCode === ErrorCode.NONE ? appendNow(partition, bytes) : refusal(errorCode, apiVersion)
     const known = verification.check(partition, writer)
-    if (known !== null) return finish(known, batch)
+    if (known !== null) return known === ErrorCode.NONE ? appendNow(partition, batch) : refusal(known, apiVersion)
     // Copy the batch, because the request's memory is reused after its handler has returned.
     const copy = Buffer.from(batch)
     return new Promise((resolve, reject) => {
       verification.verify(partition, writer, baseSequence(copy, 0), errorCode => {
         try {
-          resolve(finish(errorCode, copy))
+          resolve(errorCode === ErrorCode.NONE ? appendAfterWait(partition, copy) : refusal(errorCode, apiVersion))
         } catch (error) {
           reject(error)
         }

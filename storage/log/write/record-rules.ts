@@ -80,7 +80,8 @@ export function checkRecords(
     const count = recordCount(batch, 0)
     const codec = compressionOf(batch, 0)
     const target = targetCodec(batch, config)
-    if (target !== codec && target !== 'none' && batch.length * COMPRESSION_COST > quickBytes) return 'long-work'
+    const quickLimit = target !== codec && target !== 'none' ? quickBytes / COMPRESSION_COST : quickBytes
+    if (quickLimit < quickBytes && batch.length > quickLimit) return 'long-work'
     const maxBytes = Math.min(quickBytes, limitBytes)
     const cursor = codec === 'none' ? null : new RecordCursor(batch, 0, { maxBytes, isBorrowed: true })
     if (codec === 'zstd') checkZstdWindows(batch.subarray(BATCH_HEADER_BYTES))
@@ -93,7 +94,7 @@ export function checkRecords(
         ? { kind: 'checked', batch, maxTimestamp: largest, decompressed: cursor.payload }
         : { kind: 'checked', batch, maxTimestamp: largest }
     }
-    if (batch.length > quickBytes) return 'long-work'
+    if ((cursor?.payload ?? batch).length > quickLimit) return 'long-work'
     return checkEach(cursor ?? new RecordCursor(batch, 0), batch, config, nowMs)
   } catch (error) {
     if (!isBadBatch(error)) throw error

@@ -39,7 +39,7 @@ import type { TimestampMs } from '../../../protocol/types.ts'
 import type { LogConfig } from '../segments/config.ts'
 import { type Checked, checkRecords, needsRecords, type RecordError, type Refusal, refuse } from './record-rules.ts'
 
-export type { RecordError, Refusal }
+export { type RecordError, type Refusal, refuse }
 
 /** `validateQuickly` gives up on a batch that decompresses to more than this, so as not to block the event loop.
  *  Decompressing this many bytes takes 1 to 3 ms with any codec. */

@@ -2,10 +2,11 @@
 // within a partition is kept.
 
 import { test } from 'tap'
-import { appendFromClient } from '../../../broker/partitions/client-appends.ts'
+import { appendNow } from '../../../broker/partitions/client-appends.ts'
 import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
+import { hasRightCrc, timestampTypeOf } from '../../../protocol/records/batch.ts'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import { shows } from '../../harness/shows.ts'
@@ -28,7 +29,7 @@ const to = (topic: string, records: Buffer, acks = -1) => ({
 
 test("a producer's large and small batches are appended in order", async t => {
   const world = await worldOf(t)
-  await world.create('a')
+  await world.create('a', { 'message.timestamp.type': 'LogAppendTime' })
   const client = await world.connect()
   const sizes = [10, 5 * MIB, 20, 8 * MIB, 30]
   const sent = sizes.map((size, index) => {
@@ -44,15 +45,17 @@ test("a producer's large and small batches are appended in order", async t => {
   const { records } = await world.fetch('a', 1, { partitionMaxBytes: 1 })
   const [record] = decodeRecords(records as Buffer, 0)
   t.equal(record?.value?.length, 5 * MIB, 'the large record is stored unchanged')
+  t.strictSame([timestampTypeOf(records as Buffer, 0), hasRightCrc(records as Buffer, 0)], ['LogAppendTime', true])
 })
 
 test('a large batch does not delay other partitions', async t => {
   const world = await worldOf(t)
   for (const topic of ['a', 'b']) await world.create(topic)
   const [a, b] = ['a', 'b'].map(topic => world.broker.services.partitions.locate(topic, null, 0).partition!)
+  const sent = { clock: world.clock, sender: null, append: appendNow, check: null }
   const appends = [
-    appendFromClient(a!, batchOf(world, 5 * MIB), world.clock),
-    appendFromClient(b!, batchOf(world, 10), world.clock)
+    world.broker.services.partitions.appends.append({ ...sent, partition: a!, records: batchOf(world, 5 * MIB) }),
+    world.broker.services.partitions.appends.append({ ...sent, partition: b!, records: batchOf(world, 10) })
   ]
   t.strictSame([a!.logEndOffset, b!.logEndOffset], [0, 1])
   await Promise.all(appends)

@@ -1,6 +1,8 @@
 // Compaction of one log. The first tests compare the result with a simple model, for every codec. Others simulate a
 // crash after every single disk operation, and changes of the log during the compaction.
 import { type Test, test } from 'tap'
+import { withCodecInThread } from '../../../broker/partitions/validation-thread.ts'
+import { keepingAlive } from '../../../broker/runtime/clock.ts'
 import * as batch from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { cleanLog, viewOf } from '../../../storage/cleaner/clean-log.ts'
@@ -66,6 +68,35 @@ test('after compaction the log has the records that a simple model expects, with
       )
     }
   }
+})
+
+test('a large batch is compacted in steps, and another thread decompresses and compresses it', async t => {
+  const clock = new RealTurnsClock(START)
+  const log = await openLog(new MemoryFiles(), clock)
+  const value = 'x'.repeat(400)
+  const written = Array.from({ length: 4096 }, (_, offset) => ({ offset, key: String(offset % 4000), value }))
+  const records = written.map(({ key }) => ({ timestamp: START, key: Buffer.from(key), value: Buffer.from(value) }))
+  log.appendAsFollower(buildBatch({ compression: 'gzip', partitionLeaderEpoch: 0, records }), 0)
+  const active = fill(log, 1, 1)
+  await settle(log)
+  const codecs: batch.Codec[] = []
+  let pauses = 0
+  await cleanLog(log, cleanableOf(viewOf(log, log.logEndOffset), 0, log.config, START), {
+    map: new OffsetMap(2 ** 20, 0.9),
+    ioBufferBytes: 1024,
+    nowMs: START,
+    isStopped: () => false,
+    pace: async () => {
+      pauses++
+    },
+    withCodec: (bytes, codec) => {
+      codecs.push(codec)
+      return keepingAlive(withCodecInThread(bytes, codec, clock))
+    }
+  })
+  t.strictSame(codecs, ['none', 'none', 'gzip'])
+  t.equal(pauses, 13)
+  t.ok(JSON.stringify((await contents(log)).records) === JSON.stringify([...written.slice(96), ...active]))
 })
 
 test('random sequences of appends and compactions retain the newest record of each key', async t => {

@@ -5,17 +5,12 @@ import { test } from 'tap'
 import * as batch from '../../../protocol/records/batch.ts'
 import { type BatchDraft, buildBatch } from '../../../protocol/records/builder.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
-import {
-  cleanableOf,
-  compactBatch,
-  groupSegments,
-  holdsProducerState,
-  type LogView
-} from '../../../storage/cleaner/compaction.ts'
+import { cleanableOf, groupSegments, holdsProducerState, type LogView } from '../../../storage/cleaner/compaction.ts'
 import { OffsetMap } from '../../../storage/cleaner/offset-map.ts'
 import { ProducerStates } from '../../../storage/log/producers/producers.ts'
 import { shows } from '../../harness/shows.ts'
 import { sampleConfig } from '../sample-config.ts'
+import { compactBatch } from './steps.ts'
 
 const NOW = 1700000000000
 const key = (n: number | string): Buffer => Buffer.from(`k${n}`)

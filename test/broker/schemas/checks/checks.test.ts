@@ -221,7 +221,7 @@ test('a broker', async t => {
     const inOrder = (schemaId: number, baseSequence: number) =>
       verdict('outage', [note(schemaId)], { producerId: 7001, producerEpoch: 0, baseSequence })
     t.match(await inOrder(second, 0), /^NOT_ENOUGH_REPLICAS .* no leader$/)
-    t.match(await inOrder(id, 1), /^NOT_ENOUGH_REPLICAS .* an earlier batch/)
+    t.match(await inOrder(id, 1), /^NOT_ENOUGH_REPLICAS an earlier batch/)
     replaceRegistry(call)
     t.strictSame([await inOrder(second, 0), await inOrder(id, 1)], ['accepted', 'accepted'])
   })

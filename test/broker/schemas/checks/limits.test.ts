@@ -1,13 +1,9 @@
-// The limits on the batches that wait for a check, and on the thread that decodes payloads.
+// The limits on the thread that decodes payloads.
 import { test } from 'tap'
-import { loadConfig } from '../../../../broker/config/config.ts'
-import { appendFromClient, type BatchCheck, CHECKED_BYTES_MAX } from '../../../../broker/partitions/client-appends.ts'
-import type { Partition } from '../../../../broker/partitions/partition/partition.ts'
 import { systemClock } from '../../../../broker/runtime/clock.ts'
 import { createLogger } from '../../../../broker/runtime/logger.ts'
 import { CheckThread } from '../../../../broker/schemas/checks/check-thread.ts'
 import { BATCH_MS, type Job, Jobs } from '../../../../broker/schemas/checks/jobs.ts'
-import { tryAgain } from '../../../../broker/schemas/checks/verdicts.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
 import { withId } from '../../../../protocol/schema-formats/base/wire.ts'
 import { RealTurnsClock } from '../../../harness/clock.ts'
@@ -19,23 +15,6 @@ function payloadJob(number: number, text: string | null): Job {
   const schemas = [{ side: 'value' as const, schemaId: 1, number, source }]
   return { kind: 'payloads', batch: batchOf(withId(1, Buffer.of(2))), maxBytes: 1000, schemas }
 }
-
-test('only so many bytes wait for their check, and there is room again afterwards', async t => {
-  const partition = { isLeader: true, log: { config: loadConfig({}).config.logConfig() } } as Partition
-  const batch = batchOf(Buffer.alloc(1_000_000))
-  const check: BatchCheck = {
-    now: () => 'later',
-    later: async () => tryAgain('checked'),
-    postponed: () => tryAgain('full')
-  }
-  const fitting = Math.floor(CHECKED_BYTES_MAX / batch.length)
-  for (const round of ['first', 'second']) {
-    const results = Array.from({ length: fitting + 1 }, () =>
-      appendFromClient(partition, batch, systemClock, undefined, check)
-    )
-    t.strictSame(await Promise.all(results), [...Array(fitting).fill(tryAgain('checked')), tryAgain('full')], round)
-  }
-})
 
 test('parsed schemas are kept up to a limit, and a batch has a time limit', async t => {
   const jobs = new Jobs(systemClock)
@@ -60,4 +39,9 @@ test('a thread that fails or is stuck decides nothing, and the next job starts a
   await t.rejects(stuck, { name: 'Undecided' })
   await t.rejects(thread.run({ kind: 'payloads', batch: Buffer.of(), maxBytes: 0, schemas: [] }), { name: 'Undecided' })
   t.strictSame(await thread.run(payloadJob(1, '"int"')), [])
+  let isWanted = true
+  const jobs = Array.from({ length: 10 }, () => thread.run(payloadJob(1, null), () => isWanted))
+  isWanted = false
+  const dropped = (await Promise.allSettled(jobs)).filter(each => each.status === 'rejected')
+  t.equal(dropped.length, 2, 'jobs that the thread does not have yet are dropped')
 })
