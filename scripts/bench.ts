@@ -28,6 +28,7 @@ import {
   runningAt,
   type Subject
 } from './bench/subjects/subject.ts'
+import { benchTurns } from './bench/turns/command.ts'
 import { downloadProgram } from './kafka/downloads.ts'
 import { findKafka, KAFKA_PREREQUISITES } from './kafka/launcher.ts'
 
@@ -38,6 +39,7 @@ if (process.argv[2] === 'cluster' || process.argv[2] === 'goals') {
 
 if (process.argv[2] === 'headline') process.exit(await benchHeadline(process.argv.slice(3)))
 if (process.argv[2] === 'clients') process.exit(await benchClients(process.argv.slice(3)))
+if (process.argv[2] === 'turns') process.exit(await benchTurns(process.argv.slice(3)))
 if (process.argv[2] === 'deploy') process.exit(await benchDeploy(process.argv.slice(3)))
 if (process.argv[2] === 'overload') process.exit(await benchOverload(process.argv.slice(3)))
 if (process.argv[2] === 'queues') process.exit(await benchQueues(process.argv.slice(3)))
@@ -76,6 +78,7 @@ npm run bench -- profile ROW [options]  record a CPU profile and count system ca
 npm run bench -- headline [options]     measure the README's table, and draw its chart; see headline --help
 npm run bench -- cluster [options]      measure three brokers; see cluster --help
 npm run bench -- clients [options]      compare moldau/kafkajs with other Node.js clients; see clients --help
+npm run bench -- turns [options]        measure the longest turns of the event loop; see turns --help
 npm run bench -- deploy [options]       measure the pauses in a rolling deploy of consumers; see deploy --help
 npm run bench -- overload [options]     measure three brokers with more load than they can handle; see overload --help
 npm run bench -- queues [options]       measure moldau/queue with order, delays and retries; see queues --help

@@ -1,0 +1,86 @@
+// `npm run bench -- turns`: the longest turn of the event loop during requests that take much work.
+import { join, resolve } from 'node:path'
+import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
+import { layOutAnywhere } from '../../../clients/launch/processes/layout.ts'
+import { pause } from '../../../clients/pause.ts'
+import { ClusterAdmin } from '../client/preparation.ts'
+import { numberOf, progress, valuesOf } from '../command.ts'
+import { lookAtTurns, turnMs } from '../load/turns.ts'
+import { OWN_PROGRAM } from '../subjects/cluster.ts'
+import { atWorst, freshDirectory } from '../subjects/launch.ts'
+import { DEFAULT_DIRECTORY } from '../subjects/subject.ts'
+import { linesOf } from '../table.ts'
+import { runSteps } from './steps.ts'
+
+const OPTIONS = {
+  brokers: { type: 'string', default: '3' },
+  partitions: { type: 'string', default: '2000' },
+  build: { type: 'string' },
+  markdown: { type: 'boolean', default: false },
+  help: { type: 'boolean', short: 'h', default: false }
+} as const
+
+const HELP = `npm run bench -- turns [options]
+
+  --brokers N           broker 1 leads all partitions, and the others follow (3)
+  --partitions N        partitions of the large topic (2000)
+  --build DIR           the build of moldau to measure (default: the build that contains this script)
+  --markdown            print Markdown instead of a table
+
+The brokers are new, so their code is not optimized yet. Each figure is the upper bound, in milliseconds of CPU time, of
+the highest bucket of moldau_loop_turn_cpu_seconds that a step has reached.`
+
+/** For the work that follows a response. */
+const SETTLE_MS = 1500
+const PAUSE_MS = 500
+
+/** Returns the exit status. */
+export async function benchTurns(args: string[]): Promise<number> {
+  const values = valuesOf(args, OPTIONS)
+  if (values.help) {
+    console.log(HELP)
+    return 0
+  }
+  const brokers = numberOf(values, 'brokers', 1)
+  const partitions = numberOf(values, 'partitions', 1)
+  const directory = freshDirectory(DEFAULT_DIRECTORY)
+  const set = ['log.cleaner.backoff.ms=500', 'moldau.disk.shared=true']
+  const nodes = await layOutAnywhere({ directory, brokers, set, withConsole: true })
+  const cleaned = new Set<number>()
+  const cluster = new LocalCluster({
+    nodes,
+    command: [process.execPath, values.build ? join(resolve(values.build), 'bin', 'moldau.cjs') : OWN_PROGRAM],
+    onLine: (nodeId, line) => {
+      if (line.includes('"log-cleaned"')) cleaned.add(nodeId)
+    },
+    onFailed: (nodeId, reason) => console.error(`node ${nodeId} ended by itself: ${reason}`)
+  })
+  const kill = () => Promise.all(cluster.processes.map(each => each.kill()))
+  atWorst(() => void kill())
+  await cluster.start()
+  await pause(SETTLE_MS)
+  const look = () => Promise.all(nodes.map(each => lookAtTurns(`http://localhost:${each.consolePort}/metrics`)))
+  const body: string[][] = []
+  const measure = async (name: string, work: () => Promise<unknown>): Promise<void> => {
+    progress(name)
+    // The second reading includes the turns of the first, which may have loaded code.
+    const before = await look().then(look)
+    await work()
+    await pause(SETTLE_MS)
+    body.push([name, ...(await look()).map((after, at) => String(turnMs(before[at]!, after, 1)))])
+  }
+  const pauseFollower = async (): Promise<void> => {
+    if (brokers < 3) return
+    cluster.process(brokers).pause()
+    await pause(PAUSE_MS)
+    cluster.process(brokers).resume()
+  }
+  const admin = await ClusterAdmin.open(`${nodes[0]!.host}:${nodes[0]!.port}`)
+  await runSteps({ admin, brokerIds: nodes.map(each => each.nodeId), partitions, cleaned, measure, pauseFollower })
+  admin.close()
+  await kill()
+  console.log(
+    ['', ...linesOf(['step', ...nodes.map(each => `broker ${each.nodeId}`)], body, values.markdown)].join('\n')
+  )
+  return 0
+}
