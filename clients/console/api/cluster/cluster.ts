@@ -1,9 +1,11 @@
 // The cluster as one caller sees it: connections with the rights of that caller, and all data that was read through
 // these connections. On a broker without security, all pages share a single instance.
+
 import { isDeepStrictEqual } from 'node:util'
 import { consoleClientFor } from '../../../../broker/audit/console-client.ts'
 import { type Address, type Network, nodeNetwork } from '../../../../broker/net/network.ts'
 import type { Caller } from '../../../../broker/net/request-context.ts'
+import { DOCTOR_CLIENT_ID } from '../../../../protocol/constants.ts'
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import { clusterState } from '../../../admin/checks/cluster-state.ts'
 import { diskFindings, diskForecasts } from '../../../admin/checks/disks.ts'
@@ -78,9 +80,11 @@ export class ClusterAccess {
   readonly replays = new Replays()
   readonly moves = new MoveRuns()
   readonly lags = new Lags()
-  readonly changing = new ChangingClients(address => this.#connect(address))
+  readonly changing = new ChangingClients(address => this.#connect(consoleClientFor(address)))
   readonly nodes = new Surveys(
     () => this.#shared(),
+    // With this client id, a survey also reaches a broker that is at its connection limit.
+    () => this.#connect(DOCTOR_CLIENT_ID),
     () => {
       this.changed()
       this.disks.forget()
@@ -164,7 +168,7 @@ export class ClusterAccess {
 
   #shared(): Promise<Remote> {
     if (this.#remote !== null) return this.#remote
-    const connecting = this.#connect(null)
+    const connecting = this.#connect(consoleClientFor(null))
     this.#remote = connecting
     connecting.catch(() => {
       if (this.#remote === connecting) this.#remote = null
@@ -177,11 +181,11 @@ export class ClusterAccess {
     return this.nodes.reader()
   }
 
-  async #connect(userAddress: string | null): Promise<Remote> {
+  async #connect(clientId: string): Promise<Remote> {
     if (this.#isClosed) throw new MoldauError('ERR_CLOSED', 'the console has closed the connections of this caller')
     return await Remote.connect({
       addresses: [this.options.address],
-      clientId: consoleClientFor(userAddress),
+      clientId,
       network: await networkFor(this.#security),
       requestTimeoutMs: REQUEST_TIMEOUT_MS,
       apiTimeoutMs: API_TIMEOUT_MS

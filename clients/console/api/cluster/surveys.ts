@@ -11,15 +11,17 @@ const SHORTEST_WAIT_MS = 300
 
 export class Surveys {
   readonly #remote: () => Promise<Remote>
+  readonly #connect: () => Promise<Remote>
   readonly #onChange: () => void
   /** A survey spends its time waiting, so a long one is no reason to keep it longer. */
   readonly #cached = new Cached(KEEP_MS, () => this.#survey(), 0)
   #reader: { readonly key: string; readonly remote: Promise<Remote> } | null = null
   #conditions: string | null = null
 
-  /** `onChange` is called when the condition of a node has changed. */
-  constructor(remote: () => Promise<Remote>, onChange: () => void) {
+  /** `connect` opens the client of one survey. `onChange` is called when the condition of a node has changed. */
+  constructor(remote: () => Promise<Remote>, connect: () => Promise<Remote>, onChange: () => void) {
     this.#remote = remote
+    this.#connect = connect
     this.#onChange = onChange
   }
 
@@ -73,7 +75,7 @@ export class Surveys {
 
   async #survey(): Promise<Diagnosis> {
     // A new connection, because the shared one may be held up by a request that waits for a controller.
-    const remote = await (await this.#remote()).another()
+    const remote = await this.#connect()
     const found = await diagnose(remote).finally(() => remote.close())
     const conditions = JSON.stringify([found.nodes, found.hasController, found.causes.length])
     if (this.#conditions !== null && conditions !== this.#conditions) this.#onChange()
