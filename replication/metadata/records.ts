@@ -28,6 +28,16 @@ export function recordAt<T extends MetadataType>(
   return decodeMetadataRecord(encodeMetadataRecord({ type, version, record: draft } as MetadataDraft))
 }
 
+/** Equals `recordAt`. Version 2 stores every field, so the thousands of records of a new topic need not be encoded twice. */
+export function partitionRecordAt(
+  metadataVersion: number,
+  record: Required<DraftOfType<'PartitionRecord'>>
+): MetadataRecord {
+  const type = 'PartitionRecord'
+  const version = versionOf(metadataVersion, type)
+  return version === 2 ? ({ type, version, record } as MetadataRecord) : recordAt(metadataVersion, type, record)
+}
+
 function versionOf(level: number, type: MetadataType): number {
   switch (type) {
     case 'RegisterBrokerRecord':

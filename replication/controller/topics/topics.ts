@@ -15,7 +15,7 @@ import type { MetadataImage } from '../../metadata/image.ts'
 import { MIRROR_RESOURCE, readOnlyMessage, topicResource, writingMirrorOf } from '../../metadata/mirror-state.ts'
 import { ownSettingRefusal } from '../../metadata/own-features.ts'
 import { type Partition, recordFieldsOf, type Topic } from '../../metadata/partition.ts'
-import type { MetadataRecord } from '../../metadata/records.ts'
+import { type MetadataRecord, partitionRecordAt } from '../../metadata/records.ts'
 import { combinedVoters } from '../activation.ts'
 import { schemaChecksRefusal } from '../configs/schema-checks.ts'
 import {
@@ -133,7 +133,7 @@ function createOne(
     records.push(make('ConfigRecord', { resourceType: ResourceType.TOPIC, resourceName: topic.name, name, value }))
   }
   for (const [id, partition] of withFirstElr(image, configs, partitions, rules).entries()) {
-    records.push(make('PartitionRecord', recordFieldsOf(topicId, id, partition)))
+    records.push(partitionRecordAt(image.metadataVersion, recordFieldsOf(topicId, id, partition)))
   }
   const replicationFactor = partitions[0]!.replicas.length
   const created = { name: topic.name, topicId, partitionCount: partitions.length, replicationFactor, configs, ...DONE }
