@@ -23,6 +23,7 @@ image:
   pullSecrets: []
 
 # Half of the memory limit is the heap. The broker derives its caches and its limits on clients from both.
+# The smallest supported limit is 512Mi.
 resources:
   requests: { cpu: 250m, memory: 1Gi }
   limits: { memory: 1Gi }
