@@ -353,6 +353,7 @@ function closeSchemas({ services }: Running): Promise<void> {
 async function leave(listeners: Listeners, running: Running): Promise<void> {
   const { controller, groups, transactions, shares, shareState, partitions, registration } = running
   const { kafkajs } = running.services
+  listeners.admission.isStopping = true
   kafkajs.stopBegins()
   partitions.beginHandOver()
   if (running.services.tiering.access.isNamed) await running.services.backup.takeCutBeforeStop()

@@ -26,7 +26,7 @@ import { answerIn, envelopeOf } from '../net/envelopes.ts'
 import { errorCodeOf } from '../net/error-code.ts'
 import type { Network } from '../net/network.ts'
 import { PeerLink } from '../net/peers.ts'
-import type { RequestContext } from '../net/request-context.ts'
+import { hasLeft, type RequestContext } from '../net/request-context.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Controller } from './controller.ts'
 import type { ControllerChannel, OnCreation } from './controller-channel.ts'
@@ -200,7 +200,7 @@ export class Channel implements ControllerChannel {
     const send = (link: PeerLink, limitMs: number) =>
       counted(link.send(envelope, 0, envelopeOf(frame, context), limitMs))
     const response = await this.#retry(
-      { name: envelope.name, lane: 'clients', timeoutMs, attemptMs: timeoutMs, signal: context.signal },
+      { name: envelope.name, lane: 'clients', timeoutMs, attemptMs: timeoutMs, context },
       send,
       () => counted(local())
     )
@@ -260,7 +260,7 @@ export class Channel implements ControllerChannel {
 
   /** Retries a request until a controller has responded, the timeout is reached, or its client has left. */
   async #retry<R, L>(
-    limits: Readonly<{ name: string; lane: Lane; timeoutMs: number; attemptMs: number; signal?: AbortSignal }>,
+    limits: Readonly<{ name: string; lane: Lane; timeoutMs: number; attemptMs: number; context?: RequestContext }>,
     send: (link: PeerLink, limitMs: number) => Promise<R>,
     local: () => Promise<L>
   ): Promise<R | L> {
@@ -268,7 +268,8 @@ export class Channel implements ControllerChannel {
     const deadlineMs = clock.monotonicMs() + limits.timeoutMs
     for (let isRetry = false; ; isRetry = true) {
       if (this.#isClosed) throw new MoldauError('ERR_CLOSED', 'this broker is stopping')
-      if (isRetry && limits.signal?.aborted) throw new MoldauError('ERR_TIMEOUT', 'the connection is closing')
+      if (isRetry && limits.context && hasLeft(limits.context))
+        throw new MoldauError('ERR_TIMEOUT', 'the client has left')
       const change = this.#nextChange()
       const asked = this.#leaderId
       try {

@@ -85,7 +85,7 @@ export class Dispatch {
     const elements = elementsMax - body.elementsLeft
     const chosen = health.isolation === 'none' || listener === 'controller' ? found : whileIsolated(found, connection)
     const answer = this.#answer(chosen, header, request, frame, connection, listener, meteredSinceMs)
-    if (elements <= UNCOUNTED_ELEMENTS || connection.isOfNode) return answer
+    if (elements <= UNCOUNTED_ELEMENTS || listener === 'controller' || connection.isOfNode) return answer
     return whileWaiting(answer, () => waitingRequests.add(connection, elements))
   }
 

@@ -14,7 +14,7 @@ export interface ConnectionLimits {
 export interface Applicant {
   readonly address: string
   readonly listenerName: string
-  /** 'claimed' is an operator, or a node that has not authenticated yet. */
+  /** 'claimed' is an operator, a forwarder, or a node that has not authenticated yet. */
   standing: 'unknown' | 'claimed' | 'node'
   close(): void
 }
@@ -22,12 +22,15 @@ export interface Applicant {
 /** A node has about ten connections to each other node. */
 const RESERVE_MAX = 512
 const RESERVE_SHARE = 1 / 8
+/** Apache Kafka and older releases are recognised only after a TLS handshake, which is wasted on a client. */
+const UNKNOWN_HANDSHAKES_PER_SECOND = 10
 const REFUSALS_QUIET_MS = 10_000
 const RECENT_MS = 60_000
 
 export class Admission {
   /** Since the start. */
   refusedCount = 0
+  isStopping = false
   readonly #limits: ConnectionLimits
   readonly #clock: Pick<Clock, 'monotonicMs'>
   readonly #logger: Pick<Logger, 'warn'>
@@ -38,6 +41,7 @@ export class Admission {
   readonly #perListener = new Map<string, number>()
   readonly #perAddress = new Map<string, number>()
   #outgoing = 0
+  #handshakes = { second: -1, count: 0 }
   #logged = { limit: '', atMs: Number.NEGATIVE_INFINITY, refusedCount: 0 }
 
   constructor(limits: ConnectionLimits, clock: Pick<Clock, 'monotonicMs'>, logger: Pick<Logger, 'warn'>) {
@@ -60,8 +64,7 @@ export class Admission {
       this.#count(applicant, 1)
       return
     }
-    const isFull = this.#reserve.size >= this.#reserveMax
-    const replaced = isFull ? (this.#oldest('unknown') ?? this.#oldest('claimed') ?? applicant) : null
+    const replaced = this.#replacedBy(applicant)
     this.#reserve.set(applicant, limit)
     if (replaced !== null) this.expel(replaced)
   }
@@ -84,9 +87,18 @@ export class Admission {
     this.#tellRefused(applicant.address, limit)
   }
 
-  /** Counts a socket that this broker opens for a client. Returns false if clients have no descriptor left. */
+  /** Called before a TLS handshake. May close the connection. */
+  limitHandshake(applicant: Applicant): void {
+    if (applicant.standing !== 'unknown' || !this.isInReserve(applicant)) return
+    const second = Math.floor(this.#clock.monotonicMs() / 1000)
+    if (second !== this.#handshakes.second) this.#handshakes = { second, count: 0 }
+    if (++this.#handshakes.count > UNKNOWN_HANDSHAKES_PER_SECOND) this.expel(applicant)
+  }
+
+  /** Counts a socket that this broker opens for an established client. Such sockets may take the descriptors of half of the
+   *  reserve, and any number during a shutdown. Returns false if none is left. */
   takeOutgoing(): boolean {
-    if (!this.#hasDescriptor) return false
+    if (!this.isStopping && this.#freeDescriptors + this.#reserveMax / 2 <= 0) return false
     this.#outgoing++
     return true
   }
@@ -95,22 +107,29 @@ export class Admission {
     this.#outgoing--
   }
 
-  get #hasDescriptor(): boolean {
-    return this.#withinLimits.size + this.#outgoing < this.#limits.maxSockets - this.#reserveMax
+  get #freeDescriptors(): number {
+    return this.#limits.maxSockets - this.#reserveMax - this.#withinLimits.size - this.#outgoing
   }
 
   #exceededBy({ address, listenerName: name }: Applicant): string | null {
     const limits = this.#limits
     if (this.#withinLimits.size >= limits.maxConnections()) return 'max.connections'
     if ((this.#perListener.get(name) ?? 0) >= limits.maxConnections(name)) return `max.connections of ${name}`
-    if (!this.#hasDescriptor) return 'open files (ulimit -n)'
+    if (this.#freeDescriptors <= 0) return 'open files (ulimit -n)'
     if ((this.#perAddress.get(address) ?? 0) >= limits.maxConnectionsPerIp(address)) return 'max.connections.per.ip'
     return null
   }
 
-  #oldest(standing: Applicant['standing']): Applicant | undefined {
-    for (const each of this.#reserve.keys()) if (each.standing === standing) return each
-    return undefined
+  /** The connection to close for one that enters the reserve, which may be that one itself. */
+  #replacedBy(applicant: Applicant): Applicant | null {
+    // With overrides, a limit of 0 is how an operator allows only certain addresses.
+    if (this.#limits.maxConnectionsPerIp(applicant.address) === 0) return applicant
+    if (this.#reserve.size < this.#reserveMax + Math.min(0, this.#freeDescriptors)) return null
+    // The larger group gives way, so that a new node has time for its first request.
+    const all = [...this.#reserve.keys()]
+    const unknown = all.filter(each => each.standing === 'unknown')
+    const claimed = all.filter(each => each.standing === 'claimed')
+    return (claimed.length > unknown.length ? claimed : unknown)[0] ?? applicant
   }
 
   #count({ address, listenerName }: Applicant, change: 1 | -1): void {

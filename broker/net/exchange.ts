@@ -20,6 +20,8 @@ export class LinkCounts {
 export interface ExchangeOptions {
   readonly counts?: LinkCounts | undefined
   readonly clientId: string | null
+  /** For the first request, by which the peer recognises a role (roles.ts). */
+  readonly firstClientId?: string | undefined
   /** The maximum size of a response. */
   readonly maxResponseBytes: number
   readonly login?: Login | undefined
@@ -99,18 +101,18 @@ export class Exchange {
   /** Sends one request and returns its response. With `holds`, the response is in pooled memory, and valid until
    *  `holds` is released. Without `holds`, the response stays valid. */
   async send<A extends Api>(api: A, version: number, request: RequestDraft<A>, holds?: Holds): Promise<ResponseOf<A>> {
-    const parts = encodeRequest(api, version, this.#correlate(), this.#o.clientId, request)
+    const parts = this.#encode(api, version, request)
     return decodeResponse(api, version, await this.exchange(parts, holds)).body
   }
 
   /** Like `send`, but without a promise and without decoding. Throws if the request cannot be encoded. */
   ask<A extends Api>(api: A, version: number, request: RequestDraft<A>, asker: Asker): void {
-    this.#askLoggedIn(encodeRequest(api, version, this.#correlate(), this.#o.clientId, request), asker)
+    this.#askLoggedIn(this.#encode(api, version, request), asker)
   }
 
   /** Sends a request that gets no response: Produce with acks=0. */
   sendOneWay<A extends Api>(api: A, version: number, request: RequestDraft<A>): void {
-    this.write(encodeRequest(api, version, this.#correlate(), this.#o.clientId, request))
+    this.write(this.#encode(api, version, request))
   }
 
   /** Sends an encoded frame and returns the response frame without its size field. The first buffer must contain the
@@ -150,7 +152,7 @@ export class Exchange {
   #logIn(login: Login): void {
     this.#afterLogin = []
     const send: Send = async (api, version, request) => {
-      const parts = encodeRequest(api, version, this.#correlate(), this.#o.clientId, request)
+      const parts = this.#encode(api, version, request)
       const frame = new Promise<Buffer>((resolve, reject) => this.#ask(parts, { holds: undefined, resolve, reject }))
       return decodeResponse(api, version, await frame).body
     }
@@ -211,10 +213,11 @@ export class Exchange {
     this.abandon(new MoldauError('ERR_DISCONNECTED', 'the broker closed the connection'))
   }
 
-  #correlate(): number {
+  #encode<A extends Api>(api: A, version: number, request: RequestDraft<A>): Buffer[] {
+    const { clientId, firstClientId = clientId } = this.#o
     const correlationId = this.#nextCorrelationId
     this.#nextCorrelationId = (correlationId + 1) & 0x7fffffff
-    return correlationId
+    return encodeRequest(api, version, correlationId, correlationId === 0 ? firstClientId : clientId, request)
   }
 
   #receive(chunk: Buffer): void {

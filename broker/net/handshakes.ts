@@ -76,7 +76,7 @@ export class Handshakes {
   #serve(): void {
     for (const each of this.#waiting) if (each.stream.destroyed) each.resolve()
     const open = this.#waiting.filter(each => !each.stream.destroyed)
-    const first = open.find(each => each.hasPriority) ?? open[0]
+    const first = open.findLast(each => each.hasPriority) ?? open[0]
     const isDue = first && (first.hasPriority || this.#clock.monotonicMs() - first.sinceMs >= PATIENT_MS)
     const served = [isDue ? first : open.at(-2), open.at(-1)]
     this.#waiting = open.filter(each => !served.includes(each))

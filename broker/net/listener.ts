@@ -70,14 +70,19 @@ export interface ListenerOptions {
   readonly logger: Logger
   readonly onFrame: OnFrame
   /** Applies the quotas for new connections. If the result is false, the connection is closed. */
-  readonly admit?: (address: string, listenerName: string, hasLeft: () => boolean) => boolean | Promise<boolean>
+  readonly admit?: (
+    address: string,
+    listenerName: string,
+    hasLeft: () => boolean,
+    isInReserve: boolean
+  ) => boolean | Promise<boolean>
   readonly mayHaveRole?: (caller: Caller, role: Role) => boolean
 }
 
 const BACKLOG = 1024
 /** How long requests in progress and unread responses may delay shutdown. */
 const DRAIN_MS = 1500
-/** How long a connection in the reserve may take for its first request. */
+/** How long a connection in the reserve may take to claim a role. */
 const SILENT_MS = 2000
 
 export class Listeners {
@@ -105,7 +110,8 @@ export class Listeners {
     this.#quiet = new QuietPeriods(clock)
     this.#bursts = new AcceptBursts(clock)
     this.#handshakes = new Handshakes(clock, this.#bursts)
-    this.#turns = { client: turnLimits(clock, this.#bursts), node: turnLimits(clock), operator: turnLimits(clock) }
+    const client = turnLimits(clock, this.#bursts)
+    this.#turns = { client, forwarder: client, node: turnLimits(clock), operator: turnLimits(clock) }
   }
 
   get connections(): ReadonlySet<Connection> {
@@ -185,9 +191,21 @@ export class Listeners {
     stream.on('error', () => {}).once('close', () => this.#forget(accepted))
     this.admission.add(accepted)
     if (stream.destroyed) return
-    const isAdmitted = this.#options.admit?.(address, endpoint.name, () => stream.destroyed) ?? true
+    const isInReserve = this.admission.isInReserve(accepted)
+    if (isInReserve) this.#expelIfSilent(accepted)
+    const isAdmitted = this.#options.admit?.(address, endpoint.name, () => stream.destroyed, isInReserve) ?? true
     if (isAdmitted === true && endpoint.protocol === 'PLAINTEXT') this.#open(accepted)
     else this.#admit(accepted, isAdmitted).catch(error => this.#refuse(accepted, error))
+  }
+
+  #expelIfSilent(accepted: Accepted): void {
+    const { clock } = this.#options
+    const judge = (): void => {
+      if (accepted.standing === 'unknown') this.admission.expel(accepted)
+    }
+    // After a long turn, timers run before the requests that have arrived meanwhile are read.
+    const timer = clock.after(SILENT_MS, () => clock.endOfTurn(judge))
+    accepted.stream.once('close', () => timer.cancel())
   }
 
   async #admit(accepted: Accepted, isAdmitted: boolean | Promise<boolean>): Promise<void> {
@@ -209,6 +227,7 @@ export class Listeners {
     const hello = await firstBytes.clientHello()
     if (hello === null) return
     if (hello.includes(PRIORITY_PROTOCOL)) accepted.standing = 'claimed'
+    this.admission.limitHandshake(accepted)
     await this.#handshakes.turn(stream, accepted.standing === 'claimed')
     const encrypted = stream.destroyed ? null : await acceptTls(stream, firstBytes.take(), tls.current())
     if (encrypted === null || encrypted.stream.destroyed) return
@@ -229,17 +248,12 @@ export class Listeners {
     const next = endpoint.sasl?.guard(onFrame, loggedIn, error => this.#tellUnauthenticated(accepted, error)) ?? onFrame
     const identified: OnFrame = frame => {
       if (claimed !== undefined) return next(frame, connection)
-      claimed = endpoint.controller ? 'node' : claimedRole(frame)
+      claimed = claimedRole(frame, endpoint.controller === true)
       accepted.standing = 'claimed'
       // The few requests of a login must not wait behind clients either.
       connection.setRole(claimed)
       if (endpoint.sasl === undefined || claimed === 'client') this.#confirmRole(accepted, connection, claimed)
       return stream.destroyed ? null : next(frame, connection)
-    }
-    // After a long turn, timers run before the requests that have arrived meanwhile are read.
-    if (this.admission.isInReserve(accepted)) {
-      const timer = clock.after(SILENT_MS, () => clock.endOfTurn(() => claimed ?? this.admission.expel(accepted)))
-      stream.once('close', () => timer.cancel())
     }
     const connection = new Connection(stream, {
       id: this.#nextId++,

@@ -22,6 +22,7 @@ export interface PeerLinkOptions {
   readonly network: Pick<Network, 'connect' | 'loginAt' | 'names'>
   readonly clock: Clock
   readonly clientId: string
+  readonly firstClientId?: string | undefined
   /** Returns the peer's current address, or null if it is unknown. Called for each new connection. */
   readonly address: () => Address | null
   /** Time limit for a response, including connecting. */
@@ -238,6 +239,7 @@ export class PeerLink {
     const stream = this.#o.network.connect(address.host, address.port)
     const exchange = new Exchange(stream, {
       clientId: this.#o.clientId,
+      firstClientId: this.#o.firstClientId,
       maxResponseBytes: MAX_RESPONSE_BYTES,
       counts: this.#o.counts,
       login: this.#o.network.loginAt?.(address),

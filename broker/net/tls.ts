@@ -192,6 +192,11 @@ export function isTlsRefusal(error: unknown): boolean {
   return /^(ERR_SSL_|ERR_TLS_|EPROTO$|UNABLE_TO_|INVALID_(CA|PURPOSE))|CERT/.test(systemCode(error) ?? '')
 }
 
+/** A proxy that terminates TLS may refuse PRIORITY_PROTOCOL. */
+export function refusesPriority(error: unknown): boolean {
+  return error instanceof Error && error.message.includes('no application protocol')
+}
+
 /** Returns the human-readable part of an OpenSSL error. The full message also has addresses and source file names. */
 export function tlsReason(error: Error): string {
   return (error as { reason?: string }).reason ?? /SSL routines:[^:]*:([^:]+)/.exec(error.message)?.[1] ?? error.message

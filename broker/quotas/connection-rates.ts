@@ -33,6 +33,7 @@ interface Waiter {
 interface Queue {
   readonly listener: string
   readonly rate: SampledRate
+  readonly brokerRate: SampledRate
   /** The connections that wait to be accepted. Only the first connection has been counted in the rates. */
   readonly waiting: Waiter[]
 }
@@ -55,12 +56,13 @@ export class ConnectionRates {
     return [...this.#queues.values()].reduce((sum, { waiting }) => sum + waiting.length, this.#refusals)
   }
 
-  admit(address: string, listener: string, hasLeft = () => false): boolean | Promise<boolean> {
+  /** Connections in the reserve (net/admission.ts) have rates of their own, so that they delay no admitted client. */
+  admit(address: string, listener: string, hasLeft = () => false, isInReserve = false): boolean | Promise<boolean> {
     // Check the per-address limit first, so that connections refused by that limit do not count against the broker's
     // limit.
     const refusalMs = this.#chargeAddress(address, listener)
     if (refusalMs > 0) return this.#refuseAfter(refusalMs)
-    const queue = this.#queueOf(listener)
+    const queue = this.#queueOf(listener, isInReserve)
     if (queue.waiting.length === 0 && !this.#delayNext(queue)) return true
     if (queue.waiting.length < WAITING_MAX) return new Promise(decide => queue.waiting.push({ decide, hasLeft }))
     this.#o.counts.add(CREATION_RATE, 0, { listener })
@@ -92,11 +94,13 @@ export class ConnectionRates {
     })
   }
 
-  #queueOf(listener: string): Queue {
-    let queue = this.#queues.get(listener)
+  #queueOf(listener: string, isInReserve: boolean): Queue {
+    const key = `${listener} ${isInReserve}`
+    let queue = this.#queues.get(key)
     if (queue === undefined) {
-      queue = { listener, rate: new SampledRate(this.#o.window), waiting: [] }
-      this.#queues.set(listener, queue)
+      const brokerRate = isInReserve ? new SampledRate(this.#o.window) : this.#ofBroker
+      queue = { listener, brokerRate, rate: new SampledRate(this.#o.window), waiting: [] }
+      this.#queues.set(key, queue)
     }
     return queue
   }
@@ -105,7 +109,7 @@ export class ConnectionRates {
   #delayNext(queue: Queue): boolean {
     const { brokerLimit, listenerLimit, clock, counts } = this.#o
     const { listener, rate, waiting } = queue
-    const ofBroker = this.#charge(this.#ofBroker, brokerLimit(listener))
+    const ofBroker = this.#charge(queue.brokerRate, brokerLimit(listener))
     const delayMs = Math.max(ofBroker, this.#charge(rate, listenerLimit(listener)))
     if (delayMs === 0) return false
     counts.add(CREATION_RATE, delayMs, { listener })

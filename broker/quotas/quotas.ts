@@ -81,8 +81,13 @@ export class Quotas {
   }
 
   /** Whether a new connection is accepted. Returns a promise if the connection has to wait. */
-  admit(address: string, listenerName: string, hasLeft?: () => boolean): boolean | Promise<boolean> {
-    return this.#connections.admit(address, listenerName, hasLeft)
+  admit(
+    address: string,
+    listenerName: string,
+    hasLeft?: () => boolean,
+    isInReserve?: boolean
+  ): boolean | Promise<boolean> {
+    return this.#connections.admit(address, listenerName, hasLeft, isInReserve)
   }
 
   /** Adds `amount` to the client's usage, and returns the client's throttle time. */

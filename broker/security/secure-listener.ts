@@ -8,6 +8,7 @@ import { checkBuiltIn, failSetting } from '../config/security-properties.ts'
 import type { Endpoint, SaslEndpoint } from '../net/listener.ts'
 import { SMALL_FRAME_BYTES } from '../net/memory/budget.ts'
 import type { Network } from '../net/network.ts'
+import { refusesPriority } from '../net/tls.ts'
 import { QuietPeriods } from '../runtime/quiet-periods.ts'
 import { subjectOf } from './certificates/distinguished-name.ts'
 import { type Credentials, credentialsOf, securedNetwork } from './client-network.ts'
@@ -36,6 +37,7 @@ export class SecureListener {
   #credentials: Credentials | null = null
   #lastRefusal: string | null = null
   #refusedChanges = 0
+  #asksForPriority = true
 
   constructor(listener: Listener, parts: SaslParts & TlsParts) {
     this.listener = listener
@@ -120,7 +122,7 @@ export class SecureListener {
    * The network for connections to other nodes. A refused login counts as a lost connection, so that callers retry: the
    * other node may be waiting for a restart with new settings.
    */
-  outgoing(plain: Network, asksForPriority: boolean): Network {
+  outgoing(plain: Network): Network {
     const { files, clock, logger } = this.#o
     const { tls } = this
     const quiet = new QuietPeriods(clock)
@@ -130,12 +132,17 @@ export class SecureListener {
     }
     const onRefused = (cause: MoldauError): MoldauError => {
       const reason = cause.message
-      if (quiet.mayLog(reason)) logger.error({ listener: this.listener.name, reason }, 'peer-login-failed')
+      if (refusesPriority(cause)) this.#asksForPriority = false
+      else if (quiet.mayLog(reason)) logger.error({ listener: this.listener.name, reason }, 'peer-login-failed')
       return new MoldauError('ERR_DISCONNECTED', reason, { cause })
     }
     return securedNetwork(
       plain,
-      { tls: tls && (() => ({ ...tls.current, asksForPriority })), credentials: this.sasl && credentials, onRefused },
+      {
+        tls: tls && (() => ({ ...tls.current, asksForPriority: this.#asksForPriority })),
+        credentials: this.sasl && credentials,
+        onRefused
+      },
       clock
     )
   }

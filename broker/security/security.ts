@@ -115,8 +115,8 @@ export class Security {
   }
 
   /** The network for connections to the listener with this name on other nodes. */
-  networkFor(listenerName: string, user: 'node' | 'clients' = 'node'): Network {
-    return this.#listeners.get(listenerName)?.outgoing(this.#o.network, user === 'node') ?? this.#o.network
+  networkFor(listenerName: string): Network {
+    return this.#listeners.get(listenerName)?.outgoing(this.#o.network) ?? this.#o.network
   }
 
   /** The settings of a client that logs in as this broker. Throws ERR_CONFIG. */

@@ -170,8 +170,7 @@ export async function assemble(
   const identity = { incarnationId, endpoints: advertised(config, bound), controllerEndPoints }
   const registration: Registration = registrationOf(o, base, identity)
   const copies = copiesOf(o, parts, () => registration.brokerEpoch)
-  const forClients = security.networkFor(config.interBrokerListener, 'clients')
-  const services = withKafkajs(servicesOf(o, { ...parts, ...copies }, bound), forClients, files, stalls)
+  const services = withKafkajs(servicesOf(o, { ...parts, ...copies }, bound), toBrokers, files, stalls)
   return { ...parts, services, registration }
 }
 

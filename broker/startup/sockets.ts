@@ -80,7 +80,7 @@ export function openListeners(
     budget,
     onFrame: (frame, connection) =>
       (controllers.has(connection.listenerName) ? gates.controller : gates.broker).onFrame(frame, connection),
-    admit: (address, listenerName, hasLeft) => services()?.quotas.admit(address, listenerName, hasLeft) ?? true,
+    admit: (...connection) => services()?.quotas.admit(...connection) ?? true,
     mayHaveRole(caller, role) {
       const authorizer = services()?.authorizer
       return authorizer === undefined || mayHaveRole(authorizer, caller, role)

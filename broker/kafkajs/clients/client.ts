@@ -12,6 +12,7 @@ import { addressOfBroker } from '../../controller/links.ts'
 import type { Connection } from '../../net/connection.ts'
 import { PeerLink } from '../../net/peers.ts'
 import type { RequestContext } from '../../net/request-context.ts'
+import { FORWARDER_CLIENT_ID } from '../../net/roles.ts'
 import { isExpired } from './order-rules.ts'
 import { Rejoins } from './rejoins.ts'
 import type { Stamps } from './stamps.ts'
@@ -201,6 +202,7 @@ export class Client {
       network,
       clock,
       clientId: this.clientId,
+      firstClientId: knowsKafkajs(this.broker, brokerId) ? FORWARDER_CLIENT_ID : undefined,
       address: () => addressOfBroker(brokerId, this.broker),
       timeoutMs: () => RESPONSE_MS,
       checksIdle: true,

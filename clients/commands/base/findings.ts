@@ -1,6 +1,7 @@
 // What `moldau doctor` and `moldau cluster` share: how long they wait for a node, and how they print findings.
 import type { Command } from 'commander'
 import colors from 'picocolors'
+import { refusesPriority } from '../../../broker/net/tls.ts'
 import { DOCTOR_CLIENT_ID } from '../../../protocol/constants.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { hasExpired, RENEWAL_ADVICE } from '../../admin/checks/expiry.ts'
@@ -40,11 +41,6 @@ export async function withImpatientRemote<T>(
   return await withRemote(flags, run, { ...limits, clientId: DOCTOR_CLIENT_ID })
     .catch(error => (refusesPriority(error) ? withRemote(flags, run, limits) : Promise.reject(error)))
     .catch(withAdvice)
-}
-
-/** A proxy that terminates TLS may refuse an application protocol that it does not know. */
-function refusesPriority(error: unknown): boolean {
-  return isFailure(error) && error.message.includes('no application protocol')
 }
 
 function withAdvice(error: unknown): never {

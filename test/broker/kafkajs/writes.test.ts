@@ -256,3 +256,16 @@ test('without the workarounds, kafkajs is refused like any client', async t => {
   await brokers.create('orders', SPREAD)
   t.strictSame(await write(await brokers.open(2), 'orders', 'a'), NOT_LEADER)
 })
+
+test('a write is forwarded to a leader that is at its connection limit', async t => {
+  const brokers = await Brokers.start(t)
+  await brokers.create('full', [[2, 3, 1]])
+  const connection = await brokers.open(1)
+  const configEntries = [{ name: 'max.connections', value: '0' }]
+  await brokers.cluster
+    .kafka()
+    .admin()
+    .alterConfigs({ validateOnly: false, resources: [{ type: 4, name: '2', configEntries }] })
+  await until(() => brokers.services(2).config.get('max.connections') === 0, 'the limit')
+  t.strictSame(await write(connection, 'full', 'a'), [ErrorCode.NONE, 0])
+})

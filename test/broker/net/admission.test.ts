@@ -1,13 +1,16 @@
 // Clients cannot use up the connections and the time that nodes and operators need.
 import { once } from 'node:events'
+import type { AddressInfo } from 'node:net'
+import { createServer } from 'node:tls'
 import { test } from 'tap'
 import { Admission, type Applicant } from '../../../broker/net/admission.ts'
 import { FirstBytes } from '../../../broker/net/first-bytes.ts'
 import { type ByteStream, nodeNetwork } from '../../../broker/net/network.ts'
-import { systemClock } from '../../../broker/runtime/clock.ts'
+import { claimedRole, FORWARDER_CLIENT_ID } from '../../../broker/net/roles.ts'
 import { connect } from '../../../clients/connection.ts'
 import { DOCTOR_CLIENT_ID } from '../../../protocol/constants.ts'
 import { encodeRequest } from '../../../protocol/frame.ts'
+import { ping } from '../../../protocol/health.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { until } from '../../harness/waiting.ts'
 import { keyStoreOf, networkOf, ofBroker, PLAIN_MODULE, secureWorld, TRUST } from '../security/login-fixture.ts'
@@ -17,8 +20,12 @@ const FOLLOWER = 'broker-2-fetcher-1'
 
 /** With 14 descriptors for clients, and a reserve of 2. */
 function admissionOf(maxConnections: number) {
-  const limits = { maxConnections: () => maxConnections, maxConnectionsPerIp: () => 100, maxSockets: 16 }
-  const admission = new Admission(limits, systemClock, { warn() {} })
+  const limits = {
+    maxConnections: () => maxConnections,
+    maxConnectionsPerIp: (address: string) => (address === 'blocked' ? 0 : 100),
+    maxSockets: 16
+  }
+  const admission = new Admission(limits, { monotonicMs: () => 0 }, { warn() {} })
   const closed: string[] = []
   const add = (name: string, standing: Applicant['standing'] = 'unknown'): Applicant => {
     const applicant = { address: name, listenerName: 'A', standing, close: () => closed.push(name) }
@@ -43,12 +50,38 @@ test('a full reserve closes unknown peers first, and never a node or a client wi
   t.notOk(admission.isInReserve(add('next client')))
 })
 
-test('the sockets that a broker opens for clients leave the reserve free', async t => {
+test('the sockets that a broker opens for clients leave half of the reserve free, except in a shutdown', async t => {
   const { admission, closed, add } = admissionOf(100)
-  t.equal(Array.from({ length: 20 }, () => admission.takeOutgoing()).filter(Boolean).length, 14)
+  t.equal(Array.from({ length: 20 }, () => admission.takeOutgoing()).filter(Boolean).length, 15)
   t.strictSame([admission.isInReserve(add('node', 'node')), closed], [true, []])
-  admission.giveOutgoing()
+  admission.isStopping = true
+  t.ok(admission.takeOutgoing())
+  for (let count = 0; count < 3; count++) admission.giveOutgoing()
   t.notOk(admission.isInReserve(add('client')))
+})
+
+test('an address with a limit of 0 does not enter the reserve', async t => {
+  const { closed, add } = admissionOf(0)
+  add('blocked', 'claimed')
+  t.strictSame(closed, ['blocked'])
+})
+
+test('only a few unknown peers in the reserve get a TLS handshake', async t => {
+  const { admission, closed, add } = admissionOf(0)
+  for (let index = 0; index < 12; index++) {
+    const applicant = add(String(index), index < 11 ? 'unknown' : 'claimed')
+    admission.limitHandshake(applicant)
+    admission.remove(applicant)
+  }
+  t.strictSame(closed, ['10'])
+})
+
+test('only the client ids of nodes claim their role', async t => {
+  const roleOf = (isController: boolean) => (clientId: string) =>
+    claimedRole(Buffer.concat(encodeRequest(ping, 0, 0, clientId, {})).subarray(4), isController)
+  t.strictSame(['probe', '7', FOLLOWER].map(roleOf(false)), ['operator', 'client', 'node'])
+  t.strictSame(['quorum-1', 'broker-1-session', 'raft-client-1', '1'].map(roleOf(true)), Array(4).fill('node'))
+  t.equal(roleOf(true)('adminclient-1'), 'operator')
 })
 
 for (const protocol of ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']) {
@@ -74,12 +107,27 @@ for (const protocol of ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']) {
         return false
       }
     }
-    for (const each of [FOLLOWER, 'broker-2-txn-marker-sender', DOCTOR_CLIENT_ID]) t.ok(await isServed(each), each)
+    for (const each of [FOLLOWER, 'broker-2-txn-marker-sender', FORWARDER_CLIENT_ID, DOCTOR_CLIENT_ID])
+      t.ok(await isServed(each), each)
     for (const each of ['kafkajs', 'moldau', 'broker-2-shop']) t.notOk(await isServed(each), each)
     if (protocol.startsWith('SASL'))
       for (const each of [FOLLOWER, DOCTOR_CLIENT_ID]) t.notOk(await isServed(each, 'shop'))
   })
 }
+
+test('a node stops asking for priority if a TLS proxy refuses that', async t => {
+  const world = await secureWorld(t, 'SSL', { ...keyStoreOf(ofBroker), ...TRUST })
+  const upstream = await open(world.portOf('PLAINTEXT'))
+  const proxy = createServer({ key: ofBroker.key, cert: ofBroker.certificate, ALPNProtocols: ['h2'] }, socket =>
+    socket.pipe(upstream).pipe(socket)
+  )
+  t.teardown(() => void proxy.close())
+  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  const network = world.broker.services.security.networkFor('SECURE')
+  const attempt = () => connect('127.0.0.1', (proxy.address() as AddressInfo).port, { network })
+  await t.rejects(attempt(), /no application protocol/)
+  await (await attempt()).close()
+})
 
 test('the requests of a node do not wait behind those of clients', async t => {
   const order: boolean[] = []

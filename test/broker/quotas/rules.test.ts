@@ -175,6 +175,12 @@ test('a waiting connection whose client has left does not use up the connection 
   t.strictSame(await Promise.all(waiting), [false, false, true])
 })
 
+test('connections in the reserve are limited by a rate of their own', async t => {
+  const { rates, admit } = ratesOf({ broker: 1 })
+  for (let count = 0; count < 20; count++) void rates.admit('192.0.2.2', 'CLIENTS', () => false, true)
+  t.strictSame([rates.waiting, admit(1)], [10, [true]])
+})
+
 test("connections above the per-IP rate are refused, and do not count against the broker's rate", async t => {
   const { clock, rates, admit } = ratesOf({ address: 1, broker: 2 })
   t.strictSame(admit(10), Array(10).fill(true))
