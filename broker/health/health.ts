@@ -299,10 +299,11 @@ export class Health {
       const isOnThisMachine = this.clusterClock.sharesMachine(brokerId)
       return { waitMs, isRefused, hasFencedThisBroker: fencedAtOffset > metadata.endOffset, isOnThisMachine }
     }
+    const [fastestMs = 0] = this.links.map(each => each.medianMs).sort((a, b) => a - b)
     const contacts = {
       peers: this.#liveOthers().map(contactOf),
       controllerWaitMs: stalls.awakeMs() - this.#heardMs,
-      pauseMs: Math.max(this.#peak.at(clock.monotonicMs()), ...this.links.map(each => each.medianMs))
+      pauseMs: Math.max(this.#peak.at(clock.monotonicMs()), fastestMs)
     }
     return isIsolated(contacts, Math.max(progressMs, sessionMs))
   }

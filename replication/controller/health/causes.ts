@@ -73,9 +73,7 @@ export function findCauses(brokers: readonly Observed[], timeoutMs: number): Map
   for (const broker of heard) if (hangs(broker, broker.report?.disk.waitMs ?? 0)) note(broker, 'disk-hangs')
   const waiting = links.filter(each => each.waitMs >= timeoutMs / 2)
   for (const [broker, own] of blame(waiting, brokers, isSilent)) {
-    const unheardMs = broker.overdueMs + (broker.report?.intervalMs ?? timeoutMs)
-    const hasStopped = isSilent(broker) && unheardMs >= HANG_FACTOR * workDelayMs(broker, links, heard)
-    if (!own.some(each => hangs(broker, each.waitMs) && (hasStopped || outlastsWork(each)))) continue
+    if (!own.some(each => hangs(broker, each.waitMs) && (isSilent(broker) || outlastsWork(each)))) continue
     const reachesAll = own.every(each => each.from !== broker.brokerId)
     const isReached = links.some(each => each.brokerId === broker.brokerId && each.waitMs < timeoutMs / 4)
     if (isSilent(broker)) note(broker, isReached ? 'cut-off' : 'silent', own)

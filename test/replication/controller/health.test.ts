@@ -108,16 +108,10 @@ test('a busy broker is slow only if another one uses more CPU time, and gets it 
   t.equal(seen({ ...atLimit, isDegraded: true }, {}), '2 slow 1,3', 'still slow without leaderships')
 })
 
-test('the long turns of a busy broker are neither silence nor a slow disk', async t => {
+test('the long turns of a busy broker are no slow disk, and do not hide a freeze', async t => {
   const busy = { busy: 1000, cpu: 200 }
-  const silentFor = (waitMs: number, own: Seen): string => {
-    const waiting = { links: { 2: { waitMs } } }
-    return causesAmong(waiting, { ...own, overdueMs: waitMs }, waiting).join()
-  }
-  t.equal(silentFor(1500, { ...busy, peakMs: 800 }), '')
-  t.equal(silentFor(3200, { ...busy, peakMs: 800 }), '2 silent 1,3')
-  t.equal(silentFor(1500, { ...busy, peakMs: 300 }), '2 silent 1,3', 'its turns were short')
-  t.equal(silentFor(1500, { peakMs: 800 }), '2 silent 1,3', 'its pauses were not work')
+  const waiting = { links: { 2: { waitMs: 1500 } } }
+  t.strictSame(causesAmong(waiting, { ...busy, peakMs: 800, overdueMs: 1500 }, waiting), ['2 silent 1,3'])
   t.strictSame(causesAmong({}, { ...busy, disk: slow(200), links: { 1: slow(60) } }, {}), [])
   t.strictSame(causesAmong({}, { ...busy, disk: slow(200) }, {}), ['2 disk-slow'])
   t.strictSame(causesAmong({}, { ...busy, disk: HANGS }, {}), ['2 disk-hangs'])
