@@ -49,6 +49,8 @@ export interface Sender {
   readonly isGone: boolean
   /** True if work that begins now would probably end after the timeout. */
   readonly isLate: boolean
+  /** Counts work of a later turn against the client's quota. */
+  metered<T>(work: () => T): T
 }
 
 export interface ClientBatch {
@@ -206,7 +208,7 @@ export class ClientAppends {
     const { partition, sender } = waiting
     return this.#budget.run(() => {
       if (!this.#keeps(waiting, sender?.isGone)) return done(DROPPED)
-      if (partition.isLeader) return work()
+      if (partition.isLeader) return sender === null ? work() : sender.metered(work)
       throw new MoldauError('ERR_NOT_LEADER', `this broker is no longer the leader of ${partition}`)
     })
   }

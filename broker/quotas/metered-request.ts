@@ -19,6 +19,8 @@ export interface MeteredContext extends RequestContext {
    * contain no records.
    */
   isOverQuota?: () => boolean
+  /** Set for a Produce request. */
+  meter?: Pick<MeteredRequest, 'resume'>
 }
 
 export class MeteredRequest {
@@ -55,6 +57,7 @@ export class MeteredRequest {
   arrived(request: object, bytes: number, sinceMs: number): void {
     this.#workingSinceMs = sinceMs
     if (this.#api.key !== produce.key) return
+    this.#context.meter = this
     // As in Kafka, a request with acks=0 counts only against the byte rate quota, not against request_percentage.
     this.#isTimed = (request as RequestOf<typeof produce>).acks !== 0
     this.#charge('producer_byte_rate', bytes)
@@ -74,6 +77,17 @@ export class MeteredRequest {
     const { maxBytes, minBytes } = request as RequestOf<typeof fetch>
     const limit = Math.max(1, Math.floor(allowed))
     return { ...request, maxBytes: Math.min(maxBytes, limit), minBytes: Math.min(minBytes, limit) }
+  }
+
+  /** Runs a part of the request's work that was postponed, and charges its time. */
+  resume<T>(work: () => T): T {
+    if (this.#workingSinceMs !== null) return work()
+    this.#workingSinceMs = this.#clock.monotonicMs()
+    try {
+      return work()
+    } finally {
+      this.chargeTime()
+    }
   }
 
   /** Called when the event loop stops working on the request, because the request waits or is done. */

@@ -12,13 +12,12 @@ import type { RequestOf, ResponseOf } from '../../../protocol/schema.ts'
 import { readOnlyMessage } from '../../../replication/metadata/mirror-state.ts'
 import type { AppendResult } from '../../../storage/log/log.ts'
 import { usesZstd } from '../../../storage/log/write/validate.ts'
-import type { KafkajsContext } from '../../kafkajs/clients/client.ts'
 import { isInCluster } from '../../kafkajs/clients/surroundings.ts'
 import { appendUnlessCopied } from '../../kafkajs/forwarding/copies.ts'
 import { isPlain, type Write, type WriteResult } from '../../kafkajs/forwarding/writes.ts'
 import { errorCodeOf } from '../../net/error-code.ts'
-import { CONDITIONAL_CLIENT_ID, hasLeft, type RequestContext } from '../../net/request-context.ts'
-import { type AppendValid, appendNow, type Sender } from '../../partitions/client-appends.ts'
+import { CONDITIONAL_CLIENT_ID, type RequestContext } from '../../net/request-context.ts'
+import { type AppendValid, appendNow } from '../../partitions/client-appends.ts'
 import { appendIfAtEnd } from '../../partitions/conditional-appends.ts'
 import type { Waiter } from '../../partitions/partition/offset-waiters.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
@@ -31,6 +30,7 @@ import { type Check, divide, on } from '../base/check.ts'
 import { endpointOf, type NodeEndpoint } from '../base/endpoints.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
+import { ProduceSender } from './produce-sender.ts'
 import { needsSlices, type Position, visitInSlices } from './produce-slices.ts'
 
 /** The parts of the broker that this file uses. */
@@ -60,13 +60,6 @@ interface TopicResponse {
 }
 
 const ACKS_ALL = -1
-/** The minimum time that a request waits for acknowledgements, even if the client's timeout is shorter. In Kafka, the
- *  timeout only covers replication after the leader's write. In moldau the timeout also covers the leader's own sync,
- *  which may take this long. */
-const LEAST_WAIT_MS = 1_000
-/** No check begins after this share of the timeout. Under overload the oldest batch is always close to its timeout, so
- *  every check would otherwise end too late. */
-const LATE_SHARE = 0.9
 const BATCH_HEADER_BYTES = 61
 /** The first Produce version that may contain zstd batches. A client that uses an older version might not be able to
  *  read zstd back from the topic (KIP-110). */
@@ -106,7 +99,10 @@ export const onProduce = handler({
         partitionResponses[p] = pending.forwardIfRefused(append(topic, topic.partitionData[p]!, pending))
       }
     }
-    if (isSliced) pending.awaitSlices(visitInSlices(request, context, services.clock, at => appendAt(at, pending)))
+    if (isSliced)
+      pending.awaitSlices(
+        visitInSlices(request, context, services.clock, at => pending.metered(() => appendAt(at, pending)))
+      )
     return pending.answer()
   }
 })
@@ -138,9 +134,7 @@ async function producePartly(request: RequestOf<typeof produce>, check: ProduceC
 
 /** A Produce request that waits for acknowledgements. The response is sent when all partitions are acknowledged, or
  *  when the request times out. */
-class Pending implements Releasable, Sender {
-  readonly request: Request
-  readonly context: KafkajsContext
+class Pending extends ProduceSender implements Releasable {
   readonly services: Needs
   readonly responses: TopicResponse[]
   readonly #acks: Acks[] = []
@@ -150,39 +144,13 @@ class Pending implements Releasable, Sender {
   #kept: Map<PartitionResponse, Write> | null = null
   #remaining = 0
   #isSliced = false
-  #hasTimedOut = false
-  #lateMs: number | null = null
   #later: Later<Response<typeof produce>> | null = null
   #deadline: Deadline | null = null
 
   constructor(request: Request, context: RequestContext, services: Needs) {
-    this.request = request
+    super(request, context, services.clock)
     this.responses = new Array(request.topicData.length)
-    this.context = context
     this.services = services
-  }
-
-  get connectionId(): number {
-    return this.context.connectionId
-  }
-
-  get arrivedMs(): number {
-    return this.context.arrivedMs ?? this.services.clock.monotonicMs()
-  }
-
-  /** Nobody repeats a batch with acks=0, or one that its forwarder has acknowledged. A stopping broker ends connections of
-   *  kafkajs whose batches it still stores. */
-  get mayBeDropped(): boolean {
-    const { stamp, kafkajs } = this.context
-    return this.request.acks !== 0 && stamp?.patienceMs !== 0 && !stamp?.isAcknowledged && !kafkajs?.isEndedByStop
-  }
-
-  get isGone(): boolean {
-    return this.#hasTimedOut || hasLeft(this.context)
-  }
-
-  get isLate(): boolean {
-    return this.#lateMs !== null && this.services.clock.monotonicMs() >= this.#lateMs
   }
 
   /** A request that only waits for followers needs its batches no more, because they read them from the log. Those of
@@ -200,7 +168,7 @@ class Pending implements Releasable, Sender {
     if (client === undefined || records === null || !isInCluster(client.broker)) return false
     const { request } = this
     const sentMs = client.stamps.sentMs(this.context.arrivedMs)
-    const deadlineMs = client.broker.clock.monotonicMs() + Math.max(request.timeoutMs, LEAST_WAIT_MS)
+    const deadlineMs = client.broker.clock.monotonicMs() + this.timeoutMs
     const write = {
       topic,
       partition: response.index,
@@ -296,11 +264,10 @@ class Pending implements Releasable, Sender {
   #setDeadline(): void {
     // With acks=0, a timeout would close the connection, and take batches that are still to be stored out of its account.
     if (this.request.acks === 0) return
-    const { partitions, clock } = this.services
-    const timeoutMs = Math.max(this.request.timeoutMs, LEAST_WAIT_MS)
-    if (this.#unappended !== null) this.#lateMs = clock.monotonicMs() + timeoutMs * LATE_SHARE
-    this.#deadline = partitions.deadlines.add(timeoutMs, () => {
-      this.#hasTimedOut = true
+    const { partitions } = this.services
+    if (this.#unappended !== null) this.beginTimeout()
+    this.#deadline = partitions.deadlines.add(this.timeoutMs, () => {
+      this.hasTimedOut = true
       partitions.appends.dropBatchesOf(this)
       for (const each of this.#acks) each.giveUp()
       for (const each of this.#unappended ?? []) fail(each, ErrorCode.REQUEST_TIMED_OUT)

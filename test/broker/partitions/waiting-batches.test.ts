@@ -49,7 +49,8 @@ test('waiting batches', async t => {
       const response = (await onProduce.handle(request, context, services)) as ResponseOf<typeof produce> | null
       return response?.responses[0]?.partitionResponses.at(-1)?.errorCode
     }
-    function leave(): void {
+    function leave(waitedMs = TIMEOUT_MS): void {
+      Object.assign(context, { arrivedMs: clock.monotonicMs() - waitedMs })
       connection.isClosing = true
       abort.abort()
     }
@@ -69,6 +70,17 @@ test('waiting batches', async t => {
     const request = { replicaId: -1, isolationLevel: 0, timeoutMs: 0, shareGroupId: '', topics }
     const found = (await onListOffsets.handle(request, leaving.context, services)) as ResponseOf<typeof listOffsets>
     t.equal(found.topics[0]?.partitions[0]?.errorCode, REQUEST_TIMED_OUT, 'a lookup by time is dropped too')
+  })
+
+  await t.test('are stored if their client closes right after sending, and count against its quota', async t => {
+    await topic('closed')
+    const client = clientOf('closed')
+    const resume = t.captureFn((work: () => unknown) => work())
+    Object.assign(client.context, { meter: { resume } })
+    const sent = [client.send(large()), client.send(small())]
+    client.leave(0)
+    t.strictSame(await Promise.all(sent), [NONE, NONE])
+    t.equal(resume.calls.length, 2)
   })
 
   await t.test('with acks=0 are stored after the timeout and the end of the connection', async t => {

@@ -1,0 +1,66 @@
+// Whether the client of a Produce request still waits for its batches (partitions/client-appends.ts).
+import type { produce } from '../../../protocol/messages/produce.ts'
+import type { RequestOf } from '../../../protocol/schema.ts'
+import type { KafkajsContext } from '../../kafkajs/clients/client.ts'
+import { hasLeft } from '../../net/request-context.ts'
+import type { Sender } from '../../partitions/client-appends.ts'
+import type { MeteredContext } from '../../quotas/metered-request.ts'
+import type { Clock } from '../../runtime/clock.ts'
+
+/** The minimum time that a request waits for acknowledgements, even if the client's timeout is shorter. In Kafka, the
+ *  timeout only covers replication after the leader's write. In moldau the timeout also covers the leader's own sync,
+ *  which may take this long. */
+const LEAST_WAIT_MS = 1_000
+/** No check begins after this share of the timeout. Under overload the oldest batch is always close to its timeout, so
+ *  every check would otherwise end too late. */
+const LATE_SHARE = 0.9
+
+export class ProduceSender implements Sender {
+  readonly request: RequestOf<typeof produce>
+  readonly context: KafkajsContext & MeteredContext
+  protected hasTimedOut = false
+  readonly #clock: Clock
+  #lateMs: number | null = null
+
+  constructor(request: RequestOf<typeof produce>, context: KafkajsContext, clock: Clock) {
+    this.request = request
+    this.context = context
+    this.#clock = clock
+  }
+
+  get connectionId(): number {
+    return this.context.connectionId
+  }
+
+  get arrivedMs(): number {
+    return this.context.arrivedMs ?? this.#clock.monotonicMs()
+  }
+
+  /** Nobody repeats a batch with acks=0, or one that its forwarder has acknowledged. A stopping broker ends connections of
+   *  kafkajs whose batches it still stores. */
+  get mayBeDropped(): boolean {
+    const { stamp, kafkajs } = this.context
+    return this.request.acks !== 0 && stamp?.patienceMs !== 0 && !stamp?.isAcknowledged && !kafkajs?.isEndedByStop
+  }
+
+  /** A program that sends and exits closes its connection at once, and does not send again. */
+  get isGone(): boolean {
+    return this.hasTimedOut || (hasLeft(this.context) && this.#clock.monotonicMs() - this.arrivedMs >= LEAST_WAIT_MS)
+  }
+
+  get isLate(): boolean {
+    return this.#lateMs !== null && this.#clock.monotonicMs() >= this.#lateMs
+  }
+
+  metered<T>(work: () => T): T {
+    return this.context.meter === undefined ? work() : this.context.meter.resume(work)
+  }
+
+  protected get timeoutMs(): number {
+    return Math.max(this.request.timeoutMs, LEAST_WAIT_MS)
+  }
+
+  protected beginTimeout(): void {
+    this.#lateMs = this.#clock.monotonicMs() + this.timeoutMs * LATE_SHARE
+  }
+}
