@@ -13,9 +13,9 @@ import { FrameReader } from './frames.ts'
 import type { MemoryBudget } from './memory/budget.ts'
 import { ConnectionMemory } from './memory/connection-memory.ts'
 import { SMALL_ANSWER_BYTES } from './memory/responses.ts'
-import { type ByteStream, plainAddress } from './network.ts'
+import type { ByteStream } from './network.ts'
 import { Outlet } from './outlet.ts'
-import { ANONYMOUS, type Caller, type ProxyCallers } from './request-context.ts'
+import { PeerState } from './peer-state.ts'
 import type { Role } from './roles.ts'
 import { type Answer, abandon, DeferredRequest, DONE, memoryOf, type Response, type Slot } from './slot.ts'
 import { GREEDY_BYTES_MAX, REQUEST_COST_BYTES, type TurnLimits, type TurnWork, USUAL_IN_FLIGHT } from './turn-work.ts'
@@ -54,35 +54,16 @@ export interface ConnectionOptions {
   readonly after: Clock['after']
 }
 
-export class Connection {
+export class Connection extends PeerState {
   readonly id: number
   readonly listenerName: string
-  readonly remoteAddress: string
-  readonly remotePort: number
-  readonly localAddress: string
-  readonly localPort: number
   readonly canSendFiles: boolean
   /** The monotonic time at which the connection was accepted. */
   readonly connectedMs: number
-  /** Anonymous until the client authenticates with a certificate or a SASL login. */
-  caller: Caller
-  /** Set if another broker sends the requests of its client on this connection. */
-  forwardedFor: Caller | null = null
-  proxy: ProxyCallers | null = null
-  /** False after a request that kafkajs would not send. */
-  mayBeKafkajs = true
-  /** True if the client has named itself as `moldau/kafkajs`. */
-  isMoldauKafkajs = false
   /** Called before each request is handled. Set by a request that must not delay the next one. */
   onNextRequest: (() => void) | null = null
-  /** True after a write to a partition that another broker could take over. */
-  hasReplicatedWrites = false
-  /** True after a fetch that claims to come from another broker. */
-  isOfFollower = false
   /** If true, this side stays open after the peer has closed its side, until the broker stops. */
   staysHalfOpen = false
-  /** The client id of the latest request. */
-  clientId: string | null = null
   /** True if the connection was closed to free its memory. */
   isAbandoned = false
   requestCount = 0
@@ -134,6 +115,7 @@ export class Connection {
   #closing: Timer | null = null
 
   constructor(stream: ByteStream, options: ConnectionOptions) {
+    super(stream)
     this.#stream = stream
     this.#options = options
     this.#turns = options.turns.client
@@ -164,11 +146,6 @@ export class Connection {
     this.id = options.id
     this.canSendFiles = stream.descriptor !== undefined
     this.listenerName = options.listenerName
-    this.remoteAddress = plainAddress(stream.remoteAddress)
-    this.caller = { principal: ANONYMOUS, clientHost: this.remoteAddress }
-    this.remotePort = stream.remotePort ?? 0
-    this.localAddress = plainAddress(stream.localAddress)
-    this.localPort = stream.localPort ?? 0
     this.connectedMs = this.#lastActiveMs = this.#receivedMs = options.nowMs()
     stream.setNoDelay(true)
     stream.on('data', chunk => this.receive(chunk))
@@ -207,11 +184,6 @@ export class Connection {
   /** True once either side has closed. */
   get isClosing(): boolean {
     return this.#hasPeerEnded || this.#hasEnded || this.#responsesLeft === 0
-  }
-
-  /** Whose rights apply to the requests. */
-  get requester(): Caller {
-    return this.forwardedFor ?? this.caller
   }
 
   /** The monotonic time at which data was received last. */

@@ -1,9 +1,7 @@
 // Tells nodes and operators from clients, on any listener. A peer claims a role with the client id of its first request,
 // and has it if its user has the permission. A role only decides about limits, and grants no access.
-import { CLUSTER_NAME } from '../../protocol/acls.ts'
 import { DOCTOR_CLIENT_ID } from '../../protocol/constants.ts'
-import type { Authorizer } from '../security/acls/authorizer.ts'
-import { type Caller, CONDITIONAL_CLIENT_ID } from './request-context.ts'
+import { CONDITIONAL_CLIENT_ID } from './request-context.ts'
 
 /** A forwarder is a broker that sends requests for clients. It may connect like an operator, and is served like a client. */
 export type Role = 'node' | 'operator' | 'forwarder' | 'client'
@@ -34,9 +32,4 @@ export function claimedRole(frame: Buffer, isController: boolean): Role {
 function clientIdOf(frame: Buffer): string {
   if (frame.length < CLIENT_ID_AT) return ''
   return frame.toString('latin1', CLIENT_ID_AT, CLIENT_ID_AT + Math.max(0, frame.readInt16BE(CLIENT_ID_AT - 2)))
-}
-
-export function mayHaveRole(authorizer: Authorizer, caller: Caller, role: Role): boolean {
-  if (role === 'operator' && authorizer.wouldAllow(caller, 'DESCRIBE', 'CLUSTER', CLUSTER_NAME)) return true
-  return authorizer.wouldAllow(caller, 'CLUSTER_ACTION', 'CLUSTER', CLUSTER_NAME)
 }

@@ -2,6 +2,7 @@
 // them. The ports for clients stay closed until the broker is about to serve: a client whose connection is refused tries
 // again or tries another broker, but kafkajs never recovers from a first request without a response. Requests that
 // arrive at an open port too early wait at a gate.
+import { CLUSTER_NAME } from '../../protocol/acls.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Files } from '../../storage/files/files.ts'
 import { type BoundListener, connectionsPerIp, connectionsWithin } from '../config/broker-settings.ts'
@@ -11,7 +12,8 @@ import { type Endpoint, Listeners } from '../net/listener.ts'
 import { MemoryBudget } from '../net/memory/budget.ts'
 import { WITHOUT_ACCOUNT } from '../net/memory/responses.ts'
 import type { Network } from '../net/network.ts'
-import { mayHaveRole } from '../net/roles.ts'
+import type { Caller } from '../net/request-context.ts'
+import type { Role } from '../net/roles.ts'
 import { DeferredRequest } from '../net/slot.ts'
 import type { Quotas } from '../quotas/quotas.ts'
 import type { Clock } from '../runtime/clock.ts'
@@ -94,6 +96,11 @@ export function openListeners(
       maxIdleMs: () => config.get('connections.max.idle.ms')
     }
   })
+}
+
+function mayHaveRole(authorizer: Authorizer, caller: Caller, role: Role): boolean {
+  if (role === 'operator' && authorizer.wouldAllow(caller, 'DESCRIBE', 'CLUSTER', CLUSTER_NAME)) return true
+  return authorizer.wouldAllow(caller, 'CLUSTER_ACTION', 'CLUSTER', CLUSTER_NAME)
 }
 
 export interface Ports {

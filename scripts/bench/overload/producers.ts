@@ -120,7 +120,7 @@ export class Producers {
     const frame = await link.connection.exchange(this.#frames[send.partition]!).catch(() => null)
     link.sentMs.shift()
     const response = frame && decodeResponse(produce, this.#behaviour.version, frame).body
-    if (response?.responses[0]!.partitionResponses[0]!.errorCode === 0) {
+    if (response?.responses[0]?.partitionResponses[0]?.errorCode === 0) {
       this.open--
       this.onAcknowledged(send, performance.now() - send.calledMs)
     } else this.#failed.push(send)

@@ -168,7 +168,7 @@ test("connections above the broker's connection rate wait in a bounded queue, an
 
 test('a waiting connection whose client has left does not use up the connection rate', async t => {
   const { clock, rates, admit } = ratesOf({ broker: 1 })
-  admit(10)
+  await Promise.all(admit(10))
   const waiting = [true, true, false].map(hasLeft => rates.admit('192.0.2.1', 'CLIENTS', () => hasLeft))
   clock.advance(1000)
   t.equal(rates.waiting, 0)

@@ -237,7 +237,8 @@ for (const [groupInstanceId, groupProtocol] of [
 }
 
 test('offsets that arrive after a classic member of a mixed group has joined again cannot be committed', async t => {
-  const [stage, other] = [await new Stage(t, broker).create(), await new Stage(t, broker).create()]
+  const stage = await new Stage(t, broker).create()
+  const other = await new Stage(t, broker).create()
   const { topic } = stage
   await start(other, { ...INCREMENTAL, groupId: topic })
   const classic = await start(stage, {})
