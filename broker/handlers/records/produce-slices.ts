@@ -19,7 +19,7 @@ const AT_ONCE_PARTITIONS = 256
 const AT_ONCE_BYTES = 8 * 1024 * 1024
 
 /** The end of the last sliced request of each connection, by the connection's signal. */
-const lastRequests = new WeakMap<AbortSignal, Promise<void>>()
+const lastRequests = new Map<AbortSignal, Promise<void>>()
 
 export function needsSlices({ topicData }: Request, { signal }: RequestContext): boolean {
   let partitions = 0
@@ -28,7 +28,7 @@ export function needsSlices({ topicData }: Request, { signal }: RequestContext):
     partitions += partitionData.length
     for (const { records } of partitionData) bytes += records?.length ?? 0
   }
-  return partitions > AT_ONCE_PARTITIONS || bytes > AT_ONCE_BYTES || lastRequests.has(signal)
+  return partitions > AT_ONCE_PARTITIONS || bytes > AT_ONCE_BYTES || (lastRequests.size > 0 && lastRequests.has(signal))
 }
 
 export async function visitInSlices(
