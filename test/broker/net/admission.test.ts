@@ -1,6 +1,5 @@
 // Clients cannot use up the connections and the time that nodes and operators need.
 import { once } from 'node:events'
-import type { AddressInfo } from 'node:net'
 import { createServer } from 'node:tls'
 import { test } from 'tap'
 import { Admission, type Applicant } from '../../../broker/net/admission.ts'
@@ -12,6 +11,7 @@ import { DOCTOR_CLIENT_ID } from '../../../protocol/constants.ts'
 import { encodeRequest } from '../../../protocol/frame.ts'
 import { ping } from '../../../protocol/health.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
+import { listen } from '../../harness/ports.ts'
 import { until } from '../../harness/waiting.ts'
 import { keyStoreOf, networkOf, ofBroker, PLAIN_MODULE, secureWorld, TRUST } from '../security/login-fixture.ts'
 import { frame, open, serve } from './connection-fixture.ts'
@@ -122,9 +122,9 @@ test('a node stops asking for priority if a TLS proxy refuses that', async t => 
     socket.pipe(upstream).pipe(socket)
   )
   t.teardown(() => void proxy.close())
-  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  const port = await listen(proxy)
   const network = world.broker.services.security.networkFor('SECURE')
-  const attempt = () => connect('127.0.0.1', (proxy.address() as AddressInfo).port, { network })
+  const attempt = () => connect('127.0.0.1', port, { network })
   await t.rejects(attempt(), /no application protocol/)
   await (await attempt()).close()
 })
