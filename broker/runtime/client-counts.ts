@@ -1,4 +1,5 @@
 // Counts the open connections of a broker, and their traffic, by client.
+import { groupedBy } from '../../protocol/grouped.ts'
 import { loadOf } from './load.ts'
 
 export interface OpenConnection {
@@ -59,17 +60,11 @@ export function clientCounts(connections: Iterable<OpenConnection>): ClientCount
 export function sampleClients(connections: ReadonlySet<CountingConnection>): (elapsedMs: number) => BusyClient[] {
   const before = new Map([...connections].map(each => [each, { requests: each.requestCount, bytes: each.movedBytes }]))
   return elapsedMs => {
+    const seen = [...new Set([...before.keys(), ...connections])].filter(each => !each.isOfNode)
     // The instances of an application are counted together, whatever their addresses are.
-    const clients = new Map<string, CountingConnection[]>()
-    for (const connection of new Set([...before.keys(), ...connections])) {
-      if (connection.isOfNode) continue
-      const key = JSON.stringify([shortId(connection.clientId), connection.caller.principal])
-      const own = clients.get(key) ?? []
-      own.push(connection)
-      clients.set(key, own)
-    }
+    const clients = groupedBy(seen, each => JSON.stringify([shortId(each.clientId), each.caller.principal]))
     const rated = [...clients.values()].map((own): BusyClient => {
-      const { clientId, caller } = own[0]!
+      const { clientId, caller } = own[0]
       const rateOf = (growthOf: (connection: CountingConnection) => number): number =>
         Math.ceil((own.reduce((sum, each) => sum + growthOf(each), 0) * 1000) / elapsedMs)
       return {
