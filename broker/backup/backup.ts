@@ -12,7 +12,8 @@ import { BACKUP_INTERVAL } from './coverage.ts'
 import { CutRequests } from './cuts/cut-requests.ts'
 import { CutTaker } from './cuts/cut-taker.ts'
 import { Participant } from './cuts/participant.ts'
-import { type CutMode, type CutRequest, notNow } from './cuts/steps.ts'
+import { type CutMode, type CutRequest, notNow, WAITS_FOR } from './cuts/steps.ts'
+import { polling } from './cuts/waits.ts'
 import { DeletedTopics } from './history/deleted-topics.ts'
 import { History } from './history/history.ts'
 import { type Job, Jobs } from './jobs.ts'
@@ -56,7 +57,7 @@ export class Backup {
     this.#filling = new Filling(o)
     this.#copies = new PartitionCopies(o, () => this.#hasRecentCut)
     this.#requests = new CutRequests(o)
-    this.#participant = new Participant(o, () => this.#rounds.copies.now())
+    this.#participant = new Participant(o, onProgress => this.#copies.copyForCut(onProgress))
     this.#taker = new CutTaker(o, this.#participant, this.#requests)
     const cluster = new ClusterBackup(o, () => this.#taker.current)
     const groups = new GroupBackup(o)
@@ -67,7 +68,7 @@ export class Backup {
       groups: new BackupSchedule(o, 'groups', async () => {
         if (!this.#hasRecentCut) await groups.round()
       }),
-      copies: new BackupSchedule(o, 'copies', () => this.#copies.round(o.config.get(BACKUP_INTERVAL) > 0)),
+      copies: new BackupSchedule(o, 'copies', () => this.#copies.round()),
       cuts: new BackupSchedule(o, 'cuts', async () => {
         if (isFirstBroker(o) && this.#cutRefusal === null) await this.#taker.take()
       }),
@@ -93,7 +94,7 @@ export class Backup {
       cutMs,
       sinceMs: this.#sinceMs,
       intervalMs: Math.min(config.get(BACKUP_INTERVAL), Number.MAX_SAFE_INTEGER),
-      failure: [...Object.values(others), cuts].find(each => each.failure !== null)?.failure ?? null,
+      failure: [...Object.values(others), cuts].find(each => each.failure !== null)?.failure ?? this.#taker.delay,
       deletionFailure: history.failure,
       isRestoring: isRestoring(metadata.image)
     }
@@ -125,22 +126,34 @@ export class Backup {
     this.cutJobs.stopAll()
   }
 
-  /** Resolves when the store has a whole cut that was taken after the call. */
-  async takeCut(mode: CutMode, job: Pick<Job, 'check'>): Promise<TakenCut> {
+  /** Resolves when the store has a whole cut that was taken after the call. `job` is told what the cut waits for. */
+  async takeCut(mode: CutMode, job: Job): Promise<TakenCut> {
+    const { metadata, nodeId } = this.parts
     if (this.#cutRefusal !== null) throw notNow(this.#cutRefusal)
-    if (isFirstBroker(this.parts)) return await this.#takeCutHere(mode)
-    const first = firstBroker(this.parts.metadata.image)
+    const first = firstBroker(metadata.image)
     if (first === null) throw notNow('no broker is live')
-    return await this.#requests.ask(first, { kind: 'take', mode }, () => job.check())
+    try {
+      if (first === nodeId) return await this.#takeCutHere(mode, job)
+      return await this.#requests.ask(first, { kind: 'take', mode }, job)
+    } catch (error) {
+      if (!isFailure(error) || error.code === 'ERR_CLOSED' || firstBroker(metadata.image) === first) throw error
+      return await this.takeCut(mode, job)
+    }
   }
 
   /** A failure is only logged. */
   async takeCutBeforeStop(): Promise<void> {
     const { clock, logger, tiering } = this.parts
     if (this.#cutRefusal !== null || tiering.access.health?.failure) return
+    let waitsFor = WAITS_FOR.take
+    const reached = (next: string): void => {
+      waitsFor = next
+    }
     const error = await new Promise<unknown>(resolve => {
-      const limit = clock.after(CUT_AT_STOP_MS, () => resolve(notNow(`it takes longer than ${CUT_AT_STOP_MS} ms`)))
-      const taken = this.takeCut('quick', { check() {} }).finally(() => limit.cancel())
+      const limit = clock.after(CUT_AT_STOP_MS, () =>
+        resolve(notNow(`it takes longer than ${CUT_AT_STOP_MS} ms, and is waiting for ${waitsFor}`))
+      )
+      const taken = this.takeCut('quick', { check() {}, reached }).finally(() => limit.cancel())
       taken.then(() => resolve(null), resolve)
     })
     if (isFailure(error)) logger.warn({ reason: error.message }, 'no-backup-at-stop')
@@ -150,16 +163,18 @@ export class Backup {
   /** A request of another broker. */
   async answer(request: CutRequest, job: Job): Promise<unknown> {
     if (this.#cutRefusal !== null && request.kind !== 'end') throw notNow(this.#cutRefusal)
-    if (request.kind === 'take') return await this.#takeCutHere(request.mode)
+    if (request.kind === 'take') return await this.#takeCutHere(request.mode, job)
     return await this.#participant.take(request.cutId, request, job)
   }
 
-  async #takeCutHere(mode: CutMode): Promise<TakenCut> {
-    const sinceMs = Math.floor(this.parts.clock.nowMs())
+  async #takeCutHere(mode: CutMode, job: Job): Promise<TakenCut> {
+    const { clock, nodeId } = this.parts
+    const sinceMs = Math.floor(clock.nowMs())
     this.#taker.want(mode)
-    await this.#rounds.cuts.now()
+    await polling(clock, this.#rounds.cuts.now(), () => job.reached(this.#taker.waitsFor))
     const takenMs = this.#taker.current?.currentMs ?? -1
     if (takenMs < sinceMs) throw notNow('another broker has started to take the backup snapshots; try again')
+    job.reached(`the upload of the metadata on broker ${nodeId}`)
     await this.#rounds.metadata.now()
     return { takenMs }
   }

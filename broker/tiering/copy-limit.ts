@@ -14,6 +14,8 @@ export class CopyLimit {
   readonly objects = new Limiter(() => this.#objectsAtOnce)
   readonly uploads = new Limiter(() => this.#config.get(COPIERS))
   readonly deletions = new Limiter(() => this.#config.get('remote.log.manager.expiration.thread.pool.size'))
+  /** Grows while any upload reads records, or waits for the rate. */
+  activity = 0
   readonly #config: BrokerConfig
   readonly #clock: Clock
   readonly #rate: ByteLimit
@@ -53,6 +55,7 @@ export class CopyLimit {
   pace(bytes: number, check: () => void): Promise<void> {
     return this.#rate.pace(bytes, () => {
       check()
+      this.activity++
       return this.#config.get('remote.log.manager.copy.max.bytes.per.second')
     })
   }

@@ -2,7 +2,7 @@
 // broker with the lowest id does this. If two believe that they are this one, only one gets the cut's number.
 import { isStagedName } from '../../../protocol/cluster/replacement.ts'
 import { CONSUMER_OFFSETS, TRANSACTION_STATE } from '../../../protocol/constants.ts'
-import { ignoreFailure, isFailure } from '../../../protocol/failure.ts'
+import { ignoreFailure, isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId, TimestampMs } from '../../../protocol/types.ts'
 import { keptTopics } from '../../../replication/metadata/kept-topics.ts'
 import { NO_LEADER, type Partition } from '../../../replication/metadata/partition.ts'
@@ -18,10 +18,12 @@ import { encodeDocument } from '../../../storage/remote/documents.ts'
 import { newObjectId } from '../../../storage/remote/keys.ts'
 import { type PackExtent, PackWriter } from '../../../storage/remote/packs.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
+import { isFirstBroker } from '../../controller/first-broker.ts'
 import { inNextTurn } from '../../runtime/clock.ts'
 import type { Claim } from '../../tiering/access/claims.ts'
-import { coverageOf } from '../coverage.ts'
+import { BACKUP_INTERVAL, coverageOf } from '../coverage.ts'
 import { historyStepMs } from '../history/history.ts'
+import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
 import { isWhole, lastOwnCut } from '../restore/chosen-cut.ts'
 import { type SavedCluster, savedCluster, withoutBounds } from '../stored/cluster.ts'
@@ -32,7 +34,16 @@ import type { CutRequests } from './cut-requests.ts'
 import type { Participant } from './participant.ts'
 import { Rests } from './rests.ts'
 import { Sections } from './sections.ts'
-import { type CutMode, type CutStep, type Leaderships, notNow, type Released, type SavedSections } from './steps.ts'
+import {
+  type CutMode,
+  type CutStep,
+  type Leaderships,
+  notNow,
+  type Prepared,
+  type Released,
+  type SavedSections,
+  WAITS_FOR
+} from './steps.ts'
 
 /** A leader change or a new topic spoils one attempt. */
 const ATTEMPTS = 4
@@ -40,11 +51,16 @@ const PAUSE_MS = 100
 /** What arrives during a long upload would be written twice, in a pack and later in a segment. */
 const PREPARATIONS = 3
 const QUICK_PREPARATION_MS = 1000
-/** How long a commit waits at most. The limit doubles while it is too short for this cluster. */
+/** How long a commit waits at most. Within these bounds, the limit is twice what the last attempt needed. */
 const HOLD_MS_MIN = 100
 const HOLD_MS_MAX = 1600
 /** Without a check, a lost pack would spoil the cuts of a whole day. */
 const PACKS_CHECK_MS = 3_600_000
+/** A cut is slow if it takes longer than the interval, within these bounds. */
+const SLOW_MS_MIN = 10_000
+const SLOW_MS_MAX = 60_000
+
+type AskAll = <Result>(step: CutStep) => Promise<Result[]>
 
 interface Written extends CurrentCut {
   readonly claim: string
@@ -59,6 +75,9 @@ export class CutTaker {
   #holdMs = HOLD_MS_MIN
   #written: Written | null = null
   #isStopped = false
+  #isSlow = false
+  /** The brokers that have not ended the present step, and what each waits for. */
+  #pending = new Map<BrokerId, string>()
   #checksCopies = false
   /** Makes the next cut use no pack of an earlier one. */
   #wantsFull = false
@@ -78,6 +97,17 @@ export class CutTaker {
       : null
   }
 
+  /** What the cut that is under way waits for. */
+  get waitsFor(): string {
+    const waits = [...this.#pending].map(([id, what]) => `${what} on broker ${id}`)
+    return waits.join(', ') || `the requests of broker ${this.#o.nodeId} to the object store and the controller`
+  }
+
+  /** Null unless a slow cut is under way. */
+  get delay(): string | null {
+    return this.#isSlow ? `the snapshot is waiting for ${this.waitsFor}` : null
+  }
+
   /** For the next cut. */
   want(mode: CutMode): void {
     if (mode === 'checked') this.#packsCheckedMs = Number.NEGATIVE_INFINITY
@@ -91,19 +121,36 @@ export class CutTaker {
 
   /** Calls must not overlap. */
   async take(): Promise<void> {
-    for (let attempt = 1; ; attempt++) {
+    const { clock, config, logger } = this.#o
+    const slowMs = Math.min(SLOW_MS_MAX, Math.max(SLOW_MS_MIN, config.get(BACKUP_INTERVAL)))
+    const warning = clock.after(slowMs, () => {
+      this.#isSlow = true
+      logger.warn({ waitedMs: slowMs, waitsFor: this.waitsFor }, 'backup-slow')
+    })
+    try {
+      await this.#attemptRepeatedly()
+    } finally {
+      warning.cancel()
+      this.#isSlow = false
+    }
+  }
+
+  async #attemptRepeatedly(): Promise<void> {
+    // Each attempt of a former first broker would make the participants abandon the cut of the present one.
+    for (let attempt = 1; isFirstBroker(this.#o); attempt++) {
       try {
-        return await this.#attempt()
+        return await this.#attempt(attempt === 1 ? PREPARATIONS : 1)
       } catch (error) {
-        if (!isFailure(error) || error.code === 'ERR_REMOTE_STORE' || attempt === ATTEMPTS || this.#isStopped)
-          throw error
+        if (!isFailure(error) || attempt === ATTEMPTS || this.#isStopped) throw error
+        // Further attempts would multiply a deadline.
+        if (error.code === 'ERR_REMOTE_STORE' || error.code === 'ERR_TIMEOUT') throw error
       }
       await pause(this.#o.clock, PAUSE_MS)
     }
   }
 
-  async #attempt(): Promise<void> {
-    const { tiering, metadata, random, clock, nodeId } = this.#o
+  async #attempt(preparations: number): Promise<void> {
+    const { tiering, metadata, random, clock } = this.#o
     const store = await tiering.access.openForWriting()
     const claim = tiering.access.claim!
     // From this commit on, leaders leave the deletion of objects to the history.
@@ -118,17 +165,11 @@ export class CutTaker {
     const staged = [...metadata.image.topicsByName.keys()].filter(isStagedName)
     let hasEnded = false
     const check = (): void => {
-      if (hasEnded || this.#isStopped) throw notNow('the snapshot was abandoned')
-    }
-    const ask = async (id: BrokerId, step: CutStep): Promise<unknown> => {
-      if (id !== nodeId) return await this.#requests.ask(id, { ...step, cutId }, check)
-      // Commits wait for this step, so the requests to the others leave before this broker begins its part.
-      if (step.kind === 'ends') await new Promise<void>(resolve => inNextTurn(clock, resolve))
-      return await this.#own.take(cutId, step, { check })
+      if (hasEnded || this.#isStopped || !isFirstBroker(this.#o)) throw notNow('the snapshot was abandoned')
     }
     const askAll = <Result>(step: CutStep) => {
       check()
-      return Promise.all(brokers.map(id => ask(id, step) as Promise<Result>))
+      return Promise.all(this.#askEach(brokers, cutId, step, check) as Promise<Result>[])
     }
     let whole: CurrentCut | null = null
     try {
@@ -136,10 +177,9 @@ export class CutTaker {
         await askAll({ kind: 'check-copies' })
         this.#checksCopies = false
       }
-      for (let count = 0; count < PREPARATIONS; count++) {
-        const beganMs = clock.monotonicMs()
-        await askAll({ kind: 'prepare' })
-        if (clock.monotonicMs() - beganMs < QUICK_PREPARATION_MS) break
+      for (let count = 0; count < preparations; count++) {
+        const prepared = await askAll<Prepared | null>({ kind: 'prepare' })
+        if (prepared.every(each => (each?.uploadMs ?? 0) < QUICK_PREPARATION_MS)) break
       }
       const takenMs = Math.floor(clock.nowMs())
       const leaderships = await this.#noteEnds(askAll)
@@ -156,8 +196,32 @@ export class CutTaker {
       whole = this.current
     } finally {
       hasEnded = true
-      await Promise.all(brokers.map(id => ask(id, { kind: 'end', whole }).catch(ignoreFailure)))
+      await Promise.all(
+        this.#askEach(brokers, cutId, { kind: 'end', whole }, check).map(each => each.catch(ignoreFailure))
+      )
     }
+  }
+
+  #askEach(brokers: readonly BrokerId[], cutId: string, step: CutStep, check: () => void): Promise<unknown>[] {
+    const pending = new Map(brokers.map(id => [id, WAITS_FOR[step.kind]]))
+    this.#pending = pending
+    return brokers.map(id => {
+      const reached = (waitsFor: string): void => {
+        check()
+        pending.set(id, waitsFor)
+      }
+      return this.#ask(id, cutId, step, { check, reached }).finally(() => pending.delete(id))
+    })
+  }
+
+  async #ask(id: BrokerId, cutId: string, step: CutStep, job: Job): Promise<unknown> {
+    const { clock, nodeId } = this.#o
+    if (id !== nodeId) return await this.#requests.ask(id, { ...step, cutId }, job)
+    // Commits wait for this step, so the requests to the others leave before this broker begins its part.
+    if (step.kind === 'ends') await new Promise<void>(resolve => inNextTurn(clock, resolve))
+    return await this.#own.take(cutId, step, job).catch(error => {
+      throw isFailure(error, 'ERR_TIMEOUT') ? new MoldauError(error.code, `broker ${id}: ${error.message}`) : error
+    })
   }
 
   async #checkPacks(store: ObjectStore): Promise<void> {
@@ -170,7 +234,7 @@ export class CutTaker {
   }
 
   /** All offsets are read before any end, so no group is ahead of the records that its work has produced. */
-  async #noteEnds(askAll: <Result>(step: CutStep) => Promise<Result[]>): Promise<Leaderships[]> {
+  async #noteEnds(askAll: AskAll): Promise<Leaderships[]> {
     const { clock } = this.#o
     const limitMs = this.#holdMs
     const beganMs = clock.monotonicMs()
@@ -179,7 +243,7 @@ export class CutTaker {
     await askAll({ kind: 'ends' })
     const released = await askAll<Released>({ kind: 'release' })
     const tookMs = Math.ceil(clock.monotonicMs() - beganMs)
-    this.#holdMs = Math.min(HOLD_MS_MAX, 2 * limitMs, Math.max(HOLD_MS_MIN, 2 * tookMs))
+    this.#holdMs = Math.min(HOLD_MS_MAX, Math.max(HOLD_MS_MIN, 2 * tookMs))
     if (!released.every(each => each.hasHeld))
       throw notNow(`the brokers needed ${tookMs} ms, and commits wait for ${limitMs} ms at most`)
     return released.map(each => each.leaderships)

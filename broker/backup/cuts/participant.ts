@@ -21,10 +21,23 @@ import type { SavedGroup } from '../stored/groups.ts'
 import { PartitionEnd, type Tail } from './partition-end.ts'
 import { Rests } from './rests.ts'
 import { Sections } from './sections.ts'
-import { type CutStep, type Leaderships, notNow, type Released, type SavedSections } from './steps.ts'
+import {
+  type CutStep,
+  type Leaderships,
+  notNow,
+  type Prepared,
+  type Released,
+  type SavedSections,
+  WAITS_FOR
+} from './steps.ts'
+import { whileProgressing } from './waits.ts'
 
 /** After this time without its `save`, a cut keeps no log from being compacted. */
 const ABANDONED_MS = 60_000
+/** Lets a request to the store or the controller time out first, because its failure says more. */
+const TIMEOUT_MARGIN_MS = 15_000
+
+type StepResult = Prepared | Released | SavedSections | null
 
 interface Taking {
   readonly id: string
@@ -33,6 +46,7 @@ interface Taking {
   readonly ends: PartitionEnd[]
   groupPartitions: Partition[]
   groups: SavedGroup[]
+  isUploading?: boolean
   hold?: CommitHold
   limit?: Timer
   written?: Omit<Written, 'number'>
@@ -50,18 +64,18 @@ export class Participant {
   /** Of the newest whole cut in which this broker took part; -1 if there was none. */
   takenMs: TimestampMs = -1
   readonly #o: BackupParts
-  readonly #copyLargeTails: () => Promise<void>
+  readonly #copyLargeTails: (onProgress: () => void) => Promise<void>
   readonly #offsets: GroupOffsetsReader
   #taking: Taking | null = null
   #written: Written | null = null
 
-  constructor(o: BackupParts, copyLargeTails: () => Promise<void>) {
+  constructor(o: BackupParts, copyLargeTails: (onProgress: () => void) => Promise<void>) {
     this.#o = o
     this.#copyLargeTails = copyLargeTails
     this.#offsets = new GroupOffsetsReader(o)
   }
 
-  async take(cutId: string, step: CutStep, job: Pick<Job, 'check'>): Promise<Released | SavedSections | null> {
+  async take(cutId: string, step: CutStep, job: Job): Promise<StepResult> {
     if (step.kind === 'end') {
       if (this.#taking?.id !== cutId) return null
       if (step.whole !== null && this.#taking.written) {
@@ -71,6 +85,19 @@ export class Participant {
       this.end()
       return null
     }
+    const { clock, config, tiering } = this.#o
+    const requestMs = Math.max(config.get('moldau.remote.store.request.timeout.ms'), config.get('request.timeout.ms'))
+    const limit = {
+      clock,
+      limitMs: requestMs + TIMEOUT_MARGIN_MS,
+      waitsFor: WAITS_FOR[step.kind],
+      // All uploads of segments share one queue, so the progress of any brings those of the cut nearer.
+      activity: () => (this.#taking?.id === cutId && this.#taking.isUploading ? tiering.copyLimit.activity : 0)
+    }
+    return await whileProgressing(limit, job, limited => this.#takeStep(cutId, step, limited))
+  }
+
+  async #takeStep(cutId: string, step: CutStep, job: Job): Promise<StepResult> {
     if (step.kind === 'check-copies') {
       await giveUpDamagedCopies(this.#o, job)
       return null
@@ -86,9 +113,9 @@ export class Participant {
       cut.hold?.release()
       return { hasHeld, leaderships: cut.leaderships }
     }
-    if (step.kind === 'prepare') await this.#prepare(cut)
-    else if (step.kind === 'hold') await this.#hold(cut, step.limitMs)
-    else if (step.kind === 'offsets') cut.groups = cut.groups.concat(await this.#readGroups(cut, 'consumer'))
+    if (step.kind === 'prepare') return await this.#prepare(cut, job)
+    if (step.kind === 'hold') await this.#hold(cut, step.limitMs)
+    else if (step.kind === 'offsets') cut.groups = cut.groups.concat(await this.#readGroups(cut, 'consumer', job))
     else await this.#noteEnds(cut)
     return null
   }
@@ -108,21 +135,30 @@ export class Participant {
   }
 
   /** Also does the work of later steps that does not depend on the hold, so that the hold is short. */
-  async #prepare(cut: Taking): Promise<void> {
+  async #prepare(cut: Taking, job: Job): Promise<Prepared> {
     const { tiering, clock } = this.#o
     await tiering.access.openForWriting()
     const tiered: Partition[] = []
     await inSlices(clock, this.#ledOfUsers(cut), ([partition, { kind, gap }]) => {
       if (kind === 'tiered' && gap === null) tiered.push(partition)
     })
-    await Promise.all([this.#copyLargeTails(), tiering.uploads.uploadTails(tiered, TAIL_BYTES)])
+    const beganMs = clock.monotonicMs()
+    cut.isUploading = true
+    await Promise.all([
+      this.#copyLargeTails(() => job.reached(WAITS_FOR.prepare)),
+      tiering.uploads.uploadTails(tiered, TAIL_BYTES)
+    ])
+    cut.isUploading = false
+    const uploadMs = clock.monotonicMs() - beganMs
+    job.reached(WAITS_FOR.hold)
     // The uploads may have taken long, and nothing that was noted before them counts.
     cut.leaderships = {}
     await this.#whenMarkersWritten(cut)
     cut.groupPartitions = this.#ledOfInternal(cut, CONSUMER_OFFSETS)
-    await this.#readGroups(cut, 'consumer')
+    await this.#readGroups(cut, 'consumer', job)
     // No transaction moves a share group, so any moment before the ends will do.
-    cut.groups = await this.#readGroups(cut, 'share')
+    cut.groups = await this.#readGroups(cut, 'share', job)
+    return { uploadMs }
   }
 
   async #hold(cut: Taking, limitMs: number): Promise<void> {
@@ -137,9 +173,10 @@ export class Participant {
       throw notNow('a committed transaction lacks markers, or its coordinator is loading')
   }
 
-  async #readGroups(cut: Taking, kind: 'consumer' | 'share'): Promise<SavedGroup[]> {
+  async #readGroups(cut: Taking, kind: 'consumer' | 'share', job: Job): Promise<SavedGroup[]> {
     const all: (readonly SavedGroup[])[] = []
     for (const partition of cut.groupPartitions) {
+      job.reached(`the groups of ${partition}`)
       const groups = await this.#offsets.read(partition, kind)
       if (groups === null) throw notNow(`the groups of ${partition} are being loaded`)
       all.push(groups)
@@ -153,14 +190,10 @@ export class Participant {
     })
   }
 
-  async #save(
-    cut: Taking,
-    { number, claim, isFull }: CutStep & { kind: 'save' },
-    job: Pick<Job, 'check'>
-  ): Promise<SavedSections> {
+  async #save(cut: Taking, { number, claim, isFull }: CutStep & { kind: 'save' }, job: Job): Promise<SavedSections> {
     const { tiering, random, clock } = this.#o
-    const check = (): void => {
-      job.check()
+    const reached = (waitsFor: string): void => {
+      job.reached(waitsFor)
       this.#current(cut.id)
     }
     cut.limit?.cancel()
@@ -175,25 +208,31 @@ export class Participant {
     const partitions: SavedPartition[] = []
     const rests = new Rests(clock)
     for (const end of cut.ends) {
+      const check = (): void => reached(`the latest records of ${end.partition}`)
+      check()
       const [saved, tail] = await end.save(packs, previous?.tails.get(end.partition), check)
       end.release()
       tails.set(end.partition, tail)
       partitions.push(saved)
       await rests.takeIfDue()
     }
+    reached(WAITS_FOR.save)
     const sections = new Sections(packs, previous?.sections)
     const saved = {
       partitions: await sections.addAll(partitions, rests),
       groups: await sections.addAll(cut.groups, rests)
     }
     await packs.flush()
+    reached('the controller')
     const withGroups = [...cut.groupPartitions, ...this.#ledShareStates()]
       .filter(each => each.highWatermark > 0)
       .map(each => ({ ...partitionIdOf(each), leaderEpoch: each.leaderEpoch }))
     await Promise.all(
-      [...partitions.filter(each => each.tail.length > 0), ...withGroups].map(each => this.#recordTail(each))
+      [...partitions.filter(each => each.tail.length > 0), ...withGroups].map(async each => {
+        await this.#recordTail(each)
+        reached('the controller')
+      })
     )
-    check()
     cut.written = { claim, tails, sections: sections.extents }
     return saved
   }

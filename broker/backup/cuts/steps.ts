@@ -26,6 +26,24 @@ export type CutStep =
 /** `take` goes to the first broker, and asks it for a whole cut. */
 export type CutRequest = (CutStep & { readonly cutId: string }) | { readonly kind: 'take'; readonly mode: CutMode }
 
+/** What each request waits for, in messages. */
+export const WAITS_FOR: Readonly<Record<CutRequest['kind'], string>> = {
+  take: 'the snapshot',
+  'check-copies': 'the check of the uploaded segments',
+  prepare: 'the upload of segments',
+  hold: 'the markers of committed transactions',
+  offsets: 'the offsets of the groups',
+  ends: 'the log end offsets',
+  release: 'the release of transaction commits',
+  save: 'the upload of the latest records',
+  end: 'the end of the snapshot'
+}
+
+/** Brokers up to 0.5.0 respond with null instead. */
+export interface Prepared {
+  readonly uploadMs: number
+}
+
 /** The partitions for which a broker has spoken, by `resourceOf`. */
 export type Leaderships = Record<string, readonly [LeaderEpoch, Kind | null]>
 

@@ -13,7 +13,7 @@ import { readObject } from '../stored/objects.ts'
 
 const AT_ONCE = 4
 
-export async function giveUpDamagedCopies(o: BackupParts, job: Pick<Job, 'check'>): Promise<void> {
+export async function giveUpDamagedCopies(o: BackupParts, job: Job): Promise<void> {
   const { tiering, metadata, partitions } = o
   const store = await tiering.access.openForWriting()
   const led = [...partitions.all()].filter(each => each.isLeader)
@@ -27,13 +27,15 @@ export async function giveUpDamagedCopies(o: BackupParts, job: Pick<Job, 'check'
   })
 }
 
-async function isReadable(store: ObjectStore, folder: string, copy: Copy, job: Pick<Job, 'check'>): Promise<boolean> {
+async function isReadable(store: ObjectStore, folder: string, copy: Copy, job: Job): Promise<boolean> {
   try {
     for await (const segments of segmentsOf(store, folder, copy)) {
       for (const segment of segments) {
-        job.check()
         const index = await readIndex(store, folder, segment)
-        for (let object = 0; object < segment.objects; object++) await readObject(store, folder, index, object)
+        for (let object = 0; object < segment.objects; object++) {
+          job.reached(`the check of ${folder}`)
+          await readObject(store, folder, index, object)
+        }
       }
     }
     return true

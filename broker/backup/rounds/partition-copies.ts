@@ -3,11 +3,11 @@
 
 import assert from 'node:assert/strict'
 import { NO_REMOTE_LOG } from '../../../protocol/cluster/remote-log.ts'
-import { isBug } from '../../../protocol/failure.ts'
+import { isBug, MoldauError } from '../../../protocol/failure.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import { lastCutNumber } from '../../../replication/metadata/store-state.ts'
+import { isRestoring, lastCutNumber } from '../../../replication/metadata/store-state.ts'
 import { holdCompaction, isComplete } from '../../../storage/cleaner/holds.ts'
-import { severalAtOnce } from '../../../storage/files/limiter.ts'
+import { Limiter, severalAtOnce } from '../../../storage/files/limiter.ts'
 import { LocalPart } from '../../../storage/remote/local-part.ts'
 import { listAround, withStart } from '../../../storage/remote/remote-log-changes.ts'
 import { readList } from '../../../storage/remote/segment-lists.ts'
@@ -16,7 +16,7 @@ import type { Partition } from '../../partitions/partition/partition.ts'
 import type { Timer } from '../../runtime/clock.ts'
 import { inSlices } from '../../runtime/slices.ts'
 import { partitionIdOf, SegmentWriter } from '../../tiering/segment-writer.ts'
-import { coverageOf, TAIL_BYTES } from '../coverage.ts'
+import { BACKUP_INTERVAL, coverageOf, TAIL_BYTES } from '../coverage.ts'
 import type { BackupParts } from '../parts.ts'
 import { type Copy, ENTRIES, entryOf, folderOf, topicIdsIn } from '../stored/folders.ts'
 import { type CopyStep, factsOf, nextStep, type Stamp, stampOf, stepWithSmallTail } from './copy-plan.ts'
@@ -33,6 +33,8 @@ const RESUMED_MS = 600_000
 interface Led {
   readonly writer: SegmentWriter
   readonly local: LocalPart
+  /** The writer takes one step at a time, and both a round and a cut use it. */
+  readonly lock: Limiter
   /** When the copy was first found to lack records. */
   pendingSinceMs: number | null
   producers: { readonly segmentId: string; readonly snapshot: Buffer } | null
@@ -60,43 +62,58 @@ export class PartitionCopies {
     this.#forgetEnded()
   }
 
-  /** Without `copies`, the round only deletes. A partition that fails does not keep the others from their turn.
-   *  Rounds must not overlap. */
-  async round(copies: boolean): Promise<void> {
-    const { clock, partitions, tiering } = this.#o
-    const failures: unknown[] = []
-    const workOn = (all: readonly Led[], work: (led: Led) => Promise<void>) =>
-      severalAtOnce(AT_ONCE, all, led =>
-        work(led).catch(error => {
-          if (led.writer.isLed || isBug(error)) failures.push(error)
-        })
-      )
+  /** While backups are turned off, the round only deletes. Rounds must not overlap. */
+  async round(): Promise<void> {
+    const { metadata, tiering } = this.#o
     this.#forgetEnded()
+    const failures = this.#isEnabled
+      ? await this.#copyAll(async led => !this.#isDue(led) && (await this.#hasSmallTail(led)))
+      : []
+    await this.#suspectGarbage().catch(error => failures.push(error))
+    const untidy = [...this.#led.values()].filter(each => each.isUntidy && lastCutNumber(metadata.image) === 0)
+    const sweepFailures = await failuresOf(untidy, led =>
+      led.lock.run(async () => {
+        const store = await tiering.access.openForWriting()
+        led.isUntidy = !(await led.writer.sweep(store, this.#copyOf(led.writer.partition)))
+      })
+    )
+    if (failures.length + sweepFailures.length > 0) throw failures[0] ?? sweepFailures[0]
+  }
+
+  /** Copies only what does not belong in the packs of a cut. A cut must not wait for a round: while cuts are late, a round
+   *  uploads every partition that has new records, which would keep them late. */
+  async copyForCut(onProgress: () => void): Promise<void> {
+    if (!this.#isEnabled) throw new MoldauError('ERR_REQUEST_FAILED', 'the backup has stopped')
+    this.#forgetEnded()
+    const failures = await this.#copyAll(led => {
+      onProgress()
+      return this.#hasSmallTail(led)
+    })
+    if (failures.length > 0) throw failures[0]
+  }
+
+  /** `leavesTail` tells whether the records that a copy lacks are left to the cuts. Returns the failures. */
+  async #copyAll(leavesTail: (led: Led) => Promise<boolean>): Promise<unknown[]> {
+    const { clock, partitions, tiering } = this.#o
     const behind: Led[] = []
-    await inSlices(clock, copies ? [...partitions.all()] : [], each => {
+    await inSlices(clock, [...partitions.all()], each => {
       if (each.isLeader && this.#stepOf(each, this.#copyOf(each)) !== 'none') behind.push(this.#ledOf(each))
     })
     let confirmed: Promise<void> | undefined
-    await workOn(behind, async led => {
-      const isSmall = await this.#hasSmallTail(led)
+    return await failuresOf(behind, async led => {
+      const isLeft = await leavesTail(led)
       const { partition } = led.writer
-      if (this.#stepOf(partition, this.#copyOf(partition), isSmall) === 'none') return
-      // A restore without a cut takes every whole segment that it finds, committed or not.
-      confirmed ??= tiering.access.confirmOwner()
-      await confirmed
-      await this.#copy(await tiering.access.openForWriting(), led, isSmall)
+      if (this.#stepOf(partition, this.#copyOf(partition), isLeft) === 'none') return
+      await led.lock.run(async () => {
+        // A restore without a cut takes every whole segment that it finds, committed or not.
+        confirmed ??= tiering.access.confirmOwner()
+        await confirmed
+        const store = await tiering.access.openForWriting()
+        // The previous holder of the lock may have uploaded the tail.
+        const isStillLeft = await leavesTail(led)
+        if (this.#isEnabled) await this.#copy(store, led, isStillLeft)
+      })
     })
-    await this.#suspectGarbage().catch(error => failures.push(error))
-    await workOn(
-      [...this.#led.values()].filter(each => each.isUntidy && lastCutNumber(this.#o.metadata.image) === 0),
-      async led => {
-        led.isUntidy = !(await led.writer.sweep(
-          await tiering.access.openForWriting(),
-          this.#copyOf(led.writer.partition)
-        ))
-      }
-    )
-    if (failures.length > 0) throw failures[0]
   }
 
   #forgetEnded(): void {
@@ -125,6 +142,7 @@ export class PartitionCopies {
     const led = {
       writer,
       local: new LocalPart(partition.log),
+      lock: new Limiter(1),
       pendingSinceMs: null,
       producers: null,
       upload: null,
@@ -147,19 +165,26 @@ export class PartitionCopies {
     )
   }
 
-  /** Whether the cuts can go on saving the records that the copy lacks. */
-  async #hasSmallTail(led: Led): Promise<boolean> {
+  /** Whether even a small tail gets a segment. */
+  #isDue(led: Led): boolean {
     const { clock, config } = this.#o
-    const { partition } = led.writer
     const ageMs = config.isGiven(UPLOAD_AGE) && config.get(UPLOAD_AGE) > 0 ? config.get(UPLOAD_AGE) : TAIL_AGE_MS
     led.pendingSinceMs ??= clock.monotonicMs()
-    if (!this.#hasRecentCut() || clock.monotonicMs() - led.pendingSinceMs >= ageMs) return false
+    return !this.#hasRecentCut() || clock.monotonicMs() - led.pendingSinceMs >= ageMs
+  }
+
+  async #hasSmallTail(led: Led): Promise<boolean> {
+    const { partition } = led.writer
     if (partition.log.sizeInBytes < TAIL_BYTES) return true
     const { segments, endOffset } = this.#copyOf(partition)
     return (
       (await led.local.bytesFrom(Math.max(segments.length > 0 ? endOffset : 0, partition.log.localStartOffset))) <
       TAIL_BYTES
     )
+  }
+
+  get #isEnabled(): boolean {
+    return this.#o.config.get(BACKUP_INTERVAL) > 0 && !isRestoring(this.#o.metadata.image)
   }
 
   get #claim(): string {
@@ -264,6 +289,17 @@ export class PartitionCopies {
     }
     this.#sweeps.done()
   }
+}
+
+/** A partition that fails does not keep the others from their turn. */
+async function failuresOf(all: readonly Led[], work: (led: Led) => Promise<void>): Promise<unknown[]> {
+  const failures: unknown[] = []
+  await severalAtOnce(AT_ONCE, all, led =>
+    work(led).catch(error => {
+      if (led.writer.isLed || isBug(error)) failures.push(error)
+    })
+  )
+  return failures
 }
 
 function endUpload(led: Led): void {

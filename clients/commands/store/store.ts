@@ -1,7 +1,8 @@
 // moldau store: checks the object store against the cluster, takes a cut, and claims the store again.
 import type { Command } from 'commander'
-import type { TakenCut, UncoveredTopic, VerifyReport } from '../../../broker/backup/reports.ts'
+import type { VerifyReport } from '../../../broker/backup/reports.ts'
 import { ageText, bytesText, plural } from '../../admin/quantities.ts'
+import { takeSnapshot } from '../../admin/store/backup.ts'
 import { storeJob } from '../../admin/store/jobs.ts'
 import { uncoveredLines } from '../../admin/store/uncovered.ts'
 import { verify } from '../../admin/store/verify.ts'
@@ -16,6 +17,8 @@ import {
   withRemote
 } from '../base/connection-flags.ts'
 import { printable, printJson, printLine } from '../base/print.ts'
+import { parsed } from '../base/record-flags.ts'
+import { parseDuration } from '../base/waiting.ts'
 import { watched } from './watch.ts'
 
 interface Flags extends ConnectionFlags, OutputFlags {
@@ -31,7 +34,8 @@ as a problem.`
 const BACKUP_HELP = `
 A backup snapshot is a consistent state of the cluster: each transaction is
 either complete or absent. The brokers also take a snapshot automatically every
-moldau.remote.backup.interval.ms.`
+moldau.remote.backup.interval.ms. The command fails if a step of the snapshot
+stops making progress, and names that step.`
 
 const CLAIM_HELP = `
 Use this if a cluster has stopped writing to its object store, after a mistaken
@@ -48,6 +52,11 @@ export function define(command: Command): void {
   withOutput(withConnection(command.command('backup')))
     .description('Take a backup snapshot now, and wait until it is in the object store.')
     .option('--full', 'also replace corrupt objects; this reads all data that is not tiered')
+    .option(
+      '--timeout <TIME>',
+      'give up after this time, even if the upload makes progress',
+      parsed('--timeout', parseDuration)
+    )
     .addHelpText('after', BACKUP_HELP)
     .action(backUp)
   withOutput(withConnection(command.command('claim')))
@@ -58,11 +67,9 @@ export function define(command: Command): void {
     .action(claim)
 }
 
-async function backUp(flags: Flags & { readonly full?: boolean }): Promise<void> {
-  const request = { action: 'backup', isFull: flags.full ?? false } as const
-  const cut = await withRemote(flags, remote =>
-    watched(null, watch => storeJob<TakenCut & { uncovered: UncoveredTopic[] }>(remote, request, watch))
-  )
+async function backUp(flags: Flags & { readonly full?: boolean; readonly timeout?: number }): Promise<void> {
+  const options = { isFull: flags.full ?? false, timeoutMs: flags.timeout }
+  const cut = await withRemote(flags, remote => watched(null, watch => takeSnapshot(remote, options, watch)))
   if (flags.output === 'json') return printJson(cut)
   for (const line of uncoveredLines(cut.uncovered)) printLine(printable(line))
   printLine(`the object store has a complete snapshot of ${timeText(cut.takenMs)}`)
