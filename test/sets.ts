@@ -161,6 +161,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'cluster/runbooks/',
     'cluster/schemas',
     'cluster/undo-runbooks',
+    'broker/undelete/mistakes',
     'process/memory',
     'process/small-heap',
     'releases/',

@@ -1,5 +1,6 @@
 // What a broker tells `moldau restore` and `moldau store verify`. The reports travel as JSON, and the commands print
 // them with `-o json`.
+import type { PartitionRange } from '../../protocol/cluster/replacement.ts'
 import type { Offset, TimestampMs, Uuid } from '../../protocol/types.ts'
 
 export interface BackupStatus {
@@ -43,6 +44,8 @@ export interface RestoreOptions {
 export interface TopicRestoreOptions extends Pick<RestoreOptions, 'acceptsLosses' | 'keepsExpired' | 'atMs'> {
   readonly topic: string
   readonly as: string
+  /** For a staged topic that is to replace its original: what to take from the later cuts. `records` includes `offsets`. */
+  readonly takesLater?: 'offsets' | 'records' | undefined
 }
 
 export interface TopicRestoreReport extends Pick<RestoreReport, 'notes' | 'losses' | 'refusals'> {
@@ -52,6 +55,9 @@ export interface TopicRestoreReport extends Pick<RestoreReport, 'notes' | 'losse
   readonly originalId?: Uuid
   /** The offsets in the snapshot, under the new name. The command commits them. */
   readonly groups?: readonly GroupOffsets[]
+  /** The offsets that none of the cuts has. Brokers of 0.5.0 report neither these nor `settings`. */
+  readonly gaps?: readonly PartitionRange[]
+  readonly settings?: Readonly<Record<string, string>>
 }
 
 export interface TakenCut {

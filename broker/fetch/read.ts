@@ -269,6 +269,10 @@ function readOne(pass: Pass, target: FetchTarget): Result | Promise<Result> {
   }
   const isFull = !minOneMessage && (leftBytes <= 0 || pass.misfits >= MISFITS_MAX)
   if (fetchOffset >= upto || isFull) return nothing()
+  const end = unheldEnd(plan, partition, fetchOffset)
+  if (fetchOffset >= end) return resultOf(partition, leaderId, upto, nothingFrom(upto), null)
+  // Waiting for fetch.min.bytes would not add records.
+  if (end < upto) pass.isUrgent = true
   if (pass.isFirst && isToRest(plan, target, partition)) {
     pass.restsWith = partition.consumers
     return nothing()
@@ -277,7 +281,7 @@ function readOne(pass: Pass, target: FetchTarget): Result | Promise<Result> {
   const wanted = Math.max(0, Math.min(leftBytes, target.partitionMaxBytes))
   if (isInStore) return readRemote(pass, partition, fetchOffset, wanted)
   const limit = limitOf(plan, partition)
-  if (limit === null) return readRecords(pass, partition, fetchOffset, upto, wanted)
+  if (limit === null) return readRecords(pass, partition, fetchOffset, end, wanted)
   return readThrottled(pass, partition, fetchOffset, wanted, limit)
 }
 
@@ -334,7 +338,7 @@ function readRemote(pass: Pass, partition: Partition, from: Offset, wanted: numb
   const { responseMemory, context, services } = plan
   const { leaderId, leaderEpoch } = partition
   if (plan.replicaId >= 0) return movedToStore(partition)
-  const upto = readableEnd(plan, partition)
+  const upto = unheldEnd(plan, partition, from)
   const minOneMessage = leftBytes === plan.maxBytes
   const maxBytes = responseMemory.ask(wanted, minOneMessage)
   if (maxBytes === 0 && wanted > 0) return resultOf(partition, leaderId, upto, nothingFrom(from), null)
@@ -515,6 +519,12 @@ function isServed({ request, replicaId }: FetchPlan, { leadership }: Partition):
 export function readableEnd({ request, replicaId }: FetchPlan, partition: Partition): Offset {
   if (replicaId >= 0) return partition.logEndOffset
   return request.isolationLevel === READ_COMMITTED ? partition.lastStableOffset : partition.highWatermark
+}
+
+function unheldEnd(plan: FetchPlan, partition: Partition, from: Offset): Offset {
+  const upto = readableEnd(plan, partition)
+  const isExempt = plan.replicaId !== CONSUMER || plan.context.clientId === REPLACING_CLIENT_ID
+  return isExempt ? upto : plan.services.partitions.readHolds.endOfRead(partition, from, upto)
 }
 
 /** Whether the fetcher's last epoch is among those that this log has yet to take from the store. */

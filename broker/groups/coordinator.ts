@@ -2,6 +2,7 @@
 // groups of that partition. For each request, this class finds the shard, or returns an error if this broker does not
 // coordinate the group. The error codes follow GroupCoordinatorService.java.
 
+import type { KeptPositions } from '../../protocol/cluster/kept-topics.ts'
 import type { Marker } from '../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'
@@ -270,6 +271,12 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
   awaitsMembers(topic: string): boolean {
     const shards = this.activeShards()
     return typeof shards === 'number' || shards.some(shard => shard.stalePositions.awaitsMembers(topic))
+  }
+
+  /** Null while a shard is loading. */
+  readersOfKept(topicId: Uuid): KeptPositions[] | null {
+    const shards = this.activeShards()
+    return typeof shards === 'number' ? null : shards.flatMap(shard => shard.readersOfKept(topicId))
   }
 
   memberDisconnected(groupId: string, memberId: string): void {

@@ -1,6 +1,7 @@
 // The groups of one partition of __consumer_offsets. On the leader, this class runs the groups' steps and decisions,
 // and answers requests. coordination/shard.ts loads the state and appends the records.
 
+import type { KeptPositions } from '../../protocol/cluster/kept-topics.ts'
 import type { Marker } from '../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
@@ -20,7 +21,7 @@ import type { HeartbeatResponse, Input } from './classic/step-context.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import { type DescribedGroup, describeGroup, type ListedGroup, listGroups } from './describe.ts'
 import { KafkajsGroups } from './kafkajs-groups.ts'
-import { isKeptName, offsetMoves } from './kept-offsets.ts'
+import { isKeptName, keptName, offsetMoves } from './kept-offsets.ts'
 import {
   checkCommit,
   checkTransactionalCommit,
@@ -248,6 +249,22 @@ export class GroupShard extends Shard<GroupChange> {
 
   offsetOf(groupId: string, topic: string, partition: number): CommittedOffset | undefined {
     return this.#state.offset(groupId, topic, partition)
+  }
+
+  /** The offsets of share groups are left out, because the share coordinator has them. */
+  readersOfKept(topicId: Uuid): KeptPositions[] {
+    const readers: KeptPositions[] = []
+    for (const [groupId, group] of this.assigned.all)
+      if (group instanceof ShareGroup && group.initialized.has(topicId))
+        readers.push({ groupId, isShare: true, offsets: [] })
+    for (const [groupId, topics] of this.#state.offsets) {
+      const offsets = Array.from(topics.get(keptName(topicId)) ?? [], ([partition, { offset }]) => ({
+        partition,
+        offset
+      }))
+      if (offsets.length > 0) readers.push({ groupId, isShare: false, offsets })
+    }
+    return readers
   }
 
   hasKeptOffsets(groupId: string): boolean {

@@ -35,6 +35,7 @@ import { IsrUpdates } from './partition/isr-updates.ts'
 import type { Partition, ReplicaStore } from './partition/partition.ts'
 import { eligibleBrokers } from './partition/roles.ts'
 import { type Preparation, Preparations } from './preparations.ts'
+import { ReadHolds } from './read-holds.ts'
 import { ReplicaLifecycle } from './replica-lifecycle.ts'
 import { RoleChanges, type RoleListener } from './role-changes.ts'
 import { allPartitions, updateAllAtOnce, updateFewAtOnce } from './updates.ts'
@@ -64,6 +65,7 @@ export interface PartitionsOptions {
 
 export class Partitions {
   readonly deadlines: Deadlines
+  readonly readHolds: ReadHolds
   readonly appends: ClientAppends
   readonly directories: ReplicaDirectories
   readonly moves: DirectoryMoves
@@ -108,6 +110,7 @@ export class Partitions {
     const homeOf = (topic: Topic, index: number) => this.directories.homeOf(topic, index)
     const onFailedAssertion = (error: unknown): void => this.#assertionFailed(error)
     const mayHaveKeptLog = (topic: Topic, index: number) => this.#kept.mayHaveLog(topic, index)
+    this.readHolds = new ReadHolds(options.clock)
     this.#open = new OpenPartitions({
       ...options,
       homeOf,

@@ -55,6 +55,7 @@ import { type ShareStateServices, setUpShareState } from '../shares/state/setup.
 import { Tiering, type TieringOptions } from '../tiering/tiering.ts'
 import { setUpTransactions, type Transactions } from '../transactions/writes/setup.ts'
 import { KeptTopics } from '../undelete/kept-topics.ts'
+import type { KeptParts } from '../undelete/parts.ts'
 
 export interface AssemblyOptions extends Pick<TieringOptions, 'store' | 'listLimits'> {
   readonly config: BrokerConfig
@@ -163,8 +164,11 @@ export async function assemble(
   )
   const ofBroker = { ...o, nodeId, metadata, channel, partitions, brokerEpoch: () => registration.brokerEpoch }
   const tiering = new Tiering(ofBroker)
-  const awaitsMembers = (topic: string): boolean => parts.groups.awaitsMembers(topic)
-  const keptTopics = new KeptTopics({ ...ofBroker, catalog, network: toBrokers, awaitsMembers })
+  const coordinators: KeptParts['coordinators'] = () => ({
+    groups: parts.groups,
+    persister: parts.shareState.persister
+  })
+  const keptTopics = new KeptTopics({ ...ofBroker, catalog, network: toBrokers, coordinators })
   const base = { catalog, controller, channel, partitions, stalls, measures, health, producerIds, tiering, keptTopics }
   const parts = { ...base, ...coordinatorsOf({ ...o, network: toBrokers }, base) }
   const identity = { incarnationId, endpoints: advertised(config, bound), controllerEndPoints }

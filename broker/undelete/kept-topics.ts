@@ -19,6 +19,7 @@ import type { Catalog } from '../../storage/catalog/catalog.ts'
 import { expiryMs, latestMs } from '../../storage/files/storage-clock.ts'
 import { isFirstBroker } from '../controller/first-broker.ts'
 import type { RequestContext } from '../net/request-context.ts'
+import { OutdatedProducers } from './outdated-producers.ts'
 import { catchUp, type KeptParts, takeStep } from './parts.ts'
 import { Pauses } from './pauses.ts'
 import { expired, missingBytes, tooMany } from './surplus.ts'
@@ -33,6 +34,7 @@ const LATE_START_MS = 60_000
 
 export class KeptTopics {
   readonly parts: KeptParts
+  readonly outdatedProducers: OutdatedProducers
   readonly #upkeep: Upkeep
   readonly #pauses: Pauses
   #all: readonly KeptTopic[] = []
@@ -43,6 +45,7 @@ export class KeptTopics {
 
   constructor(parts: KeptParts) {
     this.parts = parts
+    this.outdatedProducers = new OutdatedProducers(parts.clock)
     this.#pauses = new Pauses(parts)
     this.#upkeep = new Upkeep(parts, {
       intervalMs: ROUND_MS,
@@ -50,6 +53,7 @@ export class KeptTopics {
       work: () => this.#round()
     })
     parts.metadata.onChange((image, delta) => {
+      this.outdatedProducers.metadataChanged(image, delta)
       if (!haveKeptTopicsChanged(delta)) return
       this.#all = keptTopics(image)
       this.#byName = groupedBy(this.#all, each => each.name)

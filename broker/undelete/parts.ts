@@ -1,10 +1,11 @@
 // What the work on kept topics needs of the broker, and its way to the controller.
 
+import type { KeptPositions } from '../../protocol/cluster/kept-topics.ts'
 import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { describeCluster } from '../../protocol/messages/describe-cluster.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
-import type { BrokerId } from '../../protocol/types.ts'
+import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import { keepingRefusal } from '../../replication/controller/deletions/kept-entries.ts'
 import type { KeptStep } from '../../replication/controller/undelete/kept-steps.ts'
 import type { KeptOutcome } from '../../replication/controller/undelete/undelete.ts'
@@ -17,6 +18,7 @@ import type { Network } from '../net/network.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
+import type { Persister } from '../shares/state/persister.ts'
 
 export interface KeptParts {
   readonly nodeId: BrokerId
@@ -33,8 +35,14 @@ export interface KeptParts {
   readonly channel: Channel
   readonly brokerEpoch: () => number
   readonly random: Random
+  /** They are assembled after these parts. */
+  readonly coordinators: () => { readonly groups: Groups; readonly persister: Persister }
+}
+
+interface Groups {
   /** See `ReplacementFacts`. */
-  readonly awaitsMembers: (topic: string) => boolean
+  awaitsMembers(topic: string): boolean
+  readersOfKept(topicId: Uuid): KeptPositions[] | null
 }
 
 export type KeptRequest = RequestOf<typeof describeCluster>['keptRequest'][number]

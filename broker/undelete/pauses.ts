@@ -1,7 +1,6 @@
 // Ends the pauses of topics (replication/metadata/replacements.ts), so that none depends on the tool that has caused it.
 // Only the first broker does this.
 import type { Uuid } from '../../protocol/types.ts'
-import { isActive } from '../../replication/controller/decision.ts'
 import {
   havePausesChanged,
   PAUSED_READS,
@@ -11,7 +10,7 @@ import {
 } from '../../replication/metadata/replacements.ts'
 import { isFirstBroker } from '../controller/first-broker.ts'
 import { type KeptParts, takeStep } from './parts.ts'
-import { allFacts } from './survey.ts'
+import { allFacts, haveMembersRejoined } from './survey.ts'
 import { Upkeep } from './upkeep.ts'
 
 const ROUND_MS = 100
@@ -62,14 +61,8 @@ export class Pauses {
     if (!isFirstBroker(this.#o)) return
     for (const { pause, topicId, token } of all) {
       const isExpired = nowMs - this.#sinceMs.get(topicId + token)! >= LIMITS_MS[pause]
-      if (isExpired || (pause === PAUSED_READS && (await this.#haveMembersRejoined(topicId))))
+      if (isExpired || (pause === PAUSED_READS && haveMembersRejoined(this.#o, await allFacts(this.#o, topicId))))
         await takeStep(this.#o, { kind: 'resume', pause, topicId, token })
     }
-  }
-
-  async #haveMembersRejoined(topicId: Uuid): Promise<boolean> {
-    const { length } = [...this.#o.metadata.image.brokers.values()].filter(isActive)
-    const facts = await allFacts(this.#o, topicId)
-    return facts.length === length && !facts.some(each => each.awaitsMembers)
   }
 }

@@ -2,6 +2,7 @@
 // have been checked.
 import {
   isStagedName,
+  type PartitionRange,
   type ReplacementAnswers,
   type ReplacementDetails,
   type ReplacementFacts,
@@ -13,13 +14,14 @@ import { topicNameRefusal } from '../../protocol/topic-names.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
 import type { Keeping } from '../../replication/controller/deletions/kept-entries.ts'
 import { replacementRefusal } from '../../replication/controller/undelete/replace.ts'
-import { aclsOfTopic, isKept, joinedPieces } from '../../replication/metadata/kept-topics.ts'
+import { aclsOfTopic, isKept, joinedPieces, KEPT_PARTITIONS_MAX } from '../../replication/metadata/kept-topics.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
-import { PAUSED_WRITES, stagingResource } from '../../replication/metadata/replacements.ts'
+import { PAUSED_READS, PAUSED_WRITES, pausesOf, stagingResource } from '../../replication/metadata/replacements.ts'
 import { pause } from '../../storage/files/pause.ts'
+import { markFinished } from './group-positions.ts'
 import { newReader } from './new-readers.ts'
 import { catchUp, type KeptParts, type KeptRequest, takeStep } from './parts.ts'
-import { allFacts } from './survey.ts'
+import { allFacts, haveMembersRejoined } from './survey.ts'
 
 /** Time for the last writes to be committed. A transaction that needs a further partition cannot end during the pause. */
 const STABLE_WITHIN_MS = 500
@@ -114,6 +116,26 @@ export async function replace(
   return answer(null)
 }
 
+export async function holdReads(o: KeptParts, request: KeptRequest): Promise<ReplacementAnswers['hold']> {
+  const { stagedId, ranges = [] } = await runOf(o, request)
+  const { image } = o.metadata
+  const isRead = image.topicsById.get(stagedId)?.name === request.name && !pausesOf(image, PAUSED_READS).has(stagedId)
+  return { isSettled: haveMembersRejoined(o, await allFacts(o, stagedId, ranges)) && isRead }
+}
+
+export async function finishJobs(
+  o: KeptParts,
+  request: KeptRequest,
+  mayRead: (group: string) => boolean
+): Promise<null> {
+  const { stagedId, groupId = '', ranges = [] } = await runOf(o, request)
+  if (!mayRead(groupId)) throw new MoldauError('ERR_REQUEST_FAILED', `this user needs READ on the group ${groupId}`)
+  if (o.metadata.image.topicsById.get(stagedId)?.name === request.name)
+    throw new MoldauError('ERR_REQUEST_FAILED', 'it is replaced already')
+  await Promise.all(ranges.map(range => markFinished(o, groupId, stagedId, range)))
+  return null
+}
+
 /** Null unless every partition has one. During an election, two brokers may report the same partition. */
 function stableEnds({ metadata }: KeptParts, topicId: Uuid, facts: readonly ReplacementFacts[]): Offset[] | null {
   const ends = metadata.image.topicsById.get(topicId)?.partitions.map(() => -1)
@@ -143,8 +165,14 @@ function parseDetails(json: Buffer): ReplacementDetails {
   } catch (cause) {
     throw new MoldauError('ERR_MALFORMED', 'the details of the request are not JSON', { cause })
   }
-  const { runId, progress = '' } = details
+  const { runId, progress = '', groupId = '', ranges = [] } = details
   const isProgress = typeof progress === 'string' && progress.length <= PROGRESS_LENGTH_MAX && !/[^ -~]/.test(progress)
-  if (typeof runId === 'string' && RUN_ID.test(runId) && isProgress) return details
+  const areRanges = Array.isArray(ranges) && ranges.length <= KEPT_PARTITIONS_MAX && ranges.every(isRange)
+  if (typeof runId === 'string' && RUN_ID.test(runId) && isProgress && typeof groupId === 'string' && areRanges)
+    return details
   throw new MoldauError('ERR_MALFORMED', 'the details of the request are invalid')
+}
+
+function isRange(range: PartitionRange | null): boolean {
+  return [range?.partition, range?.from, range?.to].every(Number.isSafeInteger)
 }

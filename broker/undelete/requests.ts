@@ -5,14 +5,22 @@ import { finalName, isStagedName } from '../../protocol/cluster/replacement.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { keepingRefusal } from '../../replication/controller/deletions/kept-entries.ts'
 import { purgeableIds } from '../../replication/controller/undelete/kept-steps.ts'
-import { aclsOfTopic, type KeptTopic, keptDetailsOf, keptTopics } from '../../replication/metadata/kept-topics.ts'
+import { decideUndelete } from '../../replication/controller/undelete/undelete.ts'
+import {
+  aclsOfTopic,
+  isKept,
+  type KeptTopic,
+  keptDetailsOf,
+  keptTopics
+} from '../../replication/metadata/kept-topics.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import type { Authorizer } from '../security/acls/authorizer.ts'
+import { ownPositions } from './group-positions.ts'
 import type { KeptTopics } from './kept-topics.ts'
 import { newReader } from './new-readers.ts'
 import { catchUp, type KeptParts, type KeptRequest, takeStep } from './parts.ts'
-import { inspect, pauseWrites, replace, saveProgress } from './replacement.ts'
-import { allCopies, allSizes, ownCopies, ownFacts, ownSizes } from './survey.ts'
+import { finishJobs, holdReads, inspect, pauseWrites, replace, saveProgress } from './replacement.ts'
+import { allCopies, allPositions, allSizes, areOfAllBrokers, ownCopies, ownFacts, ownSizes } from './survey.ts'
 
 export function carryOut(
   topics: KeptTopics,
@@ -27,6 +35,10 @@ export function carryOut(
       return list(o, name => authorizer.wouldAllow(context, 'DESCRIBE', 'TOPIC', name))
     case 'undelete':
       return undelete(o, request, checksReaders)
+    case 'preview':
+      return preview(o, request, checksReaders, group => authorizer.wouldAllow(context, 'DESCRIBE', 'GROUP', group))
+    case 'positions':
+      return ownPositions(o, request.topicId ?? '')
     case 'purge':
       return purge(o, request)
     case 'sizes':
@@ -42,8 +54,12 @@ export function carryOut(
       return pauseWrites(o, request)
     case 'replace':
       return replace(o, request, topics.keepingFor(context))
+    case 'hold':
+      return holdReads(o, request)
+    case 'finish':
+      return finishJobs(o, request, group => authorizer.wouldAllow(context, 'READ', 'GROUP', group))
     case 'facts':
-      return ownFacts(o, request.topicId ?? '', request.metadataEnd)
+      return ownFacts(o, request.topicId ?? '', request.metadataEnd, request.details)
     default:
       throw new MoldauError('ERR_USAGE', 'this broker does not know the action')
   }
@@ -70,22 +86,54 @@ async function undelete(o: KeptParts, request: KeptRequest, checksReaders: boole
   // A client repeats a request whose answer was lost.
   if (o.metadata.image.topicsByName.get(name)?.topicId === request.topicId)
     return { name, topicId: request.topicId, notes: [] }
+  const { kept, notes } = chosenTopic(o, request, checksReaders)
+  const { topicId, leaderEpoch } = kept
+  const { acceptsLoss } = request
+  const reports = await allCopies(o, topicId, acceptsLoss)
+  const ofPartitions = await takeStep(o, { kind: 'undelete', topicId, leaderEpoch, name, acceptsLoss, reports })
+  await o.partitions.settled()
+  return { name, topicId, notes: [...ofPartitions, ...notes] }
+}
+
+async function preview(
+  o: KeptParts,
+  request: KeptRequest,
+  checksReaders: boolean,
+  isVisible: (group: string) => boolean
+): Promise<KeptAnswers['preview']> {
+  await catchUp(o)
+  const { kept, notes } = chosenTopic(o, request, checksReaders)
+  const { topicId } = kept
+  const [reports, positions] = await Promise.all([allCopies(o, topicId, false), allPositions(o, topicId)])
+  const { image } = o.metadata
+  const step = { ...kept, name: request.newName ?? request.name, acceptsLoss: request.acceptsLoss, reports }
+  const { response } = decideUndelete(image, step, { voters: [] })
+  if (response.refusal !== null || !isKept(image, topicId))
+    throw new MoldauError('ERR_REQUEST_FAILED', response.refusal ?? 'it has just been undeleted')
+  if (!areOfAllBrokers(o, positions)) notes.push('a broker has not reported its groups, so they are not considered')
+  const ends = new Array<number>(kept.partitionCount).fill(0)
+  for (const { partition, endOffset } of reports.flatMap(each => each.copies))
+    ends[partition] = Math.max(ends[partition] ?? 0, endOffset)
+  const own = Object.fromEntries(keptDetailsOf(image, topicId).settings)
+  return {
+    ends,
+    settings: { 'cleanup.policy': own['cleanup.policy'] ?? o.config.textOf('log.cleanup.policy') ?? '' },
+    groups: positions.flat().filter(each => isVisible(each.groupId)),
+    notes: [...response.notes, ...notes]
+  }
+}
+
+function chosenTopic(o: KeptParts, request: KeptRequest, checksReaders: boolean): { kept: KeptTopic; notes: string[] } {
+  const name = request.newName ?? request.name
   const named = keptTopics(o.metadata.image).filter(each => each.name === request.name)
   const kept = named.findLast(each => request.topicId === null || each.topicId === request.topicId)
   if (kept === undefined) {
     const advice = keepingRefusal(o.metadata.image, []) ?? "see 'moldau topic list --deleted'"
     throw new MoldauError('ERR_UNKNOWN_NAME', `there is no such soft-deleted topic; ${advice}`)
   }
-  const { topicId, leaderEpoch } = kept
   if (checksReaders) checkReaders(o, kept, name)
   if (checksReaders && isStagedName(name)) checkReaders(o, kept, finalName(name))
-  const reports = await allCopies(o, topicId, request.acceptsLoss)
-  const notes = [
-    ...(await takeStep(o, { kind: 'undelete', topicId, leaderEpoch, name, acceptsLoss: request.acceptsLoss, reports }))
-  ]
-  await o.partitions.settled()
-  if (request.topicId === null && named.length > 1) notes.push(lastOfNameNote(named.length))
-  return { name, topicId, notes }
+  return { kept, notes: request.topicId === null && named.length > 1 ? [lastOfNameNote(named.length)] : [] }
 }
 
 function checkReaders({ metadata: { image }, config }: KeptParts, kept: KeptTopic, name: string): void {

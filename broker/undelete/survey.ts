@@ -1,6 +1,7 @@
 // Asks the running brokers what they have of kept topics and know of paused ones, and gives this broker's answers.
 
 import type { CopiesReport, KeptAnswers, KeptCopy } from '../../protocol/cluster/kept-topics.ts'
+import type { PartitionRange } from '../../protocol/cluster/replacement.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
 import type { BrokerId, Offset, Uuid } from '../../protocol/types.ts'
@@ -11,10 +12,11 @@ import type { Catalog } from '../../storage/catalog/catalog.ts'
 import { severalAtOnce } from '../../storage/files/limiter.ts'
 import { linkTo } from '../controller/links.ts'
 import { whenShown } from '../controller/shown.ts'
+import { ownPositions } from './group-positions.ts'
 import type { KeptParts } from './parts.ts'
 
 const READ_AT_ONCE = 16
-const TIMEOUTS_MS = { sizes: 2000, copies: 10_000, facts: 1000 }
+const TIMEOUTS_MS = { sizes: 2000, copies: 10_000, positions: 10_000, facts: 1000 }
 
 export async function ownSizes({ catalog, partitions }: KeptParts): Promise<KeptAnswers['sizes']> {
   await partitions.keptLogsClosed()
@@ -63,8 +65,14 @@ async function setAside(member: Catalog, topicId: Uuid, partition: number): Prom
   if (renamed !== null) member.parts.reports.setAside(renamed)
 }
 
-/** Answers only when this broker has applied the pause, which is below `metadataEnd`. */
-export async function ownFacts(o: KeptParts, topicId: Uuid, metadataEnd: Offset): Promise<KeptAnswers['facts']> {
+/** Answers only when this broker has applied the pause, which is below `metadataEnd`. `holds` is empty, or JSON. */
+export async function ownFacts(
+  o: KeptParts,
+  topicId: Uuid,
+  metadataEnd: Offset,
+  holds: Buffer
+): Promise<KeptAnswers['facts']> {
+  if (holds.length > 0) o.partitions.readHolds.set(topicId, JSON.parse(holds.toString()))
   await whenShown(o, metadataEnd)
   const topic = o.metadata.image.topicsById.get(topicId)
   const isPaused = pausesOf(o.metadata.image, PAUSED_WRITES).has(topicId)
@@ -75,14 +83,31 @@ export async function ownFacts(o: KeptParts, topicId: Uuid, metadataEnd: Offset)
   })
   return {
     stableEnds,
-    awaitsMembers: topic !== undefined && o.awaitsMembers(topic.name),
+    awaitsMembers: topic !== undefined && o.coordinators().groups.awaitsMembers(topic.name),
     isDiskLow: o.catalog.online.some(each => each.diskSpace.isLow)
   }
 }
 
-export function allFacts(o: KeptParts, topicId: Uuid): Promise<KeptAnswers['facts'][]> {
+export function allFacts(
+  o: KeptParts,
+  topicId: Uuid,
+  holds?: readonly PartitionRange[]
+): Promise<KeptAnswers['facts'][]> {
   const metadataEnd = o.metadata.endOffset
-  return askAll(o, { action: 'facts', topicId, metadataEnd }, () => ownFacts(o, topicId, metadataEnd))
+  const details = Buffer.from(holds ? JSON.stringify(holds) : '')
+  return askAll(o, { action: 'facts', topicId, metadataEnd, details }, () => ownFacts(o, topicId, metadataEnd, details))
+}
+
+export function haveMembersRejoined(o: KeptParts, facts: readonly KeptAnswers['facts'][]): boolean {
+  return areOfAllBrokers(o, facts) && !facts.some(each => each.awaitsMembers)
+}
+
+export function areOfAllBrokers({ metadata }: KeptParts, answers: readonly unknown[]): boolean {
+  return answers.length === [...metadata.image.brokers.values()].filter(isActive).length
+}
+
+export function allPositions(o: KeptParts, topicId: Uuid): Promise<KeptAnswers['positions'][]> {
+  return askAll(o, { action: 'positions', topicId }, () => ownPositions(o, topicId))
 }
 
 export function allSizes(o: KeptParts): Promise<KeptAnswers['sizes'][]> {
@@ -101,6 +126,7 @@ interface Question {
   readonly topicId?: Uuid
   readonly metadataEnd?: Offset
   readonly acceptsLoss?: boolean
+  readonly details?: Buffer
 }
 
 /** Leaves out the brokers that do not answer. */

@@ -24,10 +24,15 @@ export function deletedTopics(remote: AnyBroker): Promise<KeptAnswers['list']> {
 }
 
 export function undeleteTopic(remote: AnyBroker, wanted: Undeletion): Promise<KeptAnswers['undelete']> {
-  const { name, newName = name } = wanted
-  const rights =
-    newName === name ? `DELETE and CREATE on ${name}` : `DELETE and READ on ${name}, and CREATE on ${newName}`
-  return askAboutDeleted(remote, 'undelete', wanted, rights)
+  return askAboutDeleted(remote, 'undelete', wanted, rightsToUndelete(wanted))
+}
+
+export function previewUndeletion(remote: AnyBroker, wanted: Undeletion): Promise<KeptAnswers['preview']> {
+  return askAboutDeleted(remote, 'preview', wanted, rightsToUndelete(wanted))
+}
+
+function rightsToUndelete({ name, newName = name }: Undeletion): string {
+  return newName === name ? `DELETE and CREATE on ${name}` : `DELETE and READ on ${name}, and CREATE on ${newName}`
 }
 
 /** Returns how many deleted topics are erased. */
@@ -63,6 +68,8 @@ export async function askAboutDeleted<Action extends keyof KeptAnswers>(
   if (answer.failure === null) return JSON.parse(answer.report.toString())
   // A broker that is stopping counts as one that is gone.
   if (answer.failure === 'ERR_CLOSED') throw new MoldauError('ERR_DISCONNECTED', answer.message)
+  if (answer.failure === 'ERR_USAGE' && action === 'preview')
+    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker has no dry run of an undelete; upgrade it')
   if (answer.failure === 'ERR_USAGE' && action === 'inspect')
     throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker cannot replace a topic; upgrade it')
   throw new MoldauError(

@@ -1,11 +1,11 @@
 // moldau topic undelete, purge and list --deleted, and what follows moldau topic delete.
 
 import type { Command } from 'commander'
-import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { ignoreFailure, isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Uuid } from '../../protocol/types.ts'
 import { deletedTopics, purgeTopic } from '../admin/deleted-topics.ts'
 import { ageText, bytesText, plural } from '../admin/quantities.ts'
-import { undeleteOrReplace } from '../admin/replace/undelete.ts'
+import { forecastUndelete, type UndeleteForecast, undeleteOrReplace } from '../admin/replace/undelete.ts'
 import type { Remote } from '../remote/remote.ts'
 import { type ConfirmFlags, confirm, yesOption } from './base/confirm.ts'
 import {
@@ -13,16 +13,19 @@ import {
   clusterText,
   type OutputFlags,
   withConnection,
+  withOutput,
   withRemote
 } from './base/connection-flags.ts'
-import { note, printJson, printLine, printTable } from './base/print.ts'
-import { printReplaced } from './store/restore-output.ts'
+import { note, printable, printJson, printLine, printTable } from './base/print.ts'
+import { effectLines, keepOrderOption, printReplaced } from './store/restore-output.ts'
 import { watchedUntilSignal } from './store/watch.ts'
 
 export const PURGE_NOTE =
   'running brokers erase the copies in their journals within 30 s, and those in the object store in the background'
 
-interface UndeleteFlags extends ConnectionFlags {
+interface UndeleteFlags extends ConnectionFlags, OutputFlags {
+  readonly dryRun?: boolean
+  readonly keepOrder?: boolean
   readonly as?: string
   readonly id?: string
   readonly replace?: boolean
@@ -32,13 +35,15 @@ interface UndeleteFlags extends ConnectionFlags {
 }
 
 export function defineUndelete(command: Command): void {
-  withConnection(command)
+  withOutput(withConnection(command))
     .description('Recover a soft-deleted topic, with its records, settings and group offsets.')
     .argument('<TOPIC>')
     .option(
       '--replace',
       'take the place of a topic that has the name, and append its records; clients can keep running'
     )
+    .addOption(keepOrderOption())
+    .option('--dry-run', 'only show which records would be missing, repeated or reordered')
     .option('--as <NAME>', 'recover the topic under this name')
     .option('--id <ID>', "an id from 'topic list --deleted' (default: the last deleted topic of that name)")
     .option('--accept-loss', 'continue without records whose brokers or files are gone, and abort open transactions')
@@ -76,18 +81,35 @@ export async function listDeleted(flags: ConnectionFlags & OutputFlags): Promise
 }
 
 async function undelete(name: string, flags: UndeleteFlags): Promise<void> {
+  if (flags.keepOrder && !flags.replace) throw new MoldauError('ERR_USAGE', '--keep-order needs --replace')
+  const isJson = flags.output === 'json'
   const wanted = {
     name,
     topicId: flags.id,
     newName: flags.as,
     replaces: flags.replace,
+    keepsOrder: flags.keepOrder,
     ignoresSpace: flags.ignoreSpace,
     acceptsLoss: flags.acceptLoss,
     allowsNewReaders: flags.allowNewReaders
   }
-  const done = await withRemote(flags, remote => watchedUntilSignal(watch => undeleteOrReplace(remote, wanted, watch)))
-  printLine(`undeleted ${name}${done.name === name ? '' : ` as ${done.name}`}`)
-  printReplaced(done)
+  await withRemote(flags, async remote => {
+    if (flags.dryRun) return printForecast(await forecastUndelete(remote, wanted), isJson)
+    // The undelete reports a refusal itself, and also works with a broker that has no dry run.
+    const expected = flags.replace ? await forecastUndelete(remote, wanted).catch(ignoreFailure) : undefined
+    for (const line of effectLines(expected?.effects ?? [])) note(line)
+    const done = await watchedUntilSignal(watch => undeleteOrReplace(remote, wanted, watch))
+    if (isJson) return printJson({ isChanged: true, ...expected, ...done })
+    printLine(`undeleted ${name}${done.name === name ? '' : ` as ${done.name}`}`)
+    printReplaced(done)
+  })
+}
+
+function printForecast({ effects, notes }: UndeleteForecast, isJson: boolean): void {
+  const lines = [...notes.map(each => printable(each)), ...effectLines(effects)]
+  if (isJson) printJson({ isChanged: false, effects, notes })
+  else printLine(lines.join('\n') || 'all records and offsets come back as they were at the deletion')
+  if (!isJson) note('nothing was changed')
 }
 
 async function purge(

@@ -119,6 +119,12 @@ export async function* readSpans(
   }
 }
 
+/** Markers and aborted records do not count. */
+export async function hasRecords(remote: Remote, span: Span): Promise<boolean> {
+  for await (const _ of readSpans(remote, [span])) return true
+  return false
+}
+
 /** A partition that has advanced goes to the end of the next fetch, because only the first one with records may have a
  *  batch above the size limit (KIP-74). */
 function advance(left: Set<Progress>, progress: Progress, offset: Offset): void {

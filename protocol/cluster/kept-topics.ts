@@ -46,11 +46,28 @@ export interface CopiesReport {
   readonly damaged?: readonly number[]
 }
 
-/** The report for each action. Only brokers ask for `sizes` and `copies`. */
+export interface KeptPositions {
+  readonly groupId: string
+  readonly isShare: boolean
+  /** A negative offset stands for none. */
+  readonly offsets: readonly { readonly partition: number; readonly offset: Offset }[]
+}
+
+export interface UndeletePreview {
+  readonly ends: readonly Offset[]
+  readonly settings: Readonly<Record<string, string>>
+  readonly groups: readonly KeptPositions[]
+  readonly notes: readonly string[]
+}
+
+/** The report for each action. Only brokers ask for `sizes`, `copies` and `positions`. */
 export interface KeptAnswers extends ReplacementAnswers {
   /** The last deletion comes first. */
   readonly list: readonly ListedKeptTopic[]
   readonly undelete: { readonly name: string; readonly topicId: Uuid; readonly notes: readonly string[] }
+  /** Is refused whenever the undelete would be. */
+  readonly preview: UndeletePreview
+  readonly positions: readonly KeptPositions[]
   readonly purge: { readonly count: number }
   readonly sizes: Readonly<Record<Uuid, number>>
   readonly copies: CopiesReport

@@ -15,6 +15,13 @@ export interface TopicIdentity {
   readonly partitionCount: number
 }
 
+export interface PartitionRange {
+  readonly partition: number
+  readonly from: Offset
+  /** Exclusive. */
+  readonly to: Offset
+}
+
 /** The `details` of a request, as JSON. */
 export interface ReplacementDetails {
   /** Identifies one run of the tool. Only the run that has claimed the staged topic last may continue. */
@@ -25,6 +32,9 @@ export interface ReplacementDetails {
   readonly presentId?: Uuid | null
   /** For `replace`: how far each of its partitions has been copied. */
   readonly ends?: readonly Offset[]
+  /** For `hold`: what consumers do not get for some seconds. For `finish`: what the share group has finished. */
+  readonly ranges?: readonly PartitionRange[]
+  readonly groupId?: string
 }
 
 /** A broker's part of what a replacement waits for. */
@@ -49,5 +59,8 @@ export interface ReplacementAnswers {
   readonly pause: readonly Offset[] | null
   /** `obstacle` says why the tool has to try again. */
   readonly replace: { readonly obstacle: string | null; readonly isPresentKept: boolean }
+  /** `isSettled`: all brokers know the topic by its final name, and all removed group members know of their removal. */
+  readonly hold: { readonly isSettled: boolean }
+  readonly finish: null
   readonly facts: ReplacementFacts
 }

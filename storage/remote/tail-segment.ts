@@ -2,6 +2,7 @@
 // is open at the end of the tail gets a marker.
 import { buildMarker } from '../../protocol/cluster/marker.ts'
 import type { RemoteSegment } from '../../protocol/cluster/remote-log.ts'
+import { MoldauError } from '../../protocol/failure.ts'
 import {
   baseOffset,
   batchesOf,
@@ -34,7 +35,7 @@ export interface TailSegmentOptions {
   readonly previous: SegmentIndex | null
   readonly producers: UploadedProducers
   /** Each reads whole batches, and may be called twice. Null ends the tail early. */
-  readonly pieces: readonly (() => Promise<Buffer | null>)[]
+  readonly pieces: readonly { readonly followsGap?: boolean; read(): Promise<Buffer | null> }[]
   readonly takenMs: TimestampMs
 }
 
@@ -42,13 +43,14 @@ export interface TailSegmentOptions {
 export async function writeTailSegment(o: TailSegmentOptions): Promise<SegmentIndex | null> {
   const tail = new Tail(o)
   // The keys name the end offset, which is known only after all batches. A large tail is therefore read twice.
-  for (const read of o.pieces) {
+  for (const { read, followsGap } of o.pieces) {
     const bytes = await read()
     if (bytes === null) break
+    if (followsGap) tail.skipTo(baseOffset(bytes, 0))
     tail.add(bytes, read)
   }
   if (tail.isEmpty) return null
-  tail.endTransactions()
+  tail.endTransactions(o.name.uploaderEpoch)
   return await tail.write()
 }
 
@@ -97,16 +99,27 @@ class Tail {
     this.#position += bytes.length
   }
 
+  /** The markers of open transactions may be among the lost offsets. Their records must not join later transactions. */
+  skipTo(offset: Offset): void {
+    const { producers, of } = this.#o
+    if (offset <= this.#endOffset) return
+    if (producers.inTransactions.length > offset - this.#endOffset) {
+      const what = `${of.topic}-${of.partition}: the snapshots lack the outcome of transactions before offset ${offset}`
+      throw new MoldauError('ERR_REQUEST_FAILED', `${what}; restore the snapshots one by one, with --at and --as`)
+    }
+    this.endTransactions(this.#lastEpoch)
+  }
+
   /** A transaction with records in the previous segment had ended, and that segment knows how. The others abort. */
-  endTransactions(): void {
-    const { producers, previous, from, takenMs, name } = this.#o
+  endTransactions(epoch: LeaderEpoch): void {
+    const { producers, previous, from, takenMs } = this.#o
     const markers = producers.inTransactions.map((producer, index) => {
       const hasEnded = previous !== null && producer.currentTxnFirstOffset < from
       const commits =
         hasEnded && !previous.aborted.some(each => each.producerId === producer.producerId && each.lastOffset >= from)
       const marker = buildMarker({ ...producer, commits }, takenMs)
       setBaseOffset(marker, 0, this.#endOffset + index)
-      setPartitionLeaderEpoch(marker, 0, Math.max(this.#lastEpoch, name.uploaderEpoch))
+      setPartitionLeaderEpoch(marker, 0, Math.max(this.#lastEpoch, epoch))
       return marker
     })
     const bytes = Buffer.concat(markers)

@@ -65,8 +65,11 @@ export async function openCut(store: ObjectStore, name: CutName): Promise<Chosen
     if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
     return readCut(store, name)
   })
-  const packs = await entriesIn(store, packsFolder(name))
-  return { ...cut, packs: new Map(packs.map(each => [each.name, each.sizeInBytes])) }
+  return { ...cut, packs: await packsOf(store, name) }
+}
+
+export async function packsOf(store: ObjectStore, series: Series): Promise<ChosenCut['packs']> {
+  return new Map((await entriesIn(store, packsFolder(series))).map(each => [each.name, each.sizeInBytes]))
 }
 
 /** `damages` says why the first of the names could not be read. */
@@ -92,7 +95,7 @@ export async function isWhole(store: ObjectStore, name: CutName): Promise<boolea
   return cut !== null && [...extentsOfCut(cut)].every(each => hasExtent(cut, each))
 }
 
-export function hasExtent({ packs }: ChosenCut, { pack, position, length }: PackExtent): boolean {
+export function hasExtent({ packs }: Pick<ChosenCut, 'packs'>, { pack, position, length }: PackExtent): boolean {
   return (packs.get(pack) ?? 0) >= position + length
 }
 

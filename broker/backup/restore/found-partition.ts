@@ -17,7 +17,7 @@ import { folderOf, type Kind } from '../stored/folders.ts'
 import { objectsIn } from '../stored/objects.ts'
 import { type Chain, chainOf, NO_BOUNDS, wholeSegments } from './chain.ts'
 import { type ChosenCut, hasExtent } from './chosen-cut.ts'
-import { type FoundTail, newestOf } from './tails.ts'
+import { type FoundTail, newestOf, packedPiece } from './tails.ts'
 
 /** What seems lost may have been replaced by a running cluster, or damaged on its way. */
 const ATTEMPTS = 3
@@ -143,7 +143,7 @@ function withTail(found: FoundPartition, cut: ChosenCut, saved: SavedPartition):
   return {
     ...found,
     lost: missing < 0 ? found.lost : [...found.lost, [pieces.at(-1)?.endOffset ?? from, saved.endOffset]],
-    tail: pieces.length === 0 ? null : { cut: cut.name, from, pieces }
+    tail: pieces.length === 0 ? null : { cut: cut.name, from, pieces: pieces.map(each => packedPiece(cut.name, each)) }
   }
 }
 

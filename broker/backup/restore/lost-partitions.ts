@@ -19,7 +19,7 @@ import { type Copy, entryOf, folderOf, type Kind } from '../stored/folders.ts'
 import { objectsIn } from '../stored/objects.ts'
 import { firstReadable, ownCuts } from './chosen-cut.ts'
 import { appendOffsets, holdsPositions } from './lost-offsets.ts'
-import { newestOf, writeTail } from './tails.ts'
+import { newestOf, packedPiece, writeTail } from './tails.ts'
 
 const PARTITIONS_AT_ONCE = 8
 /** To go further back would lose too much without anybody's consent. */
@@ -147,7 +147,7 @@ export class LostPartitions implements Preparation {
       of: { ...id, ...partition.topicPartition },
       last: base.segments.at(-1)
     }
-    const found = { cut: cut.name, from: base.endOffset, pieces: tail }
+    const found = { cut: cut.name, from: base.endOffset, pieces: tail.map(each => packedPiece(cut.name, each)) }
     const index = await writeTail(this.#o, found, { ...target, sequence, leaderEpoch, acceptsLosses: false })
     if (index === null) return base === entry ? null : { ...base, sequence }
     const grown = await withSegments({ store, folder, random: this.#o.random }, base, [index.segment], newestOf(index))

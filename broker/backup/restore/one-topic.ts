@@ -1,5 +1,6 @@
 // Brings one topic from the store's history into the running cluster, as a new topic with copies of the objects.
 
+import { finalName } from '../../../protocol/cluster/replacement.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs, Uuid } from '../../../protocol/types.ts'
 import { newTopicRefusals } from '../../../replication/controller/restore.ts'
@@ -13,6 +14,7 @@ import type { TopicRestoreOptions, TopicRestoreReport } from '../reports.ts'
 import type { SavedCluster } from '../stored/cluster.ts'
 import { purgedTopicIds, readCutDocument, readSection } from '../stored/cuts.ts'
 import { type ChosenCut, cutsUpTo, isInHistory, openCut } from './chosen-cut.ts'
+import { cutsAfter, groupsOfTopic, lastCertainOffsets, withLaterRecords } from './later-cuts.ts'
 import { LOSS_REFUSAL, planRestore } from './plan.ts'
 import { type FoundTopic, findTopics } from './source.ts'
 import { createTopic, refuse } from './steps.ts'
@@ -33,7 +35,12 @@ export async function restoreTopic(
     throw new MoldauError('ERR_CONFIG', 'this cluster has no object store; see moldau.remote.store')
   await tiering.state.catchUp()
   const store = await tiering.access.openForWriting()
-  const { cut, cluster, found, damage, earlierMs } = await chosenSource(o, store, options, job)
+  const { cut, cluster, damage, earlierMs, ...source } = await chosenSource(o, store, options, job)
+  const { image } = metadata
+  const originalId = source.found.topicId
+  const follows = options.takesLater !== undefined && image.topicsByName.get(finalName(name))?.topicId === originalId
+  const later = follows ? await cutsAfter({ store, image, job }, cut.name, originalId) : []
+  const { found, gaps } = await withLaterRecords(store, source.found, options.takesLater === 'records' ? later : [])
   const topicId = random.uuid()
   const target = {
     image: metadata.image,
@@ -41,9 +48,9 @@ export async function restoreTopic(
     nowMs: expiryMs(dataClock),
     keepsExpired
   }
-  const saved = cut.groups.map(group => ({
+  const saved = lastCertainOffsets(found, groupsOfTopic(cut.groups, originalId), later).map(group => ({
     ...group,
-    topics: group.topics.filter(each => each.topicId === found.topicId).map(each => ({ ...each, topicId }))
+    topics: group.topics.map(each => ({ ...each, topicId }))
   }))
   const { topics, groups, ...plan } = planRestore(cluster, [{ ...found, name, topicId }], saved, target)
   const notes = [...plan.notes]
@@ -60,7 +67,9 @@ export async function restoreTopic(
   const report = {
     cutMs: cut.name.takenMs,
     topic: coverage,
-    originalId: found.topicId,
+    originalId,
+    gaps,
+    settings: { ...cluster.defaults, ...restored.settings },
     groups,
     notes,
     losses,

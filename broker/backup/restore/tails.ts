@@ -15,7 +15,17 @@ export interface FoundTail {
   readonly cut: CutName
   /** Where the segments end, or the log begins. */
   readonly from: Offset
-  readonly pieces: readonly Piece[]
+  readonly pieces: readonly TailPiece[]
+}
+
+export interface TailPiece extends Pick<Piece, 'endOffset' | 'length' | 'maxTimestamp'> {
+  /** Whether records before it are lost. */
+  readonly followsGap?: boolean
+  read(source: ObjectStore): Promise<Buffer>
+}
+
+export function packedPiece(cut: CutName, piece: Piece): TailPiece {
+  return { ...piece, read: source => readPacked(source, packsFolder(cut), piece) }
 }
 
 export interface TailTarget extends Pick<TailSegmentOptions, 'store' | 'folder' | 'of'> {
@@ -56,7 +66,7 @@ export async function writeTail(
     producers: UploadedProducers.of(limits, from, snapshots?.[0] ?? null),
     pieces: pieces
       .filter(each => each.endOffset > from)
-      .map(each => () => readPacked(source, packsFolder(cut), each).catch(unlessLost)),
+      .map(each => ({ ...each, read: () => each.read(source).catch(unlessLost) })),
     takenMs: cut.takenMs
   })
 }

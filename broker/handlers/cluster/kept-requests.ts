@@ -9,7 +9,7 @@ import { carryOut } from '../../undelete/requests.ts'
 import type { Services } from '../base/services.ts'
 import type { Needed } from './call.ts'
 
-const OF_REPLACEMENT = ['inspect', 'claim', 'save', 'pause', 'replace']
+const OF_REPLACEMENT = ['inspect', 'claim', 'save', 'pause', 'replace', 'hold', 'finish']
 
 /** As in CreateTopics and DeleteTopics, the right on the cluster stands for that on every topic. */
 export function keptRightsFor(
@@ -27,7 +27,7 @@ export function keptRightsFor(
   // An undelete needs this too: it takes the kept topic from its owner, and may give it a name that the caller can delete.
   const needed = unlessOnCluster('DELETE', 'deleteTopic', name)
   if (action === 'purge') return needed
-  if (action === 'undelete') {
+  if (action === 'undelete' || action === 'preview') {
     needed.push(...unlessOnCluster('CREATE', 'createTopic', newName ?? name))
     if (newName !== null && newName !== name) needed.push({ key: 'readTopic', name })
   } else if (OF_REPLACEMENT.includes(action)) {

@@ -78,7 +78,8 @@ async function run(request: StoreRequest, backup: StoreNeeds['backup'], job: Job
     case 'preview-one-topic':
     case 'one-topic': {
       const { restoreTopic } = await import('../../backup/restore/one-topic.ts')
-      const options = { ...request, atMs, topic: String(details.topic ?? ''), as: String(details.as ?? '') }
+      const takesLater = (['offsets', 'records'] as const).find(each => each === details.takesLater)
+      const options = { ...request, atMs, takesLater, topic: String(details.topic ?? ''), as: String(details.as ?? '') }
       return await restoreTopic(parts, options, action !== 'one-topic', job)
     }
     case 'preview':

@@ -47,6 +47,7 @@ type Needs = Pick<
   | 'verification'
   | 'schemaChecks'
   | 'kafkajs'
+  | 'keptTopics'
 >
 
 type Request = RequestOf<typeof produce>
@@ -88,6 +89,8 @@ export const onProduce = handler({
   guard: guardProduce,
   handle: (request, context, services: Needs) => {
     if (request.acks < -1 || request.acks > 1) return refuseAll(request, ErrorCode.INVALID_REQUIRED_ACKS)
+    if (services.keptTopics.outdatedProducers.refuses(request, context))
+      return refuseAll(request, ErrorCode.LEADER_NOT_AVAILABLE)
     const pending = new Pending(request, context, services)
     const isSliced = needsSlices(request, context)
     for (let t = 0; t < request.topicData.length; t++) {

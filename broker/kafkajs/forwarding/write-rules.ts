@@ -10,6 +10,8 @@ const SHORT_MS = 2000
 export interface RefusedBatch {
   readonly errorCode: number
   readonly isTransactional: boolean
+  /** Whether the client has not waited for the result. */
+  readonly isUnawaited?: boolean
   readonly isTopicKnown: boolean
   /** Whether another broker than this one is in sync, and so could lead. */
   readonly hasSuccessor: boolean
@@ -35,6 +37,9 @@ export function retryLimitMs(batch: RefusedBatch): number {
     // A broker whose disk is full or has failed hands over its leaderships.
     case ErrorCode.KAFKA_STORAGE_ERROR:
       return hasSuccessor ? SHORT_MS : 0
+    // Only a client that gets this error can divide its records anew (undelete/outdated-producers.ts).
+    case ErrorCode.LEADER_NOT_AVAILABLE:
+      return batch.isUnawaited ? MOVE_MS : 0
     default:
       return 0
   }

@@ -178,6 +178,7 @@ function limitMs(client: Client, write: Write, errorCode: number, hasSpareReplic
   const isTopicKnown = broker.metadata.image.topicsByName.has(topic)
   const ofError = retryLimitMs({
     errorCode,
+    isUnawaited: isAnswered || request.acks === 0,
     isTopicKnown,
     hasSuccessor,
     hasSpareReplica,

@@ -31,7 +31,9 @@ export class ShareCoordinator extends Coordinator<ShareStateShard> {
     const shard = this.activeShardOf(id)
     if (typeof shard === 'number') return failure(shard)
     if (key.partition < 0) return failure(ErrorCode.INVALID_REQUEST, 'the partition is negative')
-    return this.#parts.exists(key) ? shard.run(id, key, operation) : failure(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+    return this.#parts.exists(key, operation)
+      ? shard.run(id, key, operation)
+      : failure(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   }
 
   /** The groups with pages in their stored state. Null while a shard is loading. */

@@ -11,8 +11,8 @@ import type { Persister, SharePartitionKey, StateStart, StateWrite } from './per
 export interface PersisterOptions {
   readonly clock: Clock
   readonly logger: Logger
-  /** Whether this broker's metadata contains the partition. */
-  readonly exists: (key: SharePartitionKey) => boolean
+  /** Whether this broker's metadata contains the partition. For a summary, that of a kept topic counts. */
+  readonly exists: (key: SharePartitionKey, operation?: Operation) => boolean
   /** Resolves with null if no coordinator responds. */
   readonly attempt: (key: SharePartitionKey, operation: Operation) => Promise<OperationResult | null>
 }
@@ -101,7 +101,7 @@ export class OrderedPersister implements Persister {
     const { clock, logger, exists, attempt } = this.#o
     let reason: string | null = null
     for (let pauseMs = PAUSE_MS; !this.#isClosed && clock.monotonicMs() < untilMs; pauseMs *= 2) {
-      if (!exists(key)) return failure(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+      if (!exists(key, operation)) return failure(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
       const result = await attempt(key, operation)
       if (result !== null && !RETRIED.has(result.errorCode)) return result
       reason = result?.errorMessage ?? null

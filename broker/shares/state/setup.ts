@@ -17,6 +17,7 @@ import type { Logger } from '../../runtime/logger.ts'
 import { PeerDenials } from '../../security/acls/peer-denials.ts'
 import { ShareCoordinator } from './coordinator.ts'
 import { EndOffsets } from './end-offsets.ts'
+import type { Operation } from './operations.ts'
 import { OrderedPersister } from './ordered-persister.ts'
 import type { Persister, SharePartitionKey } from './persister.ts'
 import { Routing } from './routing.ts'
@@ -53,8 +54,9 @@ export interface ShareStateServices {
 export function setUpShareState(o: ShareStateOptions): ShareStateServices {
   const { config, clock, logger, metadata, partitions, channel } = o
   const commitTimeoutMs = config.get('share.coordinator.write.timeout.ms')
-  const exists = ({ topicId, partition }: SharePartitionKey): boolean =>
-    metadata.image.topicsById.get(topicId)?.partitions[partition] !== undefined
+  const exists = ({ topicId, partition }: SharePartitionKey, operation?: Operation): boolean =>
+    metadata.image.topicsById.get(topicId)?.partitions[partition] !== undefined ||
+    (operation?.kind === 'summary' && isKept(metadata.image, topicId))
   const coordinator: ShareCoordinator = new ShareCoordinator({
     clock: o.dataClock,
     awakeMs: o.awakeMs,

@@ -24,8 +24,8 @@ export interface ShareStateParts extends Omit<ShardParts, keyof ShardPlace> {
   readonly limit: MemoryLimit
   /** The number of partitions of __share_group_state; 0 while the topic does not exist. */
   readonly numPartitions: () => number
-  /** Whether this broker's metadata contains the partition. */
-  readonly exists: (key: SharePartitionKey) => boolean
+  /** Whether this broker's metadata contains the partition. For a summary, that of a kept topic counts. */
+  readonly exists: (key: SharePartitionKey, operation?: Operation) => boolean
   /** Whether the topic is deleted, and can still be undeleted. */
   readonly isKept: (topicId: Uuid) => boolean
   /** Moves the log start offset of a partition of __share_group_state. */

@@ -1,8 +1,10 @@
 // Appends the committed records of the present topic to the staged topic, with their keys, headers and timestamps.
-import { stagedName } from '../../../protocol/cluster/replacement.ts'
+
+import { type PartitionRange, stagedName } from '../../../protocol/cluster/replacement.ts'
+import { listed } from '../../../protocol/listing.ts'
 import type { Codec } from '../../../protocol/records/batch.ts'
+import { partitionOfKey } from '../../../protocol/records/partitioner.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import { partitionOfKey } from '../../remote/partitioner.ts'
 import { type ReadRecords, readSpans } from '../../remote/reader.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { RecordWriter } from '../../remote/writer.ts'
@@ -13,6 +15,7 @@ import type { CopyRange } from './requests.ts'
 
 /** After a kill of the command, the records of this time are appended twice. */
 const SAVE_INTERVAL_MS = 1000
+const GAPS_SHOWN = 20
 
 export interface CopyParts {
   readonly remote: Remote
@@ -24,6 +27,8 @@ export interface CopyParts {
   readonly keepsPartitions: boolean
   /** True if the staged topic is compacted. */
   readonly needsKeys: boolean
+  /** By partition: offsets whose copies must begin a batch, because brokers hold back only whole batches (skips.ts). */
+  readonly breaks: readonly (readonly Offset[])[]
   readonly watch: Watch
   save(range: CopyRange): Promise<void>
 }
@@ -37,7 +42,7 @@ export class RecordCopy {
   readonly #writerOptions: { compression: Codec } = { compression: 'none' }
   #writer: RecordWriter | null = null
   #keyless = 0
-  #deleted = 0
+  readonly #deleted: PartitionRange[] = []
 
   constructor(o: CopyParts) {
     this.#o = o
@@ -49,7 +54,9 @@ export class RecordCopy {
     const notes: string[] = []
     if (this.#keyless > 0)
       notes.push(`${plural(this.#keyless, 'record')} without a key did not fit the compacted topic`)
-    if (this.#deleted > 0) notes.push(`retention or a trim had deleted ${plural(this.#deleted, 'later offset')}`)
+    const textOf = ({ partition, from, to }: PartitionRange) => `${from} to ${to - 1} in partition ${partition}`
+    if (this.#deleted.length > 0)
+      notes.push(`retention or a trim had deleted these later offsets: ${listed(this.#deleted, GAPS_SHOWN, textOf)}`)
     return notes
   }
 
@@ -61,13 +68,10 @@ export class RecordCopy {
     const spans = ends.map((to, partition) => ({ topic: name, partition, from: this.#next[partition]!, to }))
     if (spans.every(each => each.from >= each.to)) return
     this.#writer ??= await RecordWriter.open(remote, this.#writerOptions)
-    const onGap = (gap: { from: Offset; to: Offset }): void => {
-      this.#deleted += gap.to - gap.from
-    }
     let savedMs = performance.now()
     for await (const read of readSpans(remote, spans, {
       isolation: 'read_committed',
-      onGap,
+      onGap: gap => this.#deleted.push(gap),
       ...(signal && { signal })
     })) {
       await this.#append(this.#writer, read)
@@ -90,12 +94,13 @@ export class RecordCopy {
   }
 
   async #append(writer: RecordWriter, read: ReadRecords): Promise<void> {
-    const { name, ends, keepsPartitions, needsKeys } = this.#o
+    const { name, ends, keepsPartitions, needsKeys, breaks } = this.#o
     const topic = stagedName(name)
     const source = read.partition
     const restored = await this.#restoredOffsets(read)
     if (read.compression !== 'none') this.#writerOptions.compression = read.compression
     for (const { offset, key, value, headers, timestamp } of read.records) {
+      if (breaks[source]?.some(each => this.#next[source]! <= each && each <= offset)) await writer.flush()
       this.#next[source] = offset + 1
       if (restored.has(offset)) continue
       if (key === null && needsKeys) {

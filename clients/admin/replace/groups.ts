@@ -1,96 +1,104 @@
 // Gives the groups that read the present topic their offsets in the staged topic. The rename takes these along.
-import { stagedName } from '../../../protocol/cluster/replacement.ts'
+import { type PartitionRange, stagedName } from '../../../protocol/cluster/replacement.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { severalAtOnce } from '../../../storage/files/limiter.ts'
-import { listedGroups, type Position, positionsOf } from '../../remote/groups.ts'
-import { readSpans } from '../../remote/reader.ts'
+import { positionsOf } from '../../remote/groups.ts'
+import { hasRecords } from '../../remote/reader.ts'
 import type { Remote } from '../../remote/remote.ts'
-import { plural } from '../quantities.ts'
 import { setOffsets } from '../store/restore.ts'
 import type { RecordCopy } from './copy.ts'
-import { continuationOf } from './positions.ts'
+import { type Continuation, continuationOf, possiblyMissed } from './positions.ts'
+import { committedIn, GROUPS_AT_ONCE, type Reader, type Resumptions, readersOf } from './readers.ts'
 import type { CopyRange } from './requests.ts'
 
-const GROUPS_AT_ONCE = 16
-
-interface Reader {
-  readonly group: string
-  readonly type: 'share' | 'classic'
+export interface Moved extends Pick<Reader, 'group' | 'type' | 'isRunning'> {
+  /** By partition. */
+  readonly offsets: readonly (Offset | undefined)[]
+  /** See `Continuation`. */
+  readonly finished: readonly PartitionRange[]
 }
 
-type Committed = ReadonlyMap<number, Position & { readonly metadata?: string | null }>
+export interface MoveParts {
+  readonly remote: Remote
+  readonly name: string
+  readonly range: CopyRange
+  readonly copy: RecordCopy
+  readonly stagedStarts: readonly Offset[]
+  readonly resumptions: Resumptions
+}
 
 export class GroupMoves {
-  readonly #remote: Remote
-  readonly #name: string
-  readonly #range: CopyRange
-  readonly #copy: RecordCopy
+  readonly #o: MoveParts
   readonly #hasRecords = new Map<string, Promise<boolean>>()
   #readers: readonly Reader[] = []
 
-  constructor(remote: Remote, name: string, range: CopyRange, copy: RecordCopy) {
-    this.#remote = remote
-    this.#name = name
-    this.#range = range
-    this.#copy = copy
+  constructor(o: MoveParts) {
+    this.#o = o
   }
 
   /** Does the slow part of `move`, and fails for a missing permission, before producers have to wait. */
   async prepare(): Promise<void> {
-    const names = [this.#name, stagedName(this.#name)]
-    const all = await listedGroups(this.#remote)
-    this.#readers = all
-      .filter(({ committed }) => committed.some(each => names.includes(each.topic)))
-      .map(({ group, type }) => ({ group, type: type === 'share' ? type : 'classic' }))
+    this.#readers = await readersOf(this.#o.remote, this.#o.name)
     await this.move()
   }
 
-  /** Returns a note for each group that reads records again. */
-  async move(): Promise<string[]> {
-    return (await severalAtOnce(GROUPS_AT_ONCE, this.#readers, reader => this.#moveOne(reader))).flat()
+  move(): Promise<Moved[]> {
+    return severalAtOnce(GROUPS_AT_ONCE, this.#readers, reader => this.#moveOne(reader))
   }
 
-  async #moveOne(reader: Reader): Promise<string[]> {
-    const { bases, sharedEnds } = this.#range
-    const topic = stagedName(this.#name)
-    const positions = await positionsOf(this.#remote, reader)
-    const committedIn = (name: string): Committed =>
-      new Map(positions.filter(each => each.topic === name && each.offset >= 0).map(each => [each.partition, each]))
-    const present = committedIn(this.#name)
-    const staged = committedIn(topic)
-    // A group that knows only a topic that was created in between does not begin to read the history.
-    const readsHistory = staged.size > 0 || sharedEnds !== null
-    const offsets = []
-    let repeatedCount = 0
-    for (const [partition, base] of bases.entries()) {
-      const before = staged.get(partition)
-      const same = sharedEnds && present.get(partition)
-      const { offset, repeated } = continuationOf({
-        base,
-        firstUnread: this.#copy.firstUnread(partition, source => present.get(source)?.offset ?? 0),
-        staged: before?.offset,
-        isBehind: !same && readsHistory && (await this.#hasRecordsFrom(partition, before?.offset ?? 0)),
-        shared: same ? { offset: same.offset, end: sharedEnds[partition] ?? 0 } : null
-      })
-      repeatedCount += repeated
-      const metadata = (same ?? before)?.metadata ?? ''
-      if (offset !== undefined && offset !== before?.offset) offsets.push({ topic, partition, offset, metadata })
+  async #moveOne(listed: Reader): Promise<Moved> {
+    const { remote, name, range } = this.#o
+    const topic = stagedName(name)
+    const positions = await positionsOf(remote, listed)
+    const reader = { ...listed, present: committedIn(name, positions), recovered: committedIn(topic, positions) }
+    const all: (Continuation | null)[] = []
+    for (const partition of range.bases.keys()) all.push(await this.#continuationIn(partition, reader))
+    const offsets = all.flatMap((each, partition) => {
+      const before = reader.recovered.get(partition)
+      const metadata = ((range.sharedEnds && reader.present.get(partition)) ?? before)?.metadata ?? ''
+      return each === null || each.offset === before?.offset ? [] : { topic, partition, offset: each.offset, metadata }
+    })
+    await setOffsets(remote, { groupId: reader.group, isShare: reader.type === 'share', offsets })
+    return {
+      ...reader,
+      offsets: all.map(each => each?.offset),
+      finished: all.flatMap((each, partition) => (each?.finished ? { partition, ...each.finished } : []))
     }
-    await setOffsets(this.#remote, { groupId: reader.group, isShare: reader.type === 'share', offsets })
-    if (repeatedCount === 0) return []
-    const again = `it reads these, and then ${plural(repeatedCount, 'later record')} a second time`
-    return [`group ${reader.group} had not committed all recovered records; ${again}`]
+  }
+
+  /** Null if the group's reset policy applies. */
+  async #continuationIn(partition: number, reader: Reader): Promise<Continuation | null> {
+    const { range, copy, stagedStarts } = this.#o
+    const { recovered, present } = reader
+    if (range.sharedEnds !== null && present.has(partition)) return this.#afterSnapshot(partition, reader)
+    const current = copy.firstUnread(partition, source => present.get(source)?.offset ?? 0)
+    // A group that knows only a topic that was created in between does not begin to read the history.
+    const readsHistory = recovered.size > 0 || range.sharedEnds !== null
+    const from = Math.max(recovered.get(partition)?.offset ?? 0, stagedStarts[partition] ?? 0)
+    if (!readsHistory || !(await this.#hasRecordsFrom(partition, from))) return continuationOf(current, null)
+    return recovered.has(partition) ? continuationOf(current, { from, to: range.bases[partition]! }) : null
+  }
+
+  #afterSnapshot(partition: number, { group, recovered, present }: Reader): Continuation {
+    const { range, copy, stagedStarts, resumptions } = this.#o
+    const inStaged = (offset: Offset): Offset =>
+      offset < (range.sharedEnds?.[partition] ?? 0) ? offset : copy.firstUnread(partition, () => offset)
+    const { offset } = present.get(partition)!
+    const missed = possiblyMissed({
+      certain: recovered.get(partition)?.offset ?? offset,
+      recoveredStart: stagedStarts[partition] ?? 0,
+      presentStart: range.trim?.starts[partition] ?? 0,
+      resumed: resumptions.get(group)?.get(partition) ?? offset
+    })
+    return continuationOf(inStaged(offset), missed && { from: missed.from, to: inStaged(missed.to) })
   }
 
   /** Markers and aborted records may lie between a group's offset and the end. */
   #hasRecordsFrom(partition: number, from: Offset): Promise<boolean> {
+    const { remote, name, range } = this.#o
     const key = `${partition} ${from}`
-    const span = { topic: stagedName(this.#name), partition, from, to: this.#range.bases[partition] ?? 0 }
-    const find = async (): Promise<boolean> => {
-      for await (const _ of readSpans(this.#remote, [span], { isolation: 'read_committed' })) return true
-      return false
-    }
-    if (!this.#hasRecords.has(key)) this.#hasRecords.set(key, find())
+    const span = { topic: stagedName(name), partition, from, to: range.bases[partition] ?? 0 }
+    if (!this.#hasRecords.has(key)) this.#hasRecords.set(key, hasRecords(remote, span))
     return this.#hasRecords.get(key)!
   }
 }

@@ -5,7 +5,6 @@ import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { pause } from '../../pause.ts'
 import type { Bounds } from '../../ranges.ts'
-import { settingsOf } from '../../remote/configs.ts'
 import { boundsOf } from '../../remote/places.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { type Isolation, keyOf } from '../../remote/topics.ts'
@@ -14,8 +13,12 @@ import { checkGoesOn, type Watch } from '../store/jobs.ts'
 import { endsOnceLed } from '../store/restore.ts'
 import { addPartitions } from '../topics.ts'
 import { RecordCopy } from './copy.ts'
-import { GroupMoves } from './groups.ts'
+import { compacts } from './effects.ts'
+import { decidingSettings } from './forecast.ts'
+import { GroupMoves, type Moved } from './groups.ts'
+import { type Resumptions, readersOf, resumptionsOf } from './readers.ts'
 import { type CopyRange, type Progress, Requests, type Target } from './requests.ts'
+import { Skips } from './skips.ts'
 
 /** Writes are paused when the copy of the latest records has taken less than this. */
 const CAUGHT_UP_MS = 1000
@@ -27,6 +30,8 @@ const RETRY_MS = 1000
 export interface Recovery<Origin> extends Target {
   /** The arguments that select the recovered topic. */
   readonly command: string
+  /** A group that has missed recovered records then repeats all later ones. */
+  readonly keepsOrder?: boolean | undefined
   /** Recovers the topic under the staged name. */
   stage(remote: Remote): Promise<Origin>
   /** `bases` are the end offsets of the staged topic. By default, the whole present topic is copied. */
@@ -35,7 +40,7 @@ export interface Recovery<Origin> extends Target {
     origin: Origin,
     present: TopicIdentity,
     bases: readonly Offset[]
-  ): Promise<Pick<CopyRange, 'from' | 'sharedEnds'>>
+  ): Promise<Pick<CopyRange, 'from' | 'sharedEnds' | 'trim'>>
 }
 
 export interface Replaced {
@@ -76,7 +81,6 @@ interface Work {
   readonly present: TopicIdentity
   readonly copy: RecordCopy
   readonly groups: GroupMoves
-  readonly notes: readonly string[]
 }
 
 class Replacement<Origin> {
@@ -154,9 +158,15 @@ class Replacement<Origin> {
     if (ends === null) return 'a transaction is open in it, or a partition lacks its leader or replicas'
     await work?.copy.upTo(ends)
     checkGoesOn(this.#watch)
-    const notes = work === null ? [] : [...work.notes, ...work.copy.notes, ...(await work.groups.move())]
+    const { name, keepsOrder } = this.#recovery
+    const parts = { remote: this.#remote, requests: this.#requests, name, stagedId, watch: this.#watch }
+    const skips = new Skips(parts, (await work?.groups.move()) ?? [])
+    if (!keepsOrder) await skips.beforeRename()
     const { obstacle, isPresentKept } = await this.#requests.send('replace', stagedId, { presentId, ends })
-    return obstacle ?? { appended: work?.copy.count ?? 0, replacedId: isPresentKept ? presentId : null, notes }
+    if (obstacle !== null) return obstacle
+    await skips.afterRename()
+    const notes = [...(work?.copy.notes ?? []), ...Array.from(skips.repeating, repetitionNote)]
+    return { appended: work?.copy.count ?? 0, replacedId: isPresentKept ? presentId : null, notes }
   }
 
   async #catchUp({ present, copy }: Work): Promise<void> {
@@ -190,12 +200,16 @@ class Replacement<Origin> {
       await this.#requests.send('save', this.#staged.topicId, { progress: JSON.stringify(this.#progress) })
     }
     await save(range)
-    const [settings] = await settingsOf(remote, [{ type: 'topic', name: stagedName(name) }], ['cleanup.policy'])
-    const needsKeys = settings?.[0]?.value?.includes('compact') === true
+    const needsKeys = compacts(await decidingSettings(remote, stagedName(name)))
     const keepsPartitions = present.partitionCount === ends.length
-    const copy = new RecordCopy({ remote, name, range, ends, keepsPartitions, needsKeys, watch: this.#watch, save })
-    const notes = keepsPartitions ? [] : [partitionNote(present.partitionCount, ends.length)]
-    return { present, copy, groups: new GroupMoves(remote, name, range, copy), notes }
+    const resumptions: Resumptions = range.trim
+      ? await resumptionsOf(remote, name, await readersOf(remote, name), range.trim)
+      : new Map()
+    const breaks = ends.map((_, partition) => [...resumptions.values()].flatMap(each => each.get(partition) ?? []))
+    const parts = { remote, name, range }
+    const copy = new RecordCopy({ ...parts, ends, keepsPartitions, needsKeys, breaks, watch: this.#watch, save })
+    const stagedStarts = (await boundsOfAll(remote, stagedName(name), ends.length)).map(each => each.start)
+    return { present, copy, groups: new GroupMoves({ ...parts, copy, stagedStarts, resumptions }) }
   }
 
   async #rangeOf(present: TopicIdentity): Promise<CopyRange> {
@@ -204,8 +218,7 @@ class Replacement<Origin> {
     const bases = await this.#stagedEnds()
     // A topic that was created during the replacement is copied as a whole.
     const chosen = range === null ? await this.#recovery.rangeOf?.(this.#remote, origin, present, bases) : undefined
-    const { from, sharedEnds } = chosen ?? { from: [], sharedEnds: null }
-    return { presentId: present.topicId, from, next: from, sharedEnds, bases }
+    return { presentId: present.topicId, from: [], sharedEnds: null, ...chosen, next: chosen?.from ?? [], bases }
   }
 
   /** Waits until the staged topic has all its records. */
@@ -217,7 +230,8 @@ class Replacement<Origin> {
   }
 }
 
-function partitionNote(before: number, after: number): string {
-  const change = `the replaced topic had ${plural(before, 'partition')}, and this one has ${after}`
-  return `${change}; running producers notice that when they refresh their metadata, by default within 5 minutes`
+function repetitionNote({ group, finished }: Moved): string {
+  const count = finished.reduce((sum, each) => sum + each.to - each.from, 0)
+  const again = `it reads these, and then ${plural(count, 'later record')} a second time`
+  return `group ${group} had not committed all recovered records; ${again}`
 }

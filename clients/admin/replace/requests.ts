@@ -4,6 +4,7 @@ import { type ReplacementAnswers, type ReplacementDetails, stagedName } from '..
 import type { Offset, Uuid } from '../../../protocol/types.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { askAboutDeleted } from '../deleted-topics.ts'
+import type { Trim } from './readers.ts'
 
 /** What is copied from the present topic. The arrays are by partition, and a missing entry counts as 0. */
 export interface CopyRange {
@@ -13,6 +14,8 @@ export interface CopyRange {
   readonly next: readonly Offset[]
   /** If the staged topic is an earlier state of the present one: below these offsets, both have the same records. */
   readonly sharedEnds: readonly Offset[] | null
+  /** Set with `sharedEnds`, except by release 0.5.0. */
+  readonly trim?: Trim
   /** The end offsets of the staged topic before the copy. */
   readonly bases: readonly Offset[]
 }

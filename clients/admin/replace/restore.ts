@@ -5,7 +5,7 @@ import { stagedName, type TopicIdentity } from '../../../protocol/cluster/replac
 import { READ_COMMITTED } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
-import type { Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
+import type { Offset, TimestampMs, TopicPartition, Uuid } from '../../../protocol/types.ts'
 import type { Place } from '../../ranges.ts'
 import { offsetsOf } from '../../remote/places.ts'
 import { FETCH_BY_NAME } from '../../remote/reader.ts'
@@ -14,6 +14,8 @@ import { leaderOf, topicsOf } from '../../remote/topics.ts'
 import { demandsOf, judgeSpace, type SpaceVerdict, surveySpace } from '../store/disk-demand.ts'
 import { storeJob, type Watch } from '../store/jobs.ts'
 import { setAllOffsets } from '../store/restore.ts'
+import type { Effect, Recovered } from './effects.ts'
+import { forecast } from './forecast.ts'
 import { boundsOfAll, type Replaced, replaceTopic } from './replace.ts'
 import { type CopyRange, Requests } from './requests.ts'
 
@@ -25,10 +27,12 @@ export interface ReplacingOptions extends TopicRestoreOptions {
   readonly command: string
   /** The records of the present topic before this place are not appended. */
   readonly dropsUntil: Place | null
+  readonly keepsOrder?: boolean | undefined
 }
 
 interface Origin {
   readonly originalId: Uuid | undefined
+  readonly cutMs?: TimestampMs
   /** Where the partitions end in the snapshot. */
   readonly ends: readonly Offset[]
   /** `dropsUntil` in the topic that had the name when the command began. */
@@ -40,13 +44,36 @@ export interface ReplacementPreview {
   readonly appends: number
   readonly drops: number
   readonly space: SpaceVerdict
+  readonly effects: readonly Effect[]
+}
+
+/** Dropped records must not come back from later snapshots. */
+export function stagingOf({
+  topic,
+  as,
+  atMs,
+  acceptsLosses,
+  keepsExpired,
+  dropsUntil
+}: ReplacingOptions): TopicRestoreOptions {
+  const takesLater = dropsUntil === null ? 'records' : 'offsets'
+  return { topic, as: stagedName(as), atMs, acceptsLosses, keepsExpired, takesLater }
+}
+
+/** As it is if no topic has the name. */
+export function recoveredIn({ topic: { partitions }, gaps = [], settings = {} }: TopicRestoreReport): Recovered {
+  const rangesUpTo = (end: 'endOffset' | 'expiredOffset') =>
+    partitions.map(each => ({ partition: each.partition, from: each.startOffset, to: each[end] }))
+  const ranges = { partitions: rangesUpTo('endOffset'), expired: rangesUpTo('expiredOffset'), gaps }
+  return { source: 'snapshot', isOfPresent: false, keptFrom: [], settings, ...ranges }
 }
 
 export async function previewReplacement(
   remote: Remote,
   options: ReplacingOptions,
-  { originalId, topic }: TopicRestoreReport
+  report: TopicRestoreReport
 ): Promise<ReplacementPreview> {
+  const { originalId, topic, groups = [], cutMs: sinceMs } = report
   const { present } = await new Requests(remote, { name: options.as }).inspect()
   const bounds = await boundsOfAll(remote, options.as, present?.partitionCount ?? 0)
   const kept = await keptPart(remote, options)
@@ -64,22 +91,23 @@ export async function previewReplacement(
     const bytes = Math.ceil(((sizes.get(partition) ?? 0) * (end - from)) / (end - start))
     demands.push({ bytes, replicas: topic.replicationFactor })
   }
-  return { ...preview, space: judgeSpace(survey.disks, demands) }
+  const recovered = { ...recoveredIn(report), isOfPresent: present?.topicId === originalId, keptFrom: kept?.from ?? [] }
+  const effects = await forecast(remote, { ...options, name: options.as, recovered, groups, sinceMs, bounds })
+  return { ...preview, effects, space: judgeSpace(survey.disks, demands) }
 }
 
 export async function restoreInPlace(outer: Remote, options: ReplacingOptions, watch: Watch = {}): Promise<Replaced> {
-  const { command, dropsUntil: _, ...asked } = options
-  const name = options.as
+  const { command, as: name, keepsOrder } = options
   const stage = async (remote: Remote): Promise<Origin> => {
     const kept = await keptPart(remote, options)
-    const request = { action: 'one-topic', ...asked, as: stagedName(name) } as const
-    const { originalId, topic, groups = [] } = await storeJob<TopicRestoreReport>(remote, request, watch)
+    const request = { action: 'one-topic', ...stagingOf(options) } as const
+    const { originalId, cutMs, topic, groups = [] } = await storeJob<TopicRestoreReport>(remote, request, watch)
     await setAllOffsets(remote, groups)
-    return { originalId, ends: topic.partitions.map(each => each.endOffset), kept }
+    return { originalId, cutMs, ends: topic.partitions.map(each => each.endOffset), kept }
   }
   const rangeOf = (remote: Remote, origin: Origin, present: TopicIdentity, bases: readonly Offset[]) =>
-    rangeAfterSnapshot(remote, stagedName(name), origin, present, bases)
-  return await replaceTopic(outer, { name, command, stage, rangeOf }, watch)
+    rangeAfterSnapshot(remote, name, origin, present, bases)
+  return await replaceTopic(outer, { name, command, keepsOrder, stage, rangeOf }, watch)
 }
 
 async function keptPart(remote: Remote, { as: name, dropsUntil }: ReplacingOptions): Promise<Origin['kept']> {
@@ -92,11 +120,12 @@ async function keptPart(remote: Remote, { as: name, dropsUntil }: ReplacingOptio
 
 async function rangeAfterSnapshot(
   remote: Remote,
-  staged: string,
-  { originalId, ends, kept }: Origin,
+  name: string,
+  { originalId, cutMs = 0, ends, kept }: Origin,
   present: TopicIdentity,
   bases: readonly Offset[]
-): Promise<Pick<CopyRange, 'from' | 'sharedEnds'>> {
+): Promise<Pick<CopyRange, 'from' | 'sharedEnds' | 'trim'>> {
+  const staged = stagedName(name)
   const keptFrom = kept?.topicId === present.topicId ? kept.from : []
   if (present.topicId !== originalId) return { from: keptFrom, sharedEnds: null }
   // The staged topic ends earlier if objects are lost, and later by the markers that abort open transactions.
@@ -108,7 +137,8 @@ async function rangeAfterSnapshot(
     const first = hasMarkers ? await remote.persist(() => firstAborted(remote, { topic: staged, partition }, end)) : end
     from.push(Math.max(first, keptFrom[partition] ?? 0))
   }
-  return { from, sharedEnds }
+  const starts = (await boundsOfAll(remote, name, present.partitionCount)).map(each => each.start)
+  return { from, sharedEnds, trim: { starts, sinceMs: cutMs } }
 }
 
 /** Where the first of the transactions begins whose markers follow `end`. The present topic may have committed them. */

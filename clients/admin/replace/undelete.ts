@@ -5,9 +5,11 @@ import { stagedName } from '../../../protocol/cluster/replacement.ts'
 import { ignoreFailure, isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { topicsOf } from '../../remote/topics.ts'
-import { deletedTopics, type Undeletion, undeleteTopic } from '../deleted-topics.ts'
+import { deletedTopics, previewUndeletion, type Undeletion, undeleteTopic } from '../deleted-topics.ts'
 import { judgeSpace, surveySpace } from '../store/disk-demand.ts'
 import type { Watch } from '../store/jobs.ts'
+import type { Effect, Recovered } from './effects.ts'
+import { forecast, unfinishedNote } from './forecast.ts'
 import { boundsOfAll, type Replaced, replaceTopic } from './replace.ts'
 import { Requests } from './requests.ts'
 
@@ -21,6 +23,36 @@ export interface Undeleted extends Replaced {
 interface Wanted extends Undeletion {
   readonly replaces?: boolean | undefined
   readonly ignoresSpace?: boolean | undefined
+  readonly keepsOrder?: boolean | undefined
+}
+
+export interface UndeleteForecast {
+  readonly effects: readonly Effect[]
+  readonly notes: readonly string[]
+}
+
+/** Rejects if `undeleteOrReplace` would. Changes nothing. */
+export async function forecastUndelete(remote: Remote, wanted: Wanted): Promise<UndeleteForecast> {
+  const { newName: name = wanted.name, replaces, keepsOrder } = wanted
+  if (!replaces && !(name === wanted.name && (await isUnused(remote, name).catch(ignoreFailure))))
+    return { effects: [], notes: (await previewUndeletion(remote, wanted)).notes }
+  if (replaces && !wanted.ignoresSpace) await checkSpace(remote, name)
+  const { present, staged } = await new Requests(remote, { ...wanted, name }).inspect()
+  if (staged !== null) return { effects: [], notes: [unfinishedNote(name)] }
+  if (wanted.topicId === undefined) lastDeleted((await deletedTopics(remote)).filter(each => each.name === wanted.name))
+  const { ends, settings, groups, notes } = await previewUndeletion(remote, { ...wanted, newName: stagedName(name) })
+  const partitions = ends.map((to, partition) => ({ partition, from: 0, to }))
+  const recovered: Recovered = {
+    source: 'deleted',
+    isOfPresent: false,
+    partitions,
+    settings,
+    gaps: [],
+    expired: [],
+    keptFrom: []
+  }
+  const bounds = await boundsOfAll(remote, name, present?.partitionCount ?? 0)
+  return { effects: await forecast(remote, { name, recovered, groups, bounds, keepsOrder }), notes }
 }
 
 /** Without `replaces`, only a topic of the old name that was never written to is replaced. A consumer creates such a
@@ -62,8 +94,8 @@ async function isUnused(remote: Remote, name: string): Promise<boolean> {
   return present !== null && (await boundsOfAll(remote, name, present.partitionCount)).every(each => each.end === 0)
 }
 
-async function undeleteInPlace(remote: Remote, wanted: Undeletion, watch: Watch): Promise<Undeleted> {
-  const { newName: name = wanted.name, topicId, allowsNewReaders } = wanted
+async function undeleteInPlace(remote: Remote, wanted: Wanted, watch: Watch): Promise<Undeleted> {
+  const { newName: name = wanted.name, topicId, allowsNewReaders, keepsOrder } = wanted
   const flags = [topicId && `--id=${topicId}`, name !== wanted.name && `--as ${name}`, '--replace']
   const command = ['topic undelete', wanted.name, ...flags.filter(Boolean)].join(' ')
   const notes: string[] = []
@@ -75,7 +107,7 @@ async function undeleteInPlace(remote: Remote, wanted: Undeletion, watch: Watch)
     notes.push(...(await remote.persist(() => undeleteTopic(remote, request))).notes)
     return null
   }
-  const replaced = await replaceTopic(remote, { name, allowsNewReaders, command, stage }, watch)
+  const replaced = await replaceTopic(remote, { name, allowsNewReaders, keepsOrder, command, stage }, watch)
   return { ...replaced, name, notes: [...notes, ...replaced.notes] }
 }
 

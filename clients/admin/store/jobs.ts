@@ -32,10 +32,10 @@ export function checkGoesOn({ signal }: Watch): void {
 
 /** Throws ERR_CLOSED after `signal`. */
 export async function storeJob<Report>(remote: Remote, request: StoreRequest, watch: Watch = {}): Promise<Report> {
-  const { atMs, takesAllRecords, topic, as, isFull, ...fields } = request
+  const { atMs, takesAllRecords, takesLater, topic, as, isFull, ...fields } = request
   const asked = {
     ...fields,
-    details: JSON.stringify({ atMs, takesAllRecords, topic, as, isFull }),
+    details: JSON.stringify({ atMs, takesAllRecords, takesLater, topic, as, isFull }),
     jobId: randomUUID()
   }
   for (;;) {

@@ -1,10 +1,25 @@
 // The output that the commands share which bring topics back.
+
+import { Option } from 'commander'
 import type { RestoreReport } from '../../../broker/backup/reports.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { firstLines } from '../../../protocol/listing.ts'
 import { bytesText, plural } from '../../admin/quantities.ts'
+import { type Effect, effectText } from '../../admin/replace/effects.ts'
 import type { Replaced } from '../../admin/replace/replace.ts'
 import { timeText } from '../../records/record-format.ts'
 import { note, printable, printJson, printLine, printTable } from '../base/print.ts'
+
+const EFFECTS_SHOWN = 200
+
+export function keepOrderOption(): Option {
+  return new Option('--keep-order', 'with --replace: a group that has missed records also repeats all later ones')
+}
+
+export function effectLines(effects: readonly Effect[]): string[] {
+  const lines = firstLines(effects.map(effectText), EFFECTS_SHOWN).map(line => printable(line))
+  return lines.length < effects.length ? [...lines, "'--dry-run -o json' lists all of them"] : lines
+}
 
 export function endWithoutChange(preview: Pick<RestoreReport, 'refusals'>, isJson: boolean): void {
   if (isJson) printJson({ isChanged: false, ...preview })

@@ -1,11 +1,18 @@
 // moldau restore --topic: brings one topic back from the backup history of the running cluster.
 
 import type { TopicRestoreOptions, TopicRestoreReport } from '../../../broker/backup/reports.ts'
-import { stagedName } from '../../../protocol/cluster/replacement.ts'
 import { listed } from '../../../protocol/listing.ts'
 import { ageText, plural } from '../../admin/quantities.ts'
+import type { Effect } from '../../admin/replace/effects.ts'
+import { forecast, unfinishedNote } from '../../admin/replace/forecast.ts'
 import { Requests } from '../../admin/replace/requests.ts'
-import { previewReplacement, type ReplacingOptions, restoreInPlace } from '../../admin/replace/restore.ts'
+import {
+  previewReplacement,
+  type ReplacingOptions,
+  recoveredIn,
+  restoreInPlace,
+  stagingOf
+} from '../../admin/replace/restore.ts'
 import { judgeRestore, withVerdict } from '../../admin/store/disk-demand.ts'
 import { storeJob } from '../../admin/store/jobs.ts'
 import { restoreTopic } from '../../admin/store/restore.ts'
@@ -14,7 +21,7 @@ import type { Remote } from '../../remote/remote.ts'
 import { type ConfirmFlags, confirm } from '../base/confirm.ts'
 import { type ConnectionFlags, clusterText, type OutputFlags } from '../base/connection-flags.ts'
 import { note, printable, printJson, printLine } from '../base/print.ts'
-import { endWithoutChange, printPartitions, printReplaced } from './restore-output.ts'
+import { effectLines, endWithoutChange, printPartitions, printReplaced } from './restore-output.ts'
 import { watched, watchedUntilSignal } from './watch.ts'
 
 const GROUPS_SHOWN = 10
@@ -28,7 +35,13 @@ export async function restoreAsNew(remote: Remote, flags: TopicFlags, options: T
   const { topic, as } = options
   const isJson = flags.output === 'json'
   const found = await previewOf(remote, options)
-  const preview = withVerdict(found, await judgeRestore(remote, [found.topic]), flags.ignoreSpace)
+  const effects = await forecast(remote, {
+    name: as,
+    recovered: recoveredIn(found),
+    groups: as === topic ? (found.groups ?? []) : [],
+    bounds: []
+  })
+  const preview = withVerdict({ ...found, effects }, await judgeRestore(remote, [found.topic]), flags.ignoreSpace)
   if (!isJson) printPreview(topic, preview)
   if (flags.dryRun || preview.refusals.length > 0) return endWithoutChange(preview, isJson)
   await confirm(flags, () => ({ lines: [], question: `Create ${printable(as)} in ${clusterText(remote, flags)}?` }))
@@ -46,7 +59,7 @@ export async function restoreAndReplace(remote: Remote, flags: TopicFlags, optio
   const isJson = flags.output === 'json'
   const { staged } = await new Requests(remote, { name: as }).inspect()
   const preview = staged === null ? await replacementPreviewOf(remote, flags, options) : null
-  if (preview === null) note(`an unfinished replacement has restored ${stagedName(as)} already`)
+  if (preview === null) note(unfinishedNote(as))
   if (flags.dryRun || preview?.refusals.length) return endWithoutChange(preview ?? { refusals: [] }, isJson)
   await confirm(flags, () => ({ lines: [], question: `Replace ${as} in ${clusterText(remote, flags)}?` }))
   const atMs = preview?.cutMs ?? options.atMs
@@ -63,10 +76,9 @@ export async function restoreAndReplace(remote: Remote, flags: TopicFlags, optio
 }
 
 async function replacementPreviewOf(remote: Remote, flags: TopicFlags, options: ReplacingOptions) {
-  const { command: _, dropsUntil: __, ...asked } = options
-  const found = await previewOf(remote, { ...asked, as: stagedName(options.as) })
-  const { space, appends, drops } = await previewReplacement(remote, options, found)
-  const preview = withVerdict({ ...found, appends, drops }, space, flags.ignoreSpace)
+  const found = await previewOf(remote, stagingOf(options))
+  const { space, appends, drops, effects } = await previewReplacement(remote, options, found)
+  const preview = withVerdict({ ...found, appends, drops, effects }, space, flags.ignoreSpace)
   if (flags.output === 'json') return preview
   printPreview(options.topic, preview)
   printLine(`later records in ${options.as}: ${plural(appends, 'offset')} to append, ${drops} to drop`)
@@ -77,8 +89,11 @@ function previewOf(remote: Remote, options: TopicRestoreOptions): Promise<TopicR
   return watched(null, watch => storeJob(remote, { action: 'preview-one-topic', ...options }, watch))
 }
 
-function printPreview(name: string, { cutMs, topic, notes, losses }: TopicRestoreReport): void {
+function printPreview(
+  name: string,
+  { cutMs, topic, notes, losses, effects }: TopicRestoreReport & { effects: readonly Effect[] }
+): void {
   printLine(`${printable(name)} in the snapshot of ${timeText(cutMs)}, ${ageText(Date.now() - cutMs)} ago`)
   printPartitions([topic])
-  for (const line of [...notes, ...losses]) printLine(printable(line))
+  for (const line of [...notes, ...losses, ...effectLines(effects)]) printLine(printable(line))
 }

@@ -28,7 +28,7 @@ import {
 } from '../base/connection-flags.ts'
 import { interrupts } from '../base/interrupt.ts'
 import { note, printable, printJson, printLine } from '../base/print.ts'
-import { endWithoutChange, printPartitions, secondText } from './restore-output.ts'
+import { endWithoutChange, keepOrderOption, printPartitions, secondText } from './restore-output.ts'
 import { restoreAndReplace, restoreAsNew } from './restore-topic.ts'
 import { watched } from './watch.ts'
 
@@ -37,6 +37,7 @@ interface Flags extends ConnectionFlags, OutputFlags, ConfirmFlags {
   readonly topic?: string
   readonly as?: string
   readonly at?: string
+  readonly keepOrder?: boolean
   readonly replace?: boolean
   readonly ignoreSpace?: boolean
   readonly dropUntil?: string
@@ -77,6 +78,7 @@ export function define(command: Command): void {
     .option('--as <NAME>', 'the name of the new topic; default: the original name')
     .option('--replace', 'take the place of the topic that has the name, and append its later records')
     .option('--drop-until <TIME>', 'with --replace: leave out the later records before a time, an age or now')
+    .addOption(keepOrderOption())
     .option('--at <TIME>', 'use the newest backup snapshot up to a time (2026-12-18T09:00) or an age (2h)')
     .addOption(new Option('--all-records', 'also restore records uploaded after the newest snapshot').conflicts('at'))
     .option('--dry-run', 'only show what would be restored')
@@ -98,6 +100,7 @@ async function run(flags: Flags): Promise<void> {
   }
   if (flags.dropUntil !== undefined && !flags.replace)
     throw new MoldauError('ERR_USAGE', '--drop-until needs --replace')
+  if (flags.keepOrder && !flags.replace) throw new MoldauError('ERR_USAGE', '--keep-order needs --replace')
   if (flags.topic !== undefined)
     return await runForTopic(flags, { ...common, topic: flags.topic, as: flags.as ?? flags.topic })
   if (from === undefined)
@@ -136,7 +139,9 @@ async function runForTopic(flags: Flags, options: TopicRestoreOptions): Promise<
   const command = `restore ${given.map(([name, value]) => `--${name} ${value}`).join(' ')} --replace`
   const dropsUntil =
     dropUntil === undefined ? null : ({ kind: 'time', timestamp: parseTime('--drop-until', dropUntil) } as const)
-  await withRemote(flags, remote => restoreAndReplace(remote, flags, { ...options, command, dropsUntil }))
+  await withRemote(flags, remote =>
+    restoreAndReplace(remote, flags, { ...options, command, dropsUntil, keepsOrder: flags.keepOrder })
+  )
 }
 
 function parseTime(flag: string, text: string): TimestampMs {

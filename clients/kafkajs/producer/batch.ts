@@ -23,7 +23,7 @@ interface Part {
   /** The position of this part's result among those of the send. */
   readonly index: number
   readonly count: number
-  /** In case that the partition ceases to exist. */
+  /** In case that the topic is replaced by one with other partitions. */
   readonly messages: readonly CheckedMessage[]
   hasFailed: boolean
 }
@@ -48,6 +48,8 @@ export class Batch {
   stamp: Stamp | undefined
   /** Of the topic for which the batch was stamped. */
   topicId: string | undefined
+  /** The topic as it was when the partition was chosen. */
+  dividedFor: { readonly topicId: string; readonly partitions: readonly unknown[] } | undefined
   /** How many attempts have lost their connections. */
   losses = 0
   /** For a piece of a batch that is in doubt: that batch, until the partition has stored another piece in its place. */

@@ -66,8 +66,7 @@ export class Delivery {
       deliver: request => this.#deliver(request)
     })
     surroundings.cluster.onMetadata.add(() => {
-      // A transaction cannot continue without a batch that may be stored.
-      if (identities?.transactionalId === undefined) this.#leaveMissingPartitions(surroundings.partitioner)
+      this.#followReplacedTopics(surroundings.partitioner)
       this.#dispatcher.followLeaders()
     })
   }
@@ -80,18 +79,36 @@ export class Delivery {
     }
     const batches = queue.waiting.length
     queue.add(send, index, messages)
-    if (queue.waiting.length > batches) this.#dispatcher.wake(queue)
+    if (queue.waiting.length === batches) return
+    queue.waiting.at(-1)!.dividedFor = this.#with.cluster.topics.get(topic)
+    this.#dispatcher.wake(queue)
   }
 
-  /** A topic that is created again or replaced may have fewer partitions. */
-  #leaveMissingPartitions(partitioner: Partitioner): void {
+  /** A topic that is created again or replaced may have another number of partitions. */
+  #followReplacedTopics(partitioner: Partitioner): void {
     for (const [topic, queues] of this.#queues) {
-      const { length } = this.#with.cluster.partitionsOf(topic)
       for (const queue of queues.values()) {
-        if (length === 0 || queue.partition < length || queue.inFlight > 0) continue
-        queue.waiting = queue.waiting.filter(batch => !this.#repartition(topic, batch, partitioner))
+        if (queue.inFlight > 0) continue
+        for (const batch of queue.waiting.splice(0)) {
+          const isMoved = this.#isMisplaced(queue, batch) && this.#repartition(topic, batch, partitioner)
+          if (!isMoved) queue.waiting.push(batch)
+        }
       }
     }
+  }
+
+  #isMisplaced(place: Place, { dividedFor, topicId: stampedFor, isInDoubt }: Batch): boolean {
+    const { length } = this.#with.cluster.partitionsOf(place.topic)
+    const formerLength = dividedFor?.partitions.length ?? length
+    // A transaction cannot continue without a batch that a deleted partition may have stored.
+    if (length === 0 || (this.#isTransactional && length <= formerLength)) return false
+    if (place.partition >= length) return true
+    const topicId = this.#topicIdOf(place)
+    return length !== formerLength && dividedFor?.topicId !== topicId && !(isInDoubt && stampedFor === topicId)
+  }
+
+  get #isTransactional(): boolean {
+    return this.#identities?.transactionalId !== undefined
   }
 
   /** Returns false, and changes nothing, unless the partitioner finds an existing partition for each message. */
@@ -107,8 +124,9 @@ export class Delivery {
     const open = batch.parts.filter(each => !each.send.hasEnded && !each.hasFailed)
     const divided = open.map(part => ({ ...part, groups: [...groupedBy(part.messages, choose)] }))
     if (divided.some(({ groups }) => groups.some(([partition]) => partition >= partitions.length))) return false
-    // The partition comes back with an undelete, and then knows the sequence numbers of this batch.
-    this.#retireIfInDoubt(batch, errorOf(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
+    // The partition comes back with an undelete, and then knows the sequence numbers of this batch. A topic is not
+    // replaced while it has a batch of an open transaction.
+    if (!this.#isTransactional) this.#retireIfInDoubt(batch, errorOf(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
     for (const { send, index, groups } of divided) {
       for (const [at, [partition, messages]] of groups.entries())
         this.add({ topic, partition }, send, at === 0 ? index : send.addPart(), messages)

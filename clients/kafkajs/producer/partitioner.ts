@@ -1,7 +1,7 @@
 // Chooses the partition of a message. The default makes the same choices as that of kafkajs, which hashes with BigInt
 // and copies the list of partitions for each message.
 import type { ICustomPartitioner, PartitionMetadata } from 'kafkajs'
-import { partitionOfKey } from '../../remote/partitioner.ts'
+import { partitionOfKey } from '../../../protocol/records/partitioner.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import type { CheckedMessage } from './messages.ts'
 

@@ -80,7 +80,11 @@ export function takenStep(records: MetadataRecord[]): Decision<KeptOutcome> {
   return { records, response: { refusal: null, notes: [] } }
 }
 
-export function decideUndelete(image: MetadataImage, step: Undelete, rules: Rules): Decision<KeptOutcome> {
+export function decideUndelete(
+  image: MetadataImage,
+  step: Undelete,
+  rules: Pick<Rules, 'voters'>
+): Decision<KeptOutcome> {
   const { topicId, name } = step
   // A broker repeats a step whose answer was lost.
   if (image.topicsById.get(topicId)?.name === name) return takenStep([])

@@ -5,13 +5,13 @@ import { type Test, test } from 'tap'
 import { deletedTopics } from '../../../clients/admin/deleted-topics.ts'
 import { Requests } from '../../../clients/admin/replace/requests.ts'
 import { restoreInPlace } from '../../../clients/admin/replace/restore.ts'
-import { undeleteOrReplace } from '../../../clients/admin/replace/undelete.ts'
+import { forecastUndelete, undeleteOrReplace } from '../../../clients/admin/replace/undelete.ts'
 import { storeJob } from '../../../clients/admin/store/jobs.ts'
 import { restoreTopic, setOffsets } from '../../../clients/admin/store/restore.ts'
 import { addPartitions, createEach, deleteEach } from '../../../clients/admin/topics.ts'
 import { queue } from '../../../clients/queue/queue.ts'
 import { committedOffsets } from '../../../clients/remote/groups.ts'
-import { partitionOfKey } from '../../../clients/remote/partitioner.ts'
+import { partitionOfKey } from '../../../protocol/records/partitioner.ts'
 import { DiskSpace } from '../../../storage/files/disk-space.ts'
 import { brokerWith, run } from '../../clients/commands/command-process.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
@@ -68,17 +68,22 @@ test('a topic that was never written to is replaced without the option', async t
   t.equal(await texts(), 'a')
 })
 
-test('keys return to their partitions', async t => {
+test('keys return to their partitions, also those of a producer that knows the replaced topic', async t => {
   const { broker, recreate, replace } = await setUp(t, 3)
   await recreate()
   const keys = [...'abcdefgh']
-  await broker.produce(
-    topic,
-    keys.map(key => ({ key, value: key }))
-  )
+  const producer = broker.kafka().producer({ transactionalId: 'shop' })
+  await producer.connect()
+  const write = async (): Promise<void> => {
+    const transaction = await producer.transaction()
+    await transaction.send({ topic, messages: keys.map(key => ({ key, value: key })) })
+    await transaction.commit()
+  }
+  await write()
   await replace()
-  const found = Object.fromEntries((await broker.records(topic)).map(each => [each.text, each.partition]))
-  t.strictSame(found, Object.fromEntries(keys.map(key => [key, partitionOfKey(Buffer.from(key), 3)])))
+  await write()
+  const found = (await broker.records(topic)).map(each => `${each.text} ${each.partition}`)
+  t.strictSame(found.sort(), [...keys, ...keys].map(key => `${key} ${partitionOfKey(key, 3)}`).sort())
 })
 
 test('a transactional producer continues its sequence, and its open transaction delays the replacement', async t => {
@@ -191,6 +196,48 @@ test('a restore keeps a transaction that was open in the snapshot, and added par
     (await broker.records(topic)).find(each => each.text === 'c'),
     { partition: 1 }
   )
+})
+
+test('a restore joins later snapshots, and commits no transaction whose marker is lost', async t => {
+  const { broker, remote, texts, commit, offsetsOf } = await withStore(t)
+  const backUp = () => storeJob<{ takenMs: number }>(remote, { action: 'backup' })
+  const trim = () => run(broker, ['topic', 'trim', topic, '--before', 'end'])
+  const producer = broker.kafka().producer({ transactionalId: 'shop' })
+  await producer.connect()
+  const begin = async (value: string) => {
+    const transaction = await producer.transaction()
+    await transaction.send({ topic, messages: [{ value }] })
+    return transaction
+  }
+  await broker.produce(topic, ['a', 'b'])
+  await commit('billing', 0)
+  const at = new Date((await backUp()).takenMs).toISOString()
+  await commit('billing', 1)
+  await broker.produce(topic, ['c'])
+  const aborted = await begin('x')
+  await backUp()
+  await aborted.abort()
+  await broker.records(topic)
+  await trim()
+  await (await begin('d')).commit()
+  await commit('billing', 6)
+  await backUp()
+  await trim()
+  const { out } = await run(broker, ['restore', '--topic', topic, '--at', at, '--replace'])
+  t.match(out, /^reordered for group billing: partition 0 .* 5 offsets from 1 on/m)
+  t.equal(await texts(), 'abcd')
+  t.strictSame(await offsetsOf('billing'), [1])
+})
+
+test('the dry run of an undelete changes nothing, and names the records that a compacted topic refuses', async t => {
+  const { broker, remote, recreate } = await setUp(t)
+  await run(broker, ['config', 'set', `topic:${topic}`, 'cleanup.policy=compact'])
+  await recreate()
+  await broker.produce(topic, [{ key: 'k', value: 'a' }, 'b', 'c'])
+  await t.rejects(forecastUndelete(remote, { name: topic }), /add --replace/)
+  const { effects } = await forecastUndelete(remote, { name: topic, replaces: true })
+  shows(t, effects[0], { kind: 'missing', records: { of: 'present', partition: 0, from: 1, to: 3 } })
+  shows(t, await deletedTopics(remote), [{ name: topic }])
 })
 
 test('a restore passes over an unused topic of the name, and brings the offsets back', async t => {

@@ -1,7 +1,7 @@
 // Retries, group settings and adding jobs, as they must work on moldau and on Apache Kafka.
 import assert from 'node:assert/strict'
 import type { Job } from '../../../clients/index.ts'
-import { partitionOfKey } from '../../../clients/remote/partitioner.ts'
+import { partitionOfKey } from '../../../protocol/records/partitioner.ts'
 import { outputOf } from '../../harness/processes.ts'
 import { until } from '../../harness/waiting.ts'
 import type { SCENARIOS } from './scenarios.ts'

@@ -3,8 +3,8 @@
 import { test } from 'tap'
 import { parseAge } from '../../../broker/config/units.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
-import { murmur2, partitionOfKey } from '../../../clients/remote/partitioner.ts'
 import { parsePlace } from '../../../clients/remote/places.ts'
+import { murmur2, partitionOfKey } from '../../../protocol/records/partitioner.ts'
 
 const NOW = Date.parse('2026-12-18T12:00Z')
 

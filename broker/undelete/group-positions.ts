@@ -1,0 +1,47 @@
+// Reads the positions of groups in a kept topic, and marks records of a staged topic as finished for a share group.
+import type { KeptPositions } from '../../protocol/cluster/kept-topics.ts'
+import type { PartitionRange } from '../../protocol/cluster/replacement.ts'
+import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
+import { MoldauError } from '../../protocol/failure.ts'
+import type { Uuid } from '../../protocol/types.ts'
+import { keptTopicOf } from '../../replication/metadata/kept-topics.ts'
+import { StoredState } from '../shares/window/status.ts'
+import type { KeptParts } from './parts.ts'
+
+/** Of the groups that this broker coordinates. */
+export async function ownPositions(o: KeptParts, topicId: Uuid): Promise<KeptPositions[]> {
+  const { groups, persister } = o.coordinators()
+  const readers = groups.readersOfKept(topicId)
+  if (readers === null) throw new MoldauError('ERR_REQUEST_FAILED', 'a group coordinator is loading')
+  const length = keptTopicOf(o.metadata.image, topicId)?.partitionCount ?? 0
+  const withStarts = async (groupId: string): Promise<KeptPositions> => {
+    const starts = Array.from({ length }, async (_, partition) => {
+      return { partition, offset: checked(await persister.summary({ groupId, topicId, partition })).startOffset }
+    })
+    return { groupId, isShare: true, offsets: await Promise.all(starts) }
+  }
+  return await Promise.all(readers.map(each => (each.isShare ? withStarts(each.groupId) : each)))
+}
+
+/** The leader loads the state anew after the rename. */
+export async function markFinished(o: KeptParts, groupId: string, topicId: Uuid, range: PartitionRange): Promise<void> {
+  const { persister } = o.coordinators()
+  const { partition, from, to } = range
+  const key = { groupId, topicId, partition }
+  const { stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount } = checked(await persister.summary(key))
+  const batch = { firstOffset: from, lastOffset: to - 1, deliveryState: StoredState.ACKNOWLEDGED, deliveryCount: 1 }
+  const result = await persister.write(key, {
+    stateEpoch,
+    leaderEpoch,
+    startOffset,
+    // The request may be a repeated one. The leader corrects the count with its first write.
+    deliveryCompleteCount: Math.max(deliveryCompleteCount, to - from),
+    stateBatches: [batch]
+  })
+  checked(result)
+}
+
+function checked<Result extends { readonly errorCode: number }>(result: Result): Result {
+  if (result.errorCode === ErrorCode.NONE) return result
+  throw new MoldauError('ERR_REQUEST_FAILED', `the state of a share group: ${errorMessage(result.errorCode)}`)
+}
