@@ -7,7 +7,7 @@ import type { Files } from '../../storage/files/files.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { Timings } from './timings.ts'
 
-const PROBE_FILE = 'moldau-disk-probe'
+export const PROBE_FILE = 'moldau-disk-probe'
 const CONTENT = Buffer.from('moldau writes and syncs this file to measure the disk. It may be deleted.\n')
 
 export interface DiskProbeOptions {

@@ -1,11 +1,13 @@
 // This node's view of the metadata quorum, as in Kafka's raft-metrics and raft-channel-metrics (KafkaRaftMetrics.java).
 // Strimzi's rules for the JMX exporter write `raftmetrics`, the general rules `raft_metrics`.
 import { isSelfVoter, type Quorum } from '../../replication/quorum/state.ts'
+import type { Services } from '../handlers/base/services.ts'
 import type { MetadataLog } from '../quorum/metadata-log.ts'
+import { redundancyOf } from '../quorum/redundancy.ts'
 import { counter, gauge, headOf } from './exposition.ts'
 import { Recent } from './recent.ts'
 
-export interface QuorumSources {
+export interface QuorumSources extends Pick<Services, 'metadata' | 'config'> {
   readonly controller: { readonly metadataLog: MetadataLog }
 }
 
@@ -13,13 +15,15 @@ export class QuorumMetrics {
   readonly #recent = new Recent()
 
   /** `nowMs` counts from the start of the process. */
-  lines({ controller: { metadataLog: log } }: QuorumSources, nowMs: number): string[] {
+  lines(sources: QuorumSources, nowMs: number): string[] {
+    const log = sources.controller.metadataLog
     const { appendedRecords, fetchedRecords, commits, commitMs } = log.counts
     const grown = this.#recent.growth([nowMs, appendedRecords, fetchedRecords, commits, commitMs], nowMs)
     const [passedMs = 0, appended = 0, fetched = 0, committed = 0, waitedMs = 0] = grown
     const perSecond = (count: number): number => (passedMs > 0 ? (1000 * count) / passedMs : 0)
     return [
       ...stateLines(log),
+      ...redundancyLines(sources),
       ...gauge(
         'kafka_server_raftmetrics_append_records_rate',
         'Metadata records per second that this node has appended as the leader, during the last minutes.',
@@ -80,6 +84,24 @@ function stateLines(log: MetadataLog): string[] {
     ...headOf(state, 'gauge', "1 for this node's role in the quorum."),
     `${state}{current_state="${stateOf(log.quorum)}"} 1`,
     ...gauge('moldau_quorum_voter', '1 if this node is a voter.', isSelfVoter(log.quorum) ? 1 : 0)
+  ]
+}
+
+function redundancyLines({ controller, metadata, config }: QuorumSources): string[] {
+  const { voters, quorum } = controller.metadataLog
+  const { expectedVoters, loweredTopics } = redundancyOf(metadata.image, config)
+  const hasLostVote = voters.includes(quorum.nodeId) && !isSelfVoter(quorum)
+  return [
+    ...gauge(
+      'moldau_quorum_missing_voters',
+      "Voters that must be added again after a quorum recovery, or after the replacement of this node's disk.",
+      Math.max(0, expectedVoters - voters.length) + Number(hasLostVote)
+    ),
+    ...gauge(
+      'moldau_lowered_min_isr_topics',
+      'Topics whose min.insync.replicas a quorum recovery has lowered.',
+      loweredTopics
+    )
   ]
 }
 

@@ -27,6 +27,7 @@ import { ReplicaDirectories } from './directories/directories.ts'
 import { DirectoryMoves } from './directories/directory-moves.ts'
 import type { DirectoryChannel } from './directories/directory-reports.ts'
 import { ReplicaFetchers, type ReplicationOptions } from './fetchers/replica-fetchers.ts'
+import { FullIsrMark } from './full-isr-mark.ts'
 import { KeptReplicas } from './kept-replicas.ts'
 import type { Located } from './located.ts'
 import { OpenPartitions, type PartitionSize } from './open-partitions.ts'
@@ -129,7 +130,9 @@ export class Partitions {
       isToLead: (partition, leaderEpoch) => this.#isToLead(partition, leaderEpoch),
       onPrepared: partition => this.#enqueue(() => this.#placeAgain(partition))
     })
+    const { parts, directory } = options.catalog.members[0]!
     this.#roles = new RoleChanges({
+      fullIsr: new FullIsrMark(parts.files, directory, nodeId),
       preparations: this.#preparations,
       metadata: options.metadata,
       clock,

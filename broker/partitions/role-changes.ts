@@ -2,12 +2,13 @@
 // to IsrUpdates (which sends AlterPartition) and, for partitions of a coordinator's topic, to that coordinator.
 import type { BrokerId, LeaderEpoch, Uuid } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import type { Topic } from '../../replication/metadata/partition.ts'
+import { lossEpochOf, type Topic } from '../../replication/metadata/partition.ts'
 import { restoredEndOf } from '../../replication/metadata/store-state.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { ReplicaFetchers } from './fetchers/replica-fetchers.ts'
+import type { FullIsrMark } from './full-isr-mark.ts'
 import type { IsrUpdates } from './partition/isr-updates.ts'
 import type { Partition, ReplicaStore } from './partition/partition.ts'
 import { leaderRole } from './partition/roles.ts'
@@ -38,6 +39,7 @@ export interface RoleChangesOptions {
   /** Null if this broker sends no AlterPartition requests. */
   readonly isrUpdates: IsrUpdates | null
   readonly preparations: Preparations
+  readonly fullIsr: FullIsrMark
   readonly isStopped: () => boolean
 }
 
@@ -84,6 +86,7 @@ export class RoleChanges {
   /** Returns false if the log has to be prepared first. The partition has no role until then. */
   leadIfPrepared(partition: Partition, registered: Topic['partitions'][number]): boolean {
     const { config, metadata, preparations } = this.#o
+    this.#o.fullIsr.update(partition.topicPartition, registered)
     const role = leaderRole(registered, metadata.image, config.get('replica.lag.time.max.ms'))
     const isNew = !partition.isLeader || partition.leaderEpoch !== role.leaderEpoch
     if (isNew && preparations.isNeeded(partition, role)) {
@@ -106,7 +109,12 @@ export class RoleChanges {
     if (partition.log.isOffline || this.#o.isStopped()) return
     const { topic, partition: index } = partition.topicPartition
     const restoredEnd = restoredEndOf(this.#o.metadata.image, { topicId: partition.topicId, partition: index })
-    const following = partition.becomeFollower({ leaderId, leaderEpoch, uncleanEpoch, restoredEnd }, this.store)
+    this.#o.fullIsr.update(partition.topicPartition, registered)
+    const lossEpoch = this.#o.fullIsr.wasFull ? lossEpochOf(registered) : uncleanEpoch
+    const following = partition.becomeFollower(
+      { leaderId, leaderEpoch, uncleanEpoch, lossEpoch, restoredEnd },
+      this.store
+    )
     this.store?.checkEpochs(partition)
     this.#o.fetchers?.follow(partition)
     if (following === wasFollowing) return
@@ -125,6 +133,7 @@ export class RoleChanges {
 
   /** Called when this broker has no replica of the partition any more. */
   dropped(topic: string, index: number): void {
+    this.#o.fullIsr.forget({ topic, partition: index })
     this.#listeners.get(topic)?.dropPartition?.(index)
   }
 

@@ -28,6 +28,18 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The cluster has {{ $value }} active controllers instead of 1.
+      - alert: MoldauVotersMissing
+        expr: max by (job, namespace) (moldau_quorum_missing_voters) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The quorum lacks {{ $value }} voters after a recovery or a disk replacement. Add them with moldau quorum add.
+      - alert: MoldauMinIsrLowered
+        expr: max by (job, namespace) (moldau_lowered_min_isr_topics) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: A quorum recovery has lowered min.insync.replicas of {{ $value }} topics. Replace the lost nodes.
       - alert: MoldauPartitionsWithoutLeader
         expr: sum by (job, namespace) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
         for: 1m
@@ -43,7 +55,7 @@ groups:
         expr: moldau_set_aside_directories > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has quarantined records that the elected leader lacks, and that may have been acknowledged. moldau doctor shows the directory."
+          summary: "{{ $labels.instance }} has quarantined records that the elected leader lacks, and that may have been acknowledged. Export and remove them with moldau quarantine."
       - alert: MoldauDamagedRecords
         expr: moldau_damaged_ranges > 0
         for: 5m

@@ -87,6 +87,11 @@ export const COMMANDS: readonly Definition[] = [
     load: () => import('./records/dump.ts')
   },
   {
+    name: 'quarantine',
+    description: 'List, export or remove the records that brokers have quarantined.',
+    load: () => import('./partitions/quarantine.ts')
+  },
+  {
     name: 'quorum',
     description: 'Show, add or remove the voters of a cluster.',
     load: () => import('./cluster/quorum.ts')

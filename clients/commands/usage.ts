@@ -9,7 +9,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Records:': ['produce', 'consume', 'replay', 'schema'],
   'Topics and groups:': ['topic', 'group', 'transaction', 'config', 'apply'],
   'Run brokers:': ['start', 'dev', 'health', 'format', 'check-data', 'random-uuid'],
-  'Operate a cluster:': ['doctor', 'cluster', 'disk', 'mirror', 'quorum', 'features', 'dump'],
+  'Operate a cluster:': ['doctor', 'cluster', 'disk', 'mirror', 'quorum', 'features', 'dump', 'quarantine'],
   'Security:': ['secure', 'user', 'acl', 'quota'],
   'Other commands:': ['profile', 'completion', 'sim', 'help']
 }

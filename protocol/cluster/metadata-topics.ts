@@ -33,9 +33,10 @@ export const partitionRecord = message({
     directories: array(uuid).since(1),
     eligibleLeaderReplicas: array(i32).orNull().tag(1, 2).default(null),
     lastKnownElr: array(i32).orNull().tag(2, 2).default(null),
-    /** These two are moldau's own (replication/metadata/partition.ts). */
+    /** These three are moldau's own (replication/metadata/partition.ts). */
     uncleanEpoch: i32.tag(1000, 0).default(-1),
-    neverInSync: array(i32).tag(1001, 0)
+    neverInSync: array(i32).tag(1001, 0),
+    lossEpoch: i32.tag(1002, 0).default(-2)
   }
 })
 

@@ -94,6 +94,9 @@ export const describeCluster = api({
     }).tag(1060, 0),
     /** At most one replica of the responding broker that is to be copied again. A query only asks for its state. */
     rebuildRequest: array({ topic: text, partition: i32, isQuery: bool }).tag(1065, 0),
+    /** At most one request about the responding broker's quarantined data: `list`, `read` a file of an entry from a
+     *  position on, or `remove` an entry. */
+    quarantineRequest: array({ action: text, directory: text, name: text, file: text, position: i64 }).tag(1066, 0),
     /** Asks what stands in the way of a rollback to this release. */
     rollbackTo: text.orNull().tag(1080, 0).default(null),
     /** Asks for `programs` and `ownFeatures`. */
@@ -218,6 +221,10 @@ export const describeCluster = api({
       /** For each log directory that has any, the records that were set aside after unclean elections: the number of
        *  their directories, their size, and the path of the newest. */
       cutRecords: array({ count: i32, bytes: i64, newest: text }).tag(1020, 0),
+      /** The number of further such directories, whose records were not committed. */
+      uncommittedCuts: i32.tag(1022, 0),
+      /** One element (broker/quorum/redundancy.ts). */
+      redundancy: array({ expectedVoters: i32, controllerIds: array(i32), loweredTopics: i32 }).tag(1023, 0),
       /** One element: the node's own clock, how far it is ahead of the agreed time, and how far the clocks are apart if
        *  no majority agrees (broker/health/cluster-clock.ts). */
       clock: array({ clockMs: i64, offsetMs: i64, doubtMs: i64 }).tag(1021, 0),
@@ -256,6 +263,20 @@ export const describeCluster = api({
       endOffset: i64,
       brokerEpoch: i64
     }).tag(1065, 0),
+    /** One element. `entries` are those of storage/catalog/quarantine.ts, and `failures` says what could not be done. */
+    quarantineResponse: array({
+      entries: array({
+        directory: text,
+        name: text,
+        kind: text,
+        topic: text,
+        partition: i32,
+        modifiedMs: i64,
+        files: array({ name: text, bytes: i64 })
+      }),
+      content: bytes,
+      failures: array(text)
+    }).tag(1066, 0),
     /** JSON (broker/rollback/releases.ts). No entry if the broker does not know the release. */
     rollbackResponse: array({ findings: bytes }).tag(1080, 0),
     /** One entry for each registration of a broker or a controller. `newestLevel` is of metadata.version. */

@@ -6,7 +6,14 @@ import { ResourceType } from '../../protocol/constants.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { SnapshotId } from '../metadata/batches.ts'
 import type { MetadataImage } from '../metadata/image.ts'
-import { isDirectoryOnline, NO_LEADER, type Partition, RECOVERING, type Topic } from '../metadata/partition.ts'
+import {
+  AS_UNCLEAN_EPOCH,
+  isDirectoryOnline,
+  NO_LEADER,
+  type Partition,
+  RECOVERING,
+  type Topic
+} from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import {
   LOWERED_MIN_ISR,
@@ -122,7 +129,8 @@ function withoutLeader(partition: Partition, { state, brokers }: BestReplicas, h
     leaderEpoch,
     partitionEpoch: partition.partitionEpoch + SKIPPED_PARTITION_EPOCHS,
     // A returning replica then sets aside what it truncates.
-    uncleanEpoch: leaderEpoch + 1
+    uncleanEpoch: leaderEpoch + 1,
+    lossEpoch: AS_UNCLEAN_EPOCH
   }
 }
 

@@ -15,6 +15,8 @@ export const NO_LEADER_CHANGE = -2
 export const RECOVERED = 0
 export const RECOVERING = 1
 const NO_RECOVERY_CHANGE = -1
+/** The `lossEpoch` that stands for the value of `uncleanEpoch`. */
+export const AS_UNCLEAN_EPOCH = -2
 
 export interface Partition {
   readonly replicas: readonly BrokerId[]
@@ -38,6 +40,8 @@ export interface Partition {
    *  of earlier epochs may have been committed although the leader lacks them. A snapshot by Apache Kafka or an older
    *  release forgets this. */
   readonly uncleanEpoch: LeaderEpoch
+  /** Like `uncleanEpoch`, but without the elections in which two candidates were compared. Read it with `lossEpochOf`. */
+  readonly lossEpoch: LeaderEpoch
 }
 
 export interface Topic {
@@ -45,6 +49,10 @@ export interface Topic {
   readonly topicId: Uuid
   /** The index is the partition id. While the records of a new topic are being applied, partitions can be missing. */
   readonly partitions: Partition[]
+}
+
+export function lossEpochOf({ lossEpoch, uncleanEpoch }: Partition): LeaderEpoch {
+  return lossEpoch === AS_UNCLEAN_EPOCH ? uncleanEpoch : lossEpoch
 }
 
 export function directoryOf(partition: Partition, brokerId: BrokerId): Uuid {
@@ -94,7 +102,8 @@ export function partitionOf(record: RecordOfType<'PartitionRecord'>): Partition 
     elr: shared(record.eligibleLeaderReplicas),
     neverInSync: shared(record.neverInSync),
     lastKnownElr: shared(record.lastKnownElr),
-    uncleanEpoch: record.uncleanEpoch
+    uncleanEpoch: record.uncleanEpoch,
+    lossEpoch: record.lossEpoch
   }
 }
 
@@ -102,6 +111,7 @@ export function partitionOf(record: RecordOfType<'PartitionRecord'>): Partition 
  *  record contains a leader. */
 export function changed(partition: Partition, record: RecordOfType<'PartitionChangeRecord'>): Partition {
   const replicas = record.replicas ? sharedList(record.replicas) : partition.replicas
+  const isUnclean = isUncleanElection(partition, record)
   const names = record.leader !== NO_LEADER_CHANGE
   const elr = shared(record.eligibleLeaderReplicas ?? partition.elr)
   return {
@@ -120,7 +130,8 @@ export function changed(partition: Partition, record: RecordOfType<'PartitionCha
     elr,
     neverInSync: shared(partition.neverInSync.filter(id => elr.includes(id))),
     lastKnownElr: shared(record.lastKnownElr ?? partition.lastKnownElr),
-    uncleanEpoch: isUncleanElection(partition, record) ? partition.leaderEpoch + 1 : partition.uncleanEpoch
+    uncleanEpoch: isUnclean ? partition.leaderEpoch + 1 : partition.uncleanEpoch,
+    lossEpoch: isUnclean ? AS_UNCLEAN_EPOCH : partition.lossEpoch
   }
 }
 
@@ -165,7 +176,8 @@ export function recordFieldsOf(topicId: Uuid, partitionId: number, partition: Pa
     eligibleLeaderReplicas: elr.length > 0 ? elr : null,
     lastKnownElr: lastKnownElr.length > 0 ? lastKnownElr : null,
     uncleanEpoch: partition.uncleanEpoch,
-    neverInSync: partition.neverInSync
+    neverInSync: partition.neverInSync,
+    lossEpoch: partition.lossEpoch
   }
 }
 

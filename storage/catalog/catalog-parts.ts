@@ -108,7 +108,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory, names: 
     recordFirstSegment: () => checkpoints.firstSegments.write(logs),
     recordLoss: topicPartition => loaded.shortLogs.add([partitionName(topicPartition)]),
     beforeTruncation: (name, to) => checkpoints.lower(name, to, logs),
-    keepCut: (topicPartition, from, upto) => cutRecords.begin(topicPartition, from, upto)
+    keepCut: (...cut) => cutRecords.begin(...cut)
   })
   const deletions = new Deletions(files, clock, (deleted, error) => reports.deleted(deleted, error))
   return {

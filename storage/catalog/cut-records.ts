@@ -3,10 +3,10 @@
 // replica, and the dump tools of both read it. The oldest ones are deleted when together they take more than a tenth of
 // the disk.
 import path from 'node:path'
-import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { ignoreFailure, isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
-import { type Files, isOutOfSpace } from '../files/files.ts'
+import { type Files, isOutOfSpace, writeSynced } from '../files/files.ts'
 import type { OpenFiles } from '../files/open-files.ts'
 import { filePath } from '../log/segments/file-names.ts'
 import type { Segment } from '../log/segments/segment.ts'
@@ -19,6 +19,8 @@ const DISK_SHARE = 0.1
 const DIRECTORIES_MAX = 10_000
 /** The number orders the directories without a clock. */
 const NAME = /\.cut(\d{6,15})-stray$/
+/** An empty file in a directory whose records are not reported as a possible loss. */
+const UNCOMMITTED_MARK = 'uncommitted'
 
 export interface CutRecordsOptions extends Pick<CatalogOptions, 'onEvent'> {
   readonly files: Files
@@ -38,10 +40,16 @@ export interface KeptCuts {
 
 const numberOf = (name: string): number => Number(NAME.exec(name)?.[1])
 
+export function isMarkedUncommitted(files: Files, directory: string): boolean {
+  return files.sizeOf(path.join(directory, UNCOMMITTED_MARK)) !== null
+}
+
 export class CutRecords {
   readonly #o: CutRecordsOptions
   /** The size of each directory by its name, or null if it has not been read yet. */
   readonly #kept = new Map<string, number | null>()
+  readonly #uncommitted = new Set<string>()
+  readonly #unfinished = new Set<string>()
   #lastNumber = 0
   #recount: Promise<unknown> | null = null
   #work: Promise<unknown> = Promise.resolve()
@@ -50,56 +58,85 @@ export class CutRecords {
     this.#o = o
     for (const name of o.names.filter(each => NAME.test(each))) {
       this.#kept.set(name, null)
+      try {
+        if (isMarkedUncommitted(o.files, path.join(o.directory, name))) this.#uncommitted.add(name)
+      } catch (error) {
+        ignoreFailure(error)
+      }
       this.#lastNumber = Math.max(this.#lastNumber, numberOf(name))
     }
   }
 
-  /** The number of directories. One that the operator has deleted is noticed in the background, for the next call. */
+  /** The number of directories with a possible loss. One that was deleted by hand is noticed in the background, for the
+   *  next call. */
   count(): number {
     this.#recount ??= this.summary().finally(() => {
       this.#recount = null
     })
-    return this.#kept.size
+    return this.#kept.size - this.#uncommitted.size
   }
 
-  /** Null if nothing is kept, or if the directory cannot be read. */
+  get uncommittedCount(): number {
+    return this.#uncommitted.size
+  }
+
+  isUnfinished(name: string): boolean {
+    return this.#unfinished.has(name)
+  }
+
+  /** Called when the directory is gone. */
+  forget(name: string): void {
+    this.#kept.delete(name)
+    this.#uncommitted.delete(name)
+  }
+
+  /** Of the directories with a possible loss. Null if there is none, or if the log directory cannot be read. */
   async summary(): Promise<KeptCuts | null> {
     if (this.#kept.size === 0) return null
-    const kept = (await this.#inTurn(() => this.#list())) ?? []
+    const all = (await this.#inTurn(() => this.#list())) ?? []
+    const kept = all.filter(each => !this.#uncommitted.has(each.name))
     const newest = kept.at(-1)
     if (newest === undefined) return null
     return { count: kept.length, bytes: sumOf(kept), newest: path.join(this.#o.directory, newest.name) }
   }
 
-  /** The records from offset `from` up to `upto` are about to be cut. */
-  begin(topicPartition: TopicPartition, from: Offset, upto: Offset): CutKeeper {
+  /** The records from offset `from` up to `upto` are about to be cut. `isUncommitted`: they can have been committed
+   *  only if two other disks have lost them. */
+  begin(topicPartition: TopicPartition, from: Offset, upto: Offset, isUncommitted: boolean): CutKeeper {
     const name = fateName(topicPartition, 'stray', `cut${String(++this.#lastNumber).padStart(6, '0')}`)
-    const cut = new Cut(this.#o, path.join(this.#o.directory, name))
+    const cut = new Cut(this.#o, path.join(this.#o.directory, name), isUncommitted)
+    this.#unfinished.add(name)
     return {
       copy: (segment, position, offset) => cut.copy(segment, position, offset),
       move: segment => cut.move(segment),
       finish: async () => {
         const { directory, bytes, lostBytes, reason } = cut
-        const facts = { ...topicPartition, from, upto }
+        this.#unfinished.delete(name)
+        const facts = { ...topicPartition, from, upto, isUncommitted }
         if (lostBytes > 0) this.#o.onEvent('error', 'cut-records-not-kept', { ...facts, bytes: lostBytes, reason })
         if (bytes === 0) return void (await this.#inTurn(() => this.#o.files.removeDirectory(directory)))
-        this.#o.onEvent('warn', 'cut-records-kept', { ...facts, bytes, directory })
-        await this.#inTurn(() => this.#add(name, bytes))
+        this.#o.onEvent(isUncommitted ? 'info' : 'warn', 'cut-records-kept', { ...facts, bytes, directory })
+        await this.#inTurn(() => this.#add(name, bytes, isUncommitted))
       }
     }
   }
 
-  /** The newest directory stays whatever its size, because it may hold the only copy of a whole partition. */
-  async #add(name: string, bytes: number): Promise<void> {
+  /** The newest directory stays whatever its size, because it may hold the only copy of a whole partition.
+   *  Uncommitted records are deleted first, and never displace others. */
+  async #add(name: string, bytes: number, isUncommitted: boolean): Promise<void> {
     const { files, directory, diskSpace, onEvent } = this.#o
     this.#kept.set(name, bytes)
+    if (isUncommitted) this.#uncommitted.add(name)
     const bytesMax = (diskSpace.usage?.totalBytes ?? Number.POSITIVE_INFINITY) * DISK_SHARE
     const kept = await this.#list()
     let total = sumOf(kept)
-    for (const oldest of kept.slice(0, -1)) {
+    const older = kept.slice(0, -1)
+    const uncommitted = older.filter(each => this.#uncommitted.has(each.name))
+    const others = isUncommitted ? [] : older.filter(each => !this.#uncommitted.has(each.name))
+    for (const oldest of [...uncommitted, ...others]) {
       if (total <= bytesMax && this.#kept.size <= DIRECTORIES_MAX) return
       await files.removeDirectory(path.join(directory, oldest.name))
-      this.#kept.delete(oldest.name)
+      this.forget(oldest.name)
       total -= oldest.bytes
       onEvent('warn', 'cut-records-deleted', { directory: path.join(directory, oldest.name), bytes: oldest.bytes })
     }
@@ -110,7 +147,7 @@ export class CutRecords {
     const { files, directory } = this.#o
     const present = new Set(await files.readdir(directory))
     for (const [name, bytes] of this.#kept) {
-      if (!present.has(name)) this.#kept.delete(name)
+      if (!present.has(name)) this.forget(name)
       else if (bytes === null) this.#kept.set(name, await bytesIn(files, path.join(directory, name)))
     }
     return [...this.#kept]
@@ -146,8 +183,10 @@ class Cut {
   lostBytes = 0
   reason = ''
   readonly #o: CutRecordsOptions
+  readonly #isUncommitted: boolean
 
-  constructor(o: CutRecordsOptions, directory: string) {
+  constructor(o: CutRecordsOptions, directory: string, isUncommitted: boolean) {
+    this.#isUncommitted = isUncommitted
     this.#o = o
     this.directory = directory
   }
@@ -185,6 +224,7 @@ class Cut {
       if (this.bytes === 0) {
         await files.mkdir(this.directory)
         await files.syncDirectory(directory)
+        if (this.#isUncommitted) await writeSynced(files, path.join(this.directory, UNCOMMITTED_MARK), Buffer.alloc(0))
       }
       await store(bytes)
       await files.syncDirectory(this.directory)

@@ -33,7 +33,7 @@ export class Truncation {
   /** Truncates the log to at most `offset`, removing whole batches, and rebuilds the producer state. The truncation is
    *  durable when the promise resolves. Until then, nothing may be appended. Returns the new log end offset. With
    *  `setsAside`, the removed batches are kept outside of the log. */
-  async truncateTo(offset: Offset, setsAside: boolean): Promise<Offset> {
+  async truncateTo(offset: Offset, setsAside: boolean, isUncommitted: boolean): Promise<Offset> {
     const log = this.#log
     if (offset >= log.logEndOffset) {
       // The epochs that began at or beyond `offset` are removed, because this log contains no batch from those epochs
@@ -42,7 +42,7 @@ export class Truncation {
       return log.logEndOffset
     }
     await this.#start(async () => {
-      const keeper = setsAside ? this.#keeperFrom(Math.max(offset, log.localStartOffset)) : undefined
+      const keeper = setsAside ? this.#keeperFrom(Math.max(offset, log.localStartOffset), isUncommitted) : undefined
       await this.#cutAt(offset, keeper)
       await keeper?.finish()
     })
@@ -50,9 +50,10 @@ export class Truncation {
   }
 
   /** The keeper passes over the segments that end before `from`. */
-  #keeperFrom(from: Offset): CutKeeper | undefined {
+  #keeperFrom(from: Offset, isUncommitted = false): CutKeeper | undefined {
     const { options, segments, logEndOffset } = this.#log
-    const keeper = from < logEndOffset ? options.keepCut?.(options.topicPartition, from, logEndOffset) : undefined
+    const keeper =
+      from < logEndOffset ? options.keepCut?.(options.topicPartition, from, logEndOffset, isUncommitted) : undefined
     const firstBase = segments.at(Math.max(0, segments.floorIndex(from)))!.baseOffset
     return (
       keeper && {

@@ -6,6 +6,7 @@ import { isFailure } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import { restoreOf } from '../../../replication/metadata/store-state.ts'
+import { parseEntryName } from '../../../storage/catalog/quarantine.ts'
 import { shortened } from '../../audit/bounds.ts'
 import { withoutUrlSecrets } from '../../audit/secrets.ts'
 import type { MirrorRequest } from '../../mirror/reports.ts'
@@ -24,6 +25,7 @@ const OF_CALL: Readonly<Record<CallField, ReadCall | null>> = {
   mirrorRequest: ofMirror,
   keptRequest: ofKeptTopic,
   rebuildRequest: ofRebuild,
+  quarantineRequest: ofQuarantine,
   // The registry logs its changes itself, because they also arrive over HTTP.
   schemaRequest: null,
   includeStatus: null,
@@ -130,6 +132,20 @@ function ofRebuild({ rebuildRequest: [asked] }: Request, response: Part, { nodeI
   if (asked === undefined || asked.isQuery || (errorCode === ErrorCode.NONE && result === undefined)) return null
   const details = { partition: asked.partition, broker: nodeId }
   return { resource: 'topic', name: asked.topic, action: 'rebuild-replica', details, errorCode }
+}
+
+function ofQuarantine({ quarantineRequest: [asked] }: Request, response: Part, { nodeId }: Services): Attempt | null {
+  const result = response.quarantineResponse?.[0]
+  const errorCode = result?.failures?.length ? ErrorCode.INVALID_REQUEST : (response.errorCode ?? ErrorCode.NONE)
+  if (asked?.action !== 'remove' || (errorCode === ErrorCode.NONE && result === undefined)) return null
+  const name = parseEntryName(asked.name)?.topic ?? ''
+  return {
+    resource: 'topic',
+    name,
+    action: 'remove-quarantined',
+    details: { entry: asked.name, broker: nodeId },
+    errorCode
+  }
 }
 
 function ofMirror({ mirrorRequest }: Request, response: Part): Attempt | null {

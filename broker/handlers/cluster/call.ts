@@ -17,13 +17,17 @@ export const CALL_RIGHTS = {
   alter: on(
     'CLUSTER',
     'ALTER',
-    'for `moldau restore`, `store backup`, `store claim` and `topic rebuild`, and to change mirrors'
+    'for `moldau restore`, `store backup`, `store claim`, `topic rebuild`, `quarantine export` and `quarantine remove`, and to change mirrors'
   ),
   alterConfigs: on('CLUSTER', 'ALTER_CONFIGS', TO_CHANGE),
   create: on('CLUSTER', 'CREATE', TO_CHANGE),
-  deleteTopic: on('TOPIC', 'DELETE', 'to undelete, replace or purge it'),
+  deleteTopic: on('TOPIC', 'DELETE', 'to undelete, replace or purge it, or to remove its quarantined records'),
   createTopic: on('TOPIC', 'CREATE', 'to undelete a topic under this name'),
-  readTopic: on('TOPIC', 'READ', 'to undelete it under another name, or to replace it'),
+  readTopic: on(
+    'TOPIC',
+    'READ',
+    'to undelete it under another name, to replace it, or to export its quarantined records'
+  ),
   node: on(
     'CLUSTER',
     'CLUSTER_ACTION',

@@ -9,6 +9,7 @@ import { keptResponseTo, keptRightsFor } from './kept-requests.ts'
 import { mirrorResponseTo, mirrorRightsFor } from './mirror-requests.ts'
 import { detailsOf, lagHistoryOf, measuresOf, placementOf, programsOf, trafficHistoryOf } from './node-details.ts'
 import { statusOf } from './node-status.ts'
+import { quarantineResponseTo, quarantineRightsFor, visibleEntries } from './quarantine-requests.ts'
 import { rebuildResponseTo } from './rebuild-requests.ts'
 import { rollbackResponseTo, visibleFindings } from './rollback-requests.ts'
 import { schemaResponseTo } from './schema-requests.ts'
@@ -52,6 +53,13 @@ export const CALLS: { readonly [Field in CallField]: Call<ArgumentIn<Request[Fie
     kind: 'command',
     rights: ['alter'],
     handle: (request, { services }) => rebuildResponseTo(request, services)
+  }),
+  quarantineRequest: call({
+    name: 'quarantine',
+    kind: 'command',
+    rights: quarantineRightsFor,
+    handle: (request, { services }) => quarantineResponseTo(request, services),
+    visible: visibleEntries
   }),
   rollbackTo: call({
     name: 'rollback',

@@ -9,6 +9,7 @@ import { addressText } from '../../config/endpoints.ts'
 import { PeerLink } from '../../net/peers.ts'
 import { hasLostData, identify } from '../../quorum/identify.ts'
 import { troubleOf } from '../../quorum/peers.ts'
+import { redundancyOf } from '../../quorum/redundancy.ts'
 import { integrityOf } from '../../repair/status.ts'
 import type { Services } from '../base/services.ts'
 import { refusalsOf, saturationOf } from './overload-status.ts'
@@ -79,6 +80,8 @@ async function readStatus(services: StatusNeeds) {
       .map(([name, error]) => ({ name, reason: isFailure(error) ? error.message : String(error) })),
     nameTroubles: names?.troubles ?? [],
     cutRecords,
+    uncommittedCuts: catalog.online.reduce((sum, each) => sum + each.parts.cutRecords.uncommittedCount, 0),
+    redundancy: [redundancyOf(metadata.image, services.config)],
     saturation,
     refusals: refusalsOf(services),
     health: [

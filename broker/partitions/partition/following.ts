@@ -41,6 +41,8 @@ export interface FollowingOptions {
   readonly highWatermark: Offset
   /** The leader epoch that the last unclean election began, or -1. */
   readonly uncleanEpoch?: LeaderEpoch
+  /** Truncated records of earlier epochs are reported as a possible loss. At most `uncleanEpoch`. */
+  readonly lossEpoch?: LeaderEpoch
   /** The records below this offset were restored from the object store. */
   readonly restoredEnd?: Offset
   /** The `copySource` at the end of the previous epoch. */
@@ -240,8 +242,10 @@ export class Following {
       case 'truncate': {
         const { to } = effect
         const firstEpoch = log.epochs.epochForOffset(to) ?? -1
-        const setsAside = mayCutCommitted(this.#follower, to, firstEpoch, this.#o.uncleanEpoch ?? -1)
-        this.#cut(() => log.truncateTo(to, setsAside), { to })
+        const { uncleanEpoch = -1, lossEpoch = uncleanEpoch } = this.#o
+        const setsAside = mayCutCommitted(this.#follower, to, firstEpoch, uncleanEpoch)
+        const isUncommitted = !mayCutCommitted(this.#follower, to, firstEpoch, lossEpoch)
+        this.#cut(() => log.truncateTo(to, setsAside, isUncommitted), { to })
         return
       }
       case 'restart':

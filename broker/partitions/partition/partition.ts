@@ -340,7 +340,7 @@ export class Partition {
   /** Begins to follow another broker. Changes nothing if this broker already follows that broker in this leader
    *  epoch. */
   becomeFollower(
-    { leaderId, leaderEpoch, uncleanEpoch = -1, restoredEnd = 0 }: FollowerRole,
+    { leaderId, leaderEpoch, uncleanEpoch = -1, lossEpoch = uncleanEpoch, restoredEnd = 0 }: FollowerRole,
     store: ReplicaStore | null = null
   ): Following {
     assert(leaderEpoch >= this.#leaderEpoch, 'leader epochs never decrease')
@@ -354,6 +354,7 @@ export class Partition {
       leaderEpoch,
       highWatermark: this.#highWatermark,
       uncleanEpoch,
+      lossEpoch,
       restoredEnd,
       copySource: this.#copySource,
       logger: this.#o.logger ?? null,

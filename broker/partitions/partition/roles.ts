@@ -24,6 +24,8 @@ export interface FollowerRole {
   readonly leaderEpoch: LeaderEpoch
   /** The leader epoch that the last unclean election began, or -1. */
   readonly uncleanEpoch?: LeaderEpoch
+  /** Truncated records of earlier epochs are reported as a possible loss. At most `uncleanEpoch`. */
+  readonly lossEpoch?: LeaderEpoch
   readonly restoredEnd?: Offset
 }
 

@@ -10,8 +10,17 @@ export function cutRecordFindings(statuses: readonly Pick<Status, 'nodeId' | 'cu
       return {
         level: 'warning',
         text: `broker ${nodeId} keeps ${bytesText(bytes)} of possibly acknowledged records that an election has removed, in ${where}`,
-        advice: `read them on that machine with 'moldau dump DIRECTORY', write again what you need, and delete the directory`
+        advice: `see 'moldau quarantine list --broker ${nodeId}', export what you need, and then remove them (docs/troubleshooting/quarantine.md)`
       }
     })
   )
+}
+
+export function uncommittedCutFindings(statuses: readonly Status[]): readonly Finding[] {
+  return statuses
+    .filter(each => each.uncommittedCuts > 0)
+    .map(({ nodeId, uncommittedCuts }) => ({
+      level: 'ok',
+      text: `broker ${nodeId} keeps ${plural(uncommittedCuts, 'directory', 'directories')} of uncommitted records from an outage; 'moldau quarantine list' shows them`
+    }))
 }

@@ -8,7 +8,7 @@ import { causesOf } from './causes.ts'
 import { checkCertificates } from './certificates.ts'
 import { clockFindings } from './clocks.ts'
 import { type Nodes, nodesOf } from './conditions.ts'
-import { cutRecordFindings } from './cut-records.ts'
+import { cutRecordFindings, uncommittedCutFindings } from './cut-records.ts'
 import { damageFindings } from './damage.ts'
 import { checkDisks } from './disks.ts'
 import { type Finding, type NamedFinding, named, ordered, unchecked } from './finding.ts'
@@ -17,6 +17,7 @@ import { checkMirrors } from './mirrors.ts'
 import { type Survey, statusesOf } from './observations.ts'
 import { checkPartitions } from './partitions.ts'
 import { checkQueues } from './queues.ts'
+import { redundancyFindings } from './redundancy.ts'
 import { checkRights } from './rights.ts'
 import { storeFindings } from './store.ts'
 import { checkStuckGroups } from './stuck-groups.ts'
@@ -36,11 +37,14 @@ const CHECKS = {
   certificates: (remote, { survey }) => checkCertificates(remote, survey),
   rights: checkRights,
   clocks: (_, { survey }) => clockFindings(survey),
-  voters: (_, found) => voterFindings(found.survey, found),
+  voters: (_, found) => [...voterFindings(found.survey, found), ...redundancyFindings(found.survey)],
   partitions: checkPartitions,
   disks: checkDisks,
   damage: (_, { survey }) => damageFindings(statusesOf(survey)),
-  elections: (_, { survey }) => cutRecordFindings(statusesOf(survey)),
+  elections: (_, { survey }) => [
+    ...cutRecordFindings(statusesOf(survey)),
+    ...uncommittedCutFindings(statusesOf(survey))
+  ],
   store: (_, { survey }) => storeFindings(statusesOf(survey)),
   mirrors: (remote, { survey }) => checkMirrors(remote, survey),
   groups: checkAllGroups,

@@ -8,6 +8,7 @@ import { PeerLink } from '../../../broker/net/peers.ts'
 import { RECOVERY_GUIDE } from '../../../broker/quorum/facts.ts'
 import { hasLostData, type Identified, identify } from '../../../broker/quorum/identify.ts'
 import { keepingAlive, systemClock, systemRandom } from '../../../broker/runtime/clock.ts'
+import { type LastActivity, lastActivityOf } from '../../../broker/startup/last-activity.ts'
 import { isNewer, previewRecovery, type Recovery, recoverQuorum } from '../../../broker/startup/recover-quorum.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
@@ -54,7 +55,7 @@ export async function recover(file: string | undefined, flags: RecoverFlags): Pr
     keepsMinIsr: flags.keepMinIsr
   }
   const approve = async (recovery: Recovery): Promise<void> => {
-    printReport(recovery, flags)
+    printReport(recovery, await keepingAlive(lastActivityOf(options.files, config.logDirectories)), flags)
     const refusal = roleRefusal(config, recovery) ?? quorumRefusal(recovery, await askControllers(config, recovery))
     if (refusal !== null) throw new MoldauError('ERR_REQUEST_FAILED', `${refusal}; nothing was changed`)
     if (!flags.dryRun)
@@ -76,7 +77,7 @@ function outcomeOf({ isNeeded, pendingFile, self: { nodeId } }: Recovery, { dryR
   ].join('\n')
 }
 
-function printReport(recovery: Recovery, { keepMinIsr }: RecoverFlags): void {
+function printReport(recovery: Recovery, activity: LastActivity, { keepMinIsr }: RecoverFlags): void {
   const { clusterId, voters, lostNodes, image, end, lastTimestamp, partitions, belowMinIsr, unknownPartitions } =
     recovery
   const ids = (list: readonly number[]): string => list.toSorted((a, b) => a - b).join(', ') || 'none'
@@ -88,7 +89,7 @@ function printReport(recovery: Recovery, { keepMinIsr }: RecoverFlags): void {
   printLine(
     `metadata: epoch ${end.epoch}, offset ${end.endOffset}, last written at ${new Date(lastTimestamp).toISOString()}`
   )
-  printLine('  if the cluster ran on without this node, later topics, settings, users, ACLs and records may be lost')
+  printActivity(activity)
   printLine(
     `partitions: ${count('in sync')} with a surviving in-sync replica, ${count('out of sync')} out of sync, ${count('no replica')} without a replica`
   )
@@ -101,6 +102,16 @@ function printReport(recovery: Recovery, { keepMinIsr }: RecoverFlags): void {
   }
   if (recovery.hasStore)
     printLine('object store: the recovered cluster takes it over, unless the store has a newer state')
+}
+
+function printActivity({ recordMs, writeMs }: LastActivity): void {
+  const timeOf = (ms: number): string => (ms < 0 ? 'none' : new Date(ms).toISOString())
+  printLine(`newest record on this node: ${timeOf(recordMs)}; last write to its log directories: ${timeOf(writeMs)}`)
+  if (recordMs >= 0)
+    printLine(
+      '  if applications wrote to its partitions after that record, this node was behind, even where it counts as in sync'
+    )
+  printLine('  if the cluster ran on without this node, later topics, settings, users, ACLs and records may be lost')
 }
 
 function printLosses(partitions: readonly RecoveredPartition[]): void {

@@ -66,7 +66,7 @@ export function define(command: Command): void {
 }
 
 /** Returns all brokers if none is named. Rejects for an unknown one. */
-async function brokersNamed(remote: Remote, named: readonly BrokerId[]): Promise<readonly BrokerId[]> {
+export async function brokersNamed(remote: Remote, named: readonly BrokerId[]): Promise<readonly BrokerId[]> {
   const { brokers } = await remote.any(describeCluster, { includeFencedBrokers: true })
   const ids = brokers.map(each => each.brokerId).sort((a, b) => a - b)
   const unknown = named.find(id => !ids.includes(id))

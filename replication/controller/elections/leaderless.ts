@@ -3,13 +3,21 @@
 import { LOST_DIRECTORY, ResourceType } from '../../../protocol/constants.ts'
 import type { BrokerId, LeaderEpoch } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
-import { directoryOf, NO_LEADER, type Partition, recordFieldsOf, type Topic } from '../../metadata/partition.ts'
+import {
+  AS_UNCLEAN_EPOCH,
+  directoryOf,
+  lossEpochOf,
+  NO_LEADER,
+  type Partition,
+  recordFieldsOf,
+  type Topic
+} from '../../metadata/partition.ts'
 import { runsKafka } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { isActive, isRunning, type Rules, recordFor } from '../decision.ts'
 import { partitionChange } from '../partitions/partition-change.ts'
 import { ANSWERS_MS, type Answers, bestFirst, isWorthWaiting, type LogEnd, logOf, UNREADABLE } from './best-log.ts'
-import { type ComparedReplica, chooseLeader, comparisonWaitMs } from './log-comparison.ts'
+import { type ComparedReplica, chooseLeader, comparisonWaitMs, hasTwoSoundCandidates } from './log-comparison.ts'
 
 /** More leader changes than a partition can be expected to have had in metadata that was lost. Dozens of skips
  *  must fit into the EPOCH_MARGIN of a restore (broker/backup/restore/plan.ts). */
@@ -47,7 +55,8 @@ export function electionWaitMs(image: MetadataImage, election: Leaderless, rules
 export function decideLeaderless(image: MetadataImage, election: Leaderless, rules: Rules): MetadataRecord[] {
   const { topic, partitionId, answers } = election
   const partition = topic.partitions[partitionId]!
-  const choice = chooseLeader(replicasOf(image, election, rules))
+  const replicas = replicasOf(image, election, rules)
+  const choice = chooseLeader(replicas)
   const mayRank = mayBeUnclean(image, election, rules)
   // The last known leader may lack records like any other replica, so an unclean election gives it no priority.
   const isEligible = partition.isr.length + partition.elr.length > 0
@@ -60,13 +69,15 @@ export function decideLeaderless(image: MetadataImage, election: Leaderless, rul
   const change = partitionChange(image, topic, partitionId, { election: 'online', chosen: choice.leader }, rules)
   if (change === null) return []
   const logs = [...answers.values()]
-  if (!choice.isInDoubt && logs.every(log => log.lastEpoch < partition.leaderEpoch)) return [change]
+  const areEpochsKnown = logs.every(log => log.lastEpoch < partition.leaderEpoch)
+  if (!choice.isInDoubt && areEpochsKnown) return [change]
   const soundEpochs = logs.filter(log => !hasDamagedEpoch(log, partition, answers)).map(log => log.lastEpoch)
   // A leader notices and repairs a damaged epoch only while that is above its own.
   const leaderEpoch = hasDamagedEpoch(answers.get(choice.leader), partition, answers)
     ? partition.leaderEpoch
     : skipEpochs(Math.max(partition.leaderEpoch, ...soundEpochs), rules)
-  return [doubtRecord(image, election, leaderEpoch), change]
+  const lossEpoch = areEpochsKnown && hasTwoSoundCandidates(replicas) ? lossEpochOf(partition) : AS_UNCLEAN_EPOCH
+  return [doubtRecord(image, election, leaderEpoch, lossEpoch), change]
 }
 
 /** An old disk may have cost the quorum its newest metadata, so a missing replica may have records of epochs that this
@@ -81,11 +92,12 @@ function skipEpochs(from: LeaderEpoch, { random }: Rules): LeaderEpoch {
 function doubtRecord(
   image: MetadataImage,
   { topic, partitionId }: Leaderless,
-  leaderEpoch: LeaderEpoch
+  leaderEpoch: LeaderEpoch,
+  lossEpoch: LeaderEpoch
 ): MetadataRecord {
   const partition = topic.partitions[partitionId]!
   const partitionEpoch = partition.partitionEpoch + 1
-  const marked = { ...partition, leaderEpoch, partitionEpoch, uncleanEpoch: leaderEpoch + 1 }
+  const marked = { ...partition, leaderEpoch, partitionEpoch, uncleanEpoch: leaderEpoch + 1, lossEpoch }
   return recordFor(image)('PartitionRecord', recordFieldsOf(topic.topicId, partitionId, marked))
 }
 

@@ -61,6 +61,16 @@ export function chooseLeader(replicas: readonly ComparedReplica[]): Choice | nul
   return { leader: leader.brokerId, isInDoubt }
 }
 
+/** Whether the chosen log can lack committed records only if two disks have lost them. A log that ends below another's
+ *  high watermark is known to have lost some. */
+export function hasTwoSoundCandidates(replicas: readonly ComparedReplica[]): boolean {
+  const committedEnd = Math.max(...replicas.map(({ log }) => log?.details?.highWatermark ?? 0))
+  const sound = withoutNeedlessDegraded(replicas.filter(isUsable)).filter(
+    ({ isCandidate, log }) => isCandidate && log.details?.isDamaged === false && log.endOffset >= committedEnd
+  )
+  return sound.length >= 2
+}
+
 function isUsable(replica: ComparedReplica): replica is Answering {
   return replica.status === 'running' && replica.log !== undefined && replica.log.endOffset !== UNREADABLE
 }

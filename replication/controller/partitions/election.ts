@@ -4,7 +4,7 @@
 // Of several replicas, only an in-sync one takes over directly from a leader. Any other is chosen by leaderless.ts.
 import assert from 'node:assert/strict'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'
-import { NO_LEADER, type Partition, RECOVERED, RECOVERING } from '../../metadata/partition.ts'
+import { AS_UNCLEAN_EPOCH, NO_LEADER, type Partition, RECOVERED, RECOVERING } from '../../metadata/partition.ts'
 
 /** preferred: elect the first replica, if possible. online: keep the current leader, if possible. unclean: like online,
  *  but if no other replica is available, elect one that may lack records. */
@@ -287,7 +287,8 @@ export function newPartition(
     elr: [],
     neverInSync: [],
     lastKnownElr: [],
-    uncleanEpoch: -1
+    uncleanEpoch: -1,
+    lossEpoch: AS_UNCLEAN_EPOCH
   }
 }
 

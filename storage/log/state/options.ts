@@ -127,5 +127,5 @@ export interface LogOptions extends SharedStorage {
    *  values are durable. */
   readonly beforeTruncation?: (to: Offset) => Promise<void>
   /** Called before a truncation whose records are to be kept. */
-  readonly keepCut?: (topicPartition: TopicPartition, from: Offset, upto: Offset) => CutKeeper
+  readonly keepCut?: (topicPartition: TopicPartition, from: Offset, upto: Offset, isUncommitted: boolean) => CutKeeper
 }

@@ -23,7 +23,7 @@ const NAME = 'present'
 const LOOK: Need[] = ['DESCRIBE CLUSTER']
 const CHANGE: Need[] = ['ALTER CLUSTER', 'ALTER_CONFIGS CLUSTER', 'CREATE CLUSTER']
 const VERIFY: Need[] = ['DESCRIBE_CONFIGS CLUSTER']
-const COMMANDS = ['storeRequest', 'mirrorRequest', 'keptRequest', 'rebuildRequest', 'rollbackTo']
+const COMMANDS = ['storeRequest', 'mirrorRequest', 'keptRequest', 'rebuildRequest', 'quarantineRequest', 'rollbackTo']
 
 const ofStore = (action: string, needs: Need[]): Case<'storeRequest'> => ({
   // A job that has begun would be open to its owner without rights.
@@ -42,6 +42,12 @@ const ofKept = (request: NonNullable<Request['keptRequest']>[number], needs: Nee
   value: [{ name: NAME, ...request }],
   needs,
   isServed: each => each.keptResponse.length > 0
+})
+
+const ofQuarantine = (action: string, needs: Need[]): Case<'quarantineRequest'> => ({
+  value: [{ action, name: `${NAME}-0.cut000001-stray` }],
+  needs,
+  isServed: each => each.quarantineResponse.length > 0
 })
 
 const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Field>[]] } = {
@@ -68,6 +74,11 @@ const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Fie
       needs: ['ALTER CLUSTER'],
       isServed: response => response.rebuildResponse.length > 0
     }
+  ],
+  quarantineRequest: [
+    ofQuarantine('list', LOOK),
+    ofQuarantine('read', ['ALTER CLUSTER', 'READ TOPIC']),
+    ofQuarantine('remove', ['ALTER CLUSTER', 'DELETE TOPIC'])
   ],
   rollbackTo: [{ value: '0.4.0', needs: [...LOOK, ...VERIFY], isServed: each => each.rollbackResponse.length > 0 }],
   schemaRequest: [

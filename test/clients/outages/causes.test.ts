@@ -7,6 +7,7 @@ import { nodesOf } from '../../../clients/admin/checks/conditions.ts'
 import { cutRecordFindings } from '../../../clients/admin/checks/cut-records.ts'
 import { named, ordered, unchecked } from '../../../clients/admin/checks/finding.ts'
 import type { QuorumReading, Status, Survey, View, Visit } from '../../../clients/admin/checks/observations.ts'
+import { redundancyFindings } from '../../../clients/admin/checks/redundancy.ts'
 import { voterFindings } from '../../../clients/admin/checks/voters.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
@@ -46,6 +47,8 @@ function viewOf(nodeId: number, scene: Scene): View {
     controllers,
     fullDirectories: [],
     cutRecords: [],
+    uncommittedCuts: 0,
+    redundancy: [],
     saturation: [],
     refusals: [],
     clock: [],
@@ -425,4 +428,22 @@ test('voters without their data are the cause if they leave no majority', async 
   t.match(linesOf(scene), /^problem 2 of 3 voters have lost their data: 2, 3; .*'moldau quorum recover'.*$/)
   t.match(linesOf({ ...scene, empty: [2], probes: { 3: ['refused'] } }), /broker 3 is down; .* -> start broker 3; if/)
   t.notMatch(linesOf({ reach: { 2: 'refused' }, probes: {}, empty: [2] }), /recover/)
+})
+
+test('missing voters and a lowered min.insync.replicas are warnings', async t => {
+  const adviceOf = (voters: number, facts: Partial<Status['redundancy'][number]>) => {
+    const redundancy = [{ expectedVoters: 0, controllerIds: IDS, loweredTopics: 0, ...facts }]
+    const scene = { unheard: {}, probes: {}, status: { 1: { redundancy } } }
+    const { currentVoters: all, ...reading } = readingOf(scene) as QuorumReading
+    const quorum = { ...reading, currentVoters: all.slice(0, voters), observers: all.slice(voters) }
+    return redundancyFindings({ ...surveyOf(scene), quorum })
+      .map(each => each.advice)
+      .join()
+  }
+  t.equal(adviceOf(1, {}), 'moldau quorum add 2; moldau quorum add 3')
+  t.equal(adviceOf(2, { expectedVoters: 3 }), 'moldau quorum add 3')
+  t.equal(adviceOf(3, { expectedVoters: 3 }), '')
+  t.equal(adviceOf(1, { controllerIds: [1] }), '')
+  t.match(adviceOf(3, { expectedVoters: 5 }), /^start 2 more controllers/)
+  t.match(adviceOf(3, { loweredTopics: 1 }), /the setting is restored/)
 })

@@ -40,7 +40,10 @@ test('two of three disks are lost', async t => {
   await site.diagnosis(/voters are down/)
   await site.kill(1)
   const before = filesIn(nodes.directory(1))
-  t.match(await must(...recover, '--dry-run'), /lost nodes \(--lost\): 2, 3;.*lonely +no replica +all records/s)
+  t.match(
+    await must(...recover, '--dry-run'),
+    /lost nodes \(--lost\): 2, 3;.*newest record on this node: \d.*lonely +no replica +all records/s
+  )
   t.strictSame(filesIn(nodes.directory(1)), before, 'a dry run changes nothing')
   t.match(await moldau(...recover, '--lost', '2,9'), /has no node 9/)
   t.match(await moldau('quorum', 'recover', nodes.file(2)), /has no data of a cluster/)
@@ -51,6 +54,7 @@ test('two of three disks are lost', async t => {
   await transaction.commit()
   t.equal(await site.run('consume payments --from start --exit'), 'paid\n')
 
+  await site.diagnosis(/node 1 is the only voter.*lowered min.insync.replicas/s)
   await site.start(2, 3)
   await site.run('quorum add 2')
   t.match(await site.run('quorum add 3'), /voters: 1, 2, 3/)

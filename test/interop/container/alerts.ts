@@ -230,6 +230,8 @@ const SCENES: readonly Scene[] = [
     fires: ['MoldauCertificateExpires']
   },
   { name: 'an unclean election', first: { [UNCLEAN]: `0x${MINUTES - 5} 1x4` }, fires: ['MoldauUncleanElection'] },
+  { name: 'missing voters', all: { moldau_quorum_missing_voters: always(2) }, fires: ['MoldauVotersMissing'] },
+  { name: 'a lowered minimum', all: { moldau_lowered_min_isr_topics: always(1) }, fires: ['MoldauMinIsrLowered'] },
   { name: 'truncated records', first: { moldau_set_aside_directories: always(1) }, fires: ['MoldauRecordsSetAside'] },
   { name: 'damage without a good copy', first: { moldau_damaged_ranges: always(1) }, fires: ['MoldauDamagedRecords'] },
   {

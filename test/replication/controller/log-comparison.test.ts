@@ -10,6 +10,7 @@ import {
   type ComparedReplica,
   chooseLeader,
   comparisonWaitMs,
+  hasTwoSoundCandidates,
   RECOVERY_MS,
   SECOND_LOG_MS
 } from '../../../replication/controller/elections/log-comparison.ts'
@@ -91,4 +92,12 @@ test('the wait is longest when one disk would decide alone', async t => {
   t.equal(waitMs(SHORT, absent(candidate())), SECOND_LOG_MS)
   t.equal(waitMs(SHORT, other(log('1')), { ...candidate(), status: 'starting' }), RECOVERY_MS)
   t.equal(waitMs(SHORT, { ...other(), status: 'starting' }), RECOVERY_MS)
+})
+
+test('a loss needs two bad disks only if two intact candidates were compared', async t => {
+  const isSecond = (replica: Replica) => hasTwoSoundCandidates(numbered([SHORT, replica, absent(candidate())]))
+  t.equal(isSecond(candidate(log('111'))), true)
+  t.equal(isSecond(other(log('11'))), false)
+  t.equal(isSecond(candidate(log('11', { isDamaged: true }))), false)
+  t.equal(isSecond(candidate(log('111', { highWatermark: 3 }))), false)
 })

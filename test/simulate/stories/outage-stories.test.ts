@@ -30,6 +30,11 @@ test('a replica that returns too late sets its acknowledged records aside, and t
   })
 })
 
+test('a late node reports a possible loss only if its records can have been acknowledged', async t => {
+  t.strictSame(await stories.lateLeader(false), { possibleLoss: 0, uncommitted: 1 })
+  t.strictSame(await stories.lateLeader(true), { possibleLoss: 1, uncommitted: 0 })
+})
+
 test('after a power failure, a partition gets a leader whichever broker stays away', async t => {
   for (const missing of [1, 2, 3]) t.equal(await stories.powerFailure({ nodes: 3, missing }), 1)
   for (const missing of [5, 6, 7]) t.equal(await stories.powerFailure({ nodes: 7, missing }), 1)

@@ -1,7 +1,7 @@
 // Scenarios in which all nodes go down, and not all return as they were. outage-stories.test.ts runs them.
 import type { Clock } from '../../../broker/runtime/clock.ts'
-import { DATA_DIRECTORY } from '../../../clients/simulate/world/layout.ts'
 import type { SimNode } from '../../../clients/simulate/world/node.ts'
+import { buildBatch } from '../../../protocol/records/builder.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { create, play, stateOf, write } from './stories.ts'
 
@@ -23,7 +23,7 @@ export interface Outcome {
   readonly nextOffset: number | null
   /** All nodes have the same records and the same partition metadata, with all replicas in sync. */
   readonly areReplicasEqual: boolean
-  /** The nodes that have set records aside. */
+  /** The nodes that report records that they have set aside as a possible loss. */
   readonly setAsideBy: readonly number[]
 }
 
@@ -76,8 +76,37 @@ async function delayRecovery(node: SimNode, clock: Clock, delayMs: number): Prom
   partitions.openLogs = () => pause(nodeClock, delayMs).then(openLogs)
 }
 
-function hasSetAside({ disk }: SimNode): boolean {
-  return disk.filesUnder(DATA_DIRECTORY).some(file => /orders-0\.cut\d+-stray/.test(file))
+function hasSetAside({ services }: SimNode): boolean {
+  return services!.catalog.online.some(each => each.parts.cutRecords.count() > 0)
+}
+
+/** All nodes lose power, and the leader returns late with one more record than the others. With `isAcknowledged`, node 2
+ *  had failed before that record, and node 3 returns on a snapshot of that time. Returns the leader's quarantine counts. */
+export function lateLeader(isAcknowledged: boolean): Promise<{ possibleLoss: number; uncommitted: number }> {
+  return play({ brokers: 3, settings: SETTINGS }, async (world, courier) => {
+    const { clock } = courier.room
+    const [first, second, third] = world.nodes as [SimNode, SimNode, SimNode]
+    await create(courier, 'orders', [1, 2, 3], { 'min.insync.replicas': '2' })
+    await write(courier, 'orders')
+    await pause(clock, 1000)
+    const snapshot = third.disk.snapshot()
+    second.powerOff('drop')
+    if (isAcknowledged) await write(courier, 'orders')
+    third.powerOff('drop')
+    if (isAcknowledged) third.disk.replaceBy(snapshot)
+    else
+      first
+        .services!.partitions.locate('orders', null, 0)
+        .partition!.append(buildBatch({ records: [{ timestamp: clock.nowMs(), key: null, value: null }] }))
+    await pause(clock, 500)
+    first.powerOff('drop')
+    await Promise.all([second.start(), third.start()])
+    await write(courier, 'orders')
+    await first.start()
+    await pause(clock, 3000)
+    const { cutRecords } = first.services!.catalog.online[0]!.parts
+    return { possibleLoss: cutRecords.count(), uncommitted: cutRecords.uncommittedCount }
+  })
 }
 
 /** The three brokers of a partition lose power, and `missing` stays away. With seven nodes, the quorum is not affected.

@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { test } from 'tap'
 import type { Catalog } from '../../../storage/catalog/catalog.ts'
+import { removeEntry } from '../../../storage/catalog/quarantine.ts'
 import { shows } from '../../harness/shows.ts'
 import { config } from '../log/fixture.ts'
 import { append, Life, orders, topicId } from './fixture.ts'
@@ -108,5 +109,20 @@ test('without room for a copy the log is still cut, and the loss is logged', asy
   t.equal(await log.truncateTo(5, true), 5)
   shows(t, life.events.at(-1), { level: 'error', event: 'cut-records-not-kept' })
   t.notOk(log.isOffline || existsSync(join(life.directory, 'orders-0.cut000001-stray')))
+  await catalog.close({ brokerEpoch: 1 })
+})
+
+test('uncommitted records are no possible loss, also after a restart, and displace no others', async t => {
+  const life = new Life()
+  life.files.diskUsage = async () => ({ totalBytes: 100_000, freeBytes: 100_000 })
+  let catalog = await life.begin()
+  for (const partition of [0, 1, 2]) await (await filled(catalog, partition)).truncateTo(0, true, partition > 0)
+  t.strictSame(cutsIn(life), ['orders-0.cut000001-stray', 'orders-2.cut000003-stray'])
+  await catalog.close({ brokerEpoch: 1 })
+  catalog = await life.begin()
+  t.equal(catalog.parts.cutRecords.count(), 1)
+  shows(t, await catalog.parts.cutRecords.summary(), { count: 1, newest: /orders-0/ })
+  await removeEntry(catalog, 'orders-0.cut000001-stray')
+  t.equal(catalog.parts.cutRecords.count(), 0)
   await catalog.close({ brokerEpoch: 1 })
 })
