@@ -31,7 +31,7 @@ const SPARE_FILES = path.join(`${METADATA_TOPIC}-0`, 'moldau-spare-files')
 
 export interface FoundDirectory {
   readonly home: LogDirectory
-  /** The entries of the directory before this start changed it. */
+  /** The entries of the directory before this start changed it, and those that the replay has created. */
   readonly names: readonly string[]
   readonly checkpoints: CatalogFiles
   readonly suspects: Suspects
@@ -89,9 +89,9 @@ async function load(o: CatalogOptions, home: LogDirectory): Promise<Omit<FoundDi
   }
   await beginUse(files, directory, () => markUpkeep(files, directory))
   await checkpoints.repair()
-  await replayJournal({ ...o, ...past, directory, directoryId, names, suspects, onShort })
+  const replayed = await replayJournal({ ...o, ...past, directory, directoryId, names, suspects, onShort })
   return {
-    names,
+    names: [...new Set([...names, ...replayed])],
     checkpoints,
     suspects,
     shortLogs,

@@ -117,7 +117,7 @@ export class FutureLog {
   async #trySwitch(pace: Pace): Promise<boolean> {
     const log = this.#log.state
     const { first } = log.segments
-    // The checkpoint also waits for the last sync of segments that retention has removed.
+    await log.truncation.replacing
     await checkpoint(log)
     await this.#catchUp(pace)
     await checkpointsIdle(log)

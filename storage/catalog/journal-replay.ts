@@ -2,7 +2,7 @@
 // files and deletes the journal. A batch is written only to a log of the same topic id, directly after the batch that
 // preceded it when it was appended, and never over another valid batch. So a journal that is out of date, because
 // another program has used the directory since, destroys no data. If an entry cannot be restored, that is logged, and
-// the journal is set aside.
+// the journal is set aside. The files of a new log are created if the crash has lost them.
 
 import path from 'node:path'
 import { METADATA_TOPIC } from '../../protocol/constants.ts'
@@ -24,7 +24,7 @@ import type { CatalogOptions } from './catalog-options.ts'
 import { differInOneBit } from './directory/checkpoints.ts'
 import { parseDirectoryName, takeStock } from './directory/partition-names.ts'
 import type { Suspects } from './directory/suspects.ts'
-import { readTopicId } from './directory/topic-id.ts'
+import { readTopicId, writeTopicId } from './directory/topic-id.ts'
 import { asFailure } from './directory-failure.ts'
 
 /** Number of logs that are restored concurrently. */
@@ -80,13 +80,16 @@ interface Outcome {
   readonly files: Map<string, [from: number, upto: number][]>
 }
 
-export async function replayJournal(o: ReplayOptions): Promise<void> {
+/** Returns the names of the logs that have got or kept entries of the journal. */
+export async function replayJournal(o: ReplayOptions): Promise<string[]> {
   const { files, directory } = o
   const { own, foreign, lack } = findJournal(files, directory, o.directoryId)
   const content = new JournalContent(own)
-  const outcomes = await restoreLogs(o, content)
   const damaged = own.find(each => content.isDamaged(each))
   const loss = lack ?? (damaged ? `${damaged.name} is corrupt` : null)
+  // Otherwise a missing file may have been deleted: by another program, or after a release that is lost.
+  const mayCreate = o.wasLeftInUse && loss === null
+  const outcomes = await restoreLogs(o, content, mayCreate)
   const skipped = outcomes.filter(each => each.skips.length > 0)
   const short = skipped.filter(each => each.skips.some(skip => skip.reason !== SKIPPED.otherTopic))
   if (loss !== null) await o.onShort(o.wasStopped ? [] : journaledLogs(o.names), loss)
@@ -98,6 +101,7 @@ export async function replayJournal(o: ReplayOptions): Promise<void> {
   for (const each of kept) await setAside(o, each)
   const names = own.map(each => each.name)
   await deleteJournal(files, directory, names)
+  return outcomes.filter(each => each.files.size > 0).map(each => each.name)
 }
 
 /** The logs that may have had entries in the journal. */
@@ -126,13 +130,14 @@ async function forEach<T>(
   await allSynced(Array.from(items, item => slots.run(() => work(item))))
 }
 
-async function restoreLogs(o: ReplayOptions, content: JournalContent): Promise<Outcome[]> {
+async function restoreLogs(o: ReplayOptions, content: JournalContent, mayCreate: boolean): Promise<Outcome[]> {
   const { files, directory, onEvent } = o
   const byName = new Map<string, Outcome>()
   for (const part of content.parts(o.replayBytes ?? PART_BYTES)) {
     await forEach(o, part, async ([name, entries]) => {
       if (!byName.has(name)) {
         const topicId = await topicIdIn(files, path.join(directory, name))
+        if (mayCreate) await createMissing(files, path.join(directory, name), topicId, entries[0]!)
         byName.set(name, { name, topicId, restoredBytes: 0, skips: [], files: new Map() })
       }
       await restoreEntries(o, byName.get(name)!, entries)
@@ -148,6 +153,19 @@ async function restoreLogs(o: ReplayOptions, content: JournalContent): Promise<O
     onEvent('info', 'journal-restored', { directory, logs: restored.length, bytes: restored.reduce((a, b) => a + b) })
   }
   return outcomes
+}
+
+/** Creates what a log lacks whose first batch is in the journal. `found` is the topic id in its directory. */
+async function createMissing(files: Files, directory: string, found: Uuid | null, first: Entry): Promise<void> {
+  if (first.position > 0 || first.topicId === null || (found !== null && found !== first.topicId)) return
+  if (found === null) {
+    await files.mkdir(directory)
+    await files.syncDirectory(path.dirname(directory))
+    await writeTopicId(files, directory, first.topicId)
+  }
+  files.close(files.open(filePath(directory, first.segmentBase, 'log'), 'create'), true)
+  // Also if the file exists, because an interrupted replay may have created it.
+  await files.syncDirectory(directory)
 }
 
 async function restoreEntries(o: ReplayOptions, outcome: Outcome, entries: readonly Entry[]): Promise<void> {

@@ -8,7 +8,7 @@ import type { KeptCopy } from '../../protocol/cluster/kept-topics.ts'
 import { ignoreFailure, MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
-import { type Files, isOutOfSpace } from '../files/files.ts'
+import { type Files, isOutOfSpace, syncFile } from '../files/files.ts'
 import { Limiter } from '../files/limiter.ts'
 import { checkpointsIdle } from '../log/checkpoint.ts'
 import { discard, noteRenamed } from '../log/close.ts'
@@ -127,7 +127,8 @@ export class KeptLogs {
       // The last free space is for the metadata, without which nothing could be deleted.
       if (!this.#o.diskSpace.takeRoom(FACTS_SPACE_BYTES)) throw new MoldauError('ERR_NO_SPACE', 'the disk is full')
       // Without a directory, an empty log could not be told from a lost one.
-      if (state.isUnmade) await opener.make(log.name, topicId, fileName(0, 'log'))
+      if (state.isUnmade) await opener.make(log.name, topicId)
+      if (facts.active.sizeInBytes === 0) await syncFile(files, state.segments.active.file.path)
       await files.writeFileAtomically(path.join(state.directory, FACTS_FILE), Buffer.from(`${json}\n${crc32(json)}\n`))
     } catch (error) {
       if (!isOutOfSpace(error)) throw error

@@ -17,7 +17,7 @@ import type { LogOptions } from '../log/state/options.ts'
 import type { CatalogFiles } from './directory/catalog-files.ts'
 import { partitionName } from './directory/partition-names.ts'
 import type { Suspects } from './directory/suspects.ts'
-import { restoreTopicId, syncTopicId, writeTopicId } from './directory/topic-id.ts'
+import { hasMark, restoreTopicId, syncTopicId, writeTopicId } from './directory/topic-id.ts'
 import { NewDirectories } from './new-directories.ts'
 
 /** Number of recovered logs that are synced concurrently. Each log uses up to two threads, and some threads must remain
@@ -68,9 +68,11 @@ export class LogOpener {
   ): Promise<Log> {
     const { checkpoints, logs } = this.#o
     const options = this.optionsOf(topicPartition, topicId, config, isNew)
-    const checkFiles = async (names: readonly string[]): Promise<void> => {
+    const checkFiles = async (names: readonly string[]): Promise<{ isMarkedNew: boolean }> => {
       await checkpoints.firstSegments.check(options, names, isOnlyReplica, logs)
-      if (topicId !== null) restoreTopicId(options.files, options.directory, topicId, names)
+      const isMarkedNew = topicId !== null && hasMark(topicId, names)
+      if (isMarkedNew) await restoreTopicId(options.files, options.directory, topicId)
+      return { isMarkedNew }
     }
     const log = await Log.open(options, checkFiles, closed)
     const { directory, logEndOffset, truncatedBytes, setAside, rebuiltFiles } = log.state
@@ -89,15 +91,13 @@ export class LogOpener {
     return Log.openUnmade({ make, ...this.optionsOf(topicPartition, topicId, config, true) })
   }
 
-  /** Durably creates a partition's directory and its partition.metadata. `first` names an empty file to create before
-   *  partition.metadata, so that one directory sync covers both. The parent directory is synced concurrently. It is
-   *  harmless if a crash leaves only some of these files. */
-  async make(name: string, topicId: Uuid | null, first?: string): Promise<void> {
+  /** Durably creates a partition's directory and its partition.metadata. The parent directory is synced concurrently. It
+   *  is harmless if a crash leaves only the directory. */
+  async make(name: string, topicId: Uuid | null): Promise<void> {
     const { storage, checkpoints } = this.#o
     const { files } = storage
     const directory = path.join(this.#o.directory, name)
     await files.mkdir(directory)
-    if (first !== undefined) files.close(files.open(path.join(directory, first), 'create'), true)
     const named = topicId === null ? null : writeTopicId(files, directory, topicId)
     await Promise.all([named, checkpoints.syncDirectory()])
   }

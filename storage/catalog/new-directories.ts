@@ -1,16 +1,20 @@
 // Creates the directories of new logs, with one sync each. They are created in groups, which share the sync of the log
 // directory. The logs of a group become ready together, so that their first batches share a commit of the journal too.
+import path from 'node:path'
 import type { Uuid } from '../../protocol/types.ts'
-import { allSynced, writeSynced } from '../files/files.ts'
+import { allSynced, syncFile } from '../files/files.ts'
 import { Limiter } from '../files/limiter.ts'
 import type { SharedStorage } from '../log/log.ts'
 import { fileName, pathIn } from '../log/segments/file-names.ts'
+import { markUpkeep, UPKEEP_MARK } from './directory/first-segments.ts'
 import { markTopicId, syncTopicId } from './directory/topic-id.ts'
 
 /** Number of directories that are created concurrently. */
 const AT_ONCE = 16
 /** Limits how long the first log of a group waits for the others. */
 const GROUP_MAX = 128
+/** How many marks of topic ids are links to the same file. NTFS allows 1,023. */
+const LINKS_MAX = 900
 
 interface Group {
   readonly members: Promise<void>[]
@@ -25,6 +29,7 @@ export class NewDirectories {
   readonly #slots: Limiter
   /** The group that further logs may join. */
   #open: Group | null = null
+  #count = 0
 
   constructor(storage: SharedStorage, syncParent: () => Promise<void>) {
     this.#storage = storage
@@ -32,7 +37,8 @@ export class NewDirectories {
     this.#slots = new Limiter(AT_ONCE, { clock: storage.clock })
   }
 
-  /** Durably creates the directory with its topic id and an empty segment. A crash may leave any part of that. */
+  /** Durably creates the directory with its topic id and the name of an empty segment. Until that is synced, a crash
+   *  may lose its file, which the next start then creates again. */
   async make(directory: string, topicId: Uuid): Promise<void> {
     const made = this.#slots.run(() => this.#create(directory, topicId))
     if (this.#open !== null && this.#open.members.length < GROUP_MAX) this.#open.members.push(made)
@@ -46,12 +52,14 @@ export class NewDirectories {
   async #create(directory: string, topicId: Uuid): Promise<void> {
     const { files } = this.#storage
     await files.mkdir(directory)
-    markTopicId(files, directory, topicId)
+    const parent = path.dirname(directory)
+    if (++this.#count % LINKS_MAX === 0) await markUpkeep(files, parent)
+    await markTopicId(files, directory, topicId, path.join(parent, UPKEEP_MARK))
     const segment = pathIn(directory, fileName(0, 'log'))
     files.close(files.open(segment, 'create'), true)
     await files.syncDirectory(directory)
     if (files.lacksDirectorySyncs?.())
-      await allSynced([syncTopicId(files, { directory }, topicId), writeSynced(files, segment, Buffer.alloc(0))])
+      await allSynced([syncTopicId(files, { directory }, topicId), syncFile(files, segment)])
   }
 
   async #finish(members: readonly Promise<void>[]): Promise<void> {

@@ -3,10 +3,10 @@
 // each step, so a crash at any moment leaves either the old segments or the new one (leftovers.ts).
 import { MoldauError } from '../../protocol/failure.ts'
 import { lastOffset, maxTimestamp } from '../../protocol/records/batch.ts'
-import { deleteLater } from '../log/segment-life.ts'
+import { deleteLater, renameInTurn } from '../log/segment-life.ts'
 import { type FileStage, filePath, SEGMENT_KINDS } from '../log/segments/file-names.ts'
 import { Segment } from '../log/segments/segment.ts'
-import { markSegmentDeleted } from '../log/segments/segment-files.ts'
+import { markDeleted } from '../log/segments/segment-files.ts'
 import type { LogState } from '../log/state/state.ts'
 import { writeChecksums } from '../log/write-checksums.ts'
 
@@ -100,12 +100,9 @@ export class CleanedSegment {
    *  replacement cannot be undone. */
   async replace(group: readonly Segment[]): Promise<boolean> {
     this.#check()
-    if (this.#placeOf(group) < 0) return false
     let isDone: boolean
     try {
-      const swap = this.#swap(group)
-      this.#log.truncation.replacing = swap.catch(() => {})
-      isDone = await swap
+      isDone = await renameInTurn(this.#log, () => this.#swap(group))
     } catch (error) {
       if (!this.#isGone) this.#log.writer.fail(error, 'write')
       throw error
@@ -118,6 +115,8 @@ export class CleanedSegment {
   async #swap(group: readonly Segment[]): Promise<boolean> {
     const log = this.#log
     const { files } = log.options
+    this.#checkPlace()
+    if (this.#placeOf(group) < 0) return false
     this.#rename('cleaned', 'swap')
     await files.syncDirectory(this.#directory)
     this.#checkPlace()
@@ -130,12 +129,13 @@ export class CleanedSegment {
       await files.syncDirectory(this.#directory)
       return false
     }
-    for (const segment of group) markSegmentDeleted(this.#place, segment)
     this.#point('swap')
     log.segments.replace(index, group.length, [this.segment])
     if (this.removalEndOffset > 0) log.removals.note(this.removalEndOffset)
     // The tail cache must not serve removed records.
     log.tail.dropBefore(log.segments.at(index + 1)?.baseOffset ?? log.logEndOffset)
+    await markDeleted(this.#place, group, () => this.#isGone)
+    this.#checkPlace()
     await files.syncDirectory(this.#directory)
     this.#checkPlace()
     this.#rename('swap', null)

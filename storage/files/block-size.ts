@@ -9,7 +9,7 @@ export interface BlockSizes {
 }
 
 /** The `type` of FUSE, and so of virtiofs. */
-const FUSE = 0x65735546
+export const FUSE = 0x65735546
 const USUAL_BYTES = 4096
 /** struct statvfs of 64-bit Linux, in glibc and in musl. */
 const STATVFS_BYTES = 112

@@ -2,6 +2,7 @@
 // pages dirty and writing them back. Positions, lengths and the memory have to be aligned to pages.
 import assert from 'node:assert/strict'
 import fs from 'node:fs'
+import { FUSE } from './block-size.ts'
 import { type DirectFile, PAGE_BYTES } from './files.ts'
 
 /** 2 MiB in pages of WebAssembly, whose memory is the only aligned one in Node.js. */
@@ -19,6 +20,8 @@ export function openDirect(file: string, runAsSync: (call: PoolCall) => Promise<
   let memory: Buffer
   let fd: number
   try {
+    // FUSE leaves O_DSYNC of a direct write to its daemon, which may ignore the flag.
+    if (fs.statfsSync(file).type === FUSE) return null
     memory = Buffer.from(new WebAssembly.Memory({ initial: MEMORY_PAGES, maximum: MEMORY_PAGES }).buffer)
     fd = fs.openSync(file, O_WRONLY | O_DIRECT | O_DSYNC)
   } catch {

@@ -375,6 +375,15 @@ export class MemoryFiles implements Files {
     this.#report('rename', to, 0)
   }
 
+  link(existing: string, file: string): boolean {
+    this.#check('open', file)
+    const node = this.#nodeAt(existing)
+    const { parent, name } = this.#parentOf(file)
+    if (node === null || parent.entries.has(name)) return false
+    parent.apply([[name, node]])
+    return true
+  }
+
   sizeOf(file: string): number | null {
     this.#check('stat', file)
     const node = this.#nodeAt(file)
@@ -449,7 +458,9 @@ export class MemoryFiles implements Files {
     if (parent === null) return
     const name = this.#spelled(parent, path.basename(file))
     if (!parent.entries.has(name)) return
-    this.#checkClosed('delete', file, parent.entries.get(name))
+    const node = parent.entries.get(name)
+    this.#checkClosed('delete', file, node)
+    if (node instanceof MemoryDirectory) node.empty()
     parent.apply([[name, null]])
     this.#report('delete', file, 0)
   }

@@ -329,6 +329,15 @@ export class NodeFiles implements Files {
     }
   }
 
+  link(existing: string, file: string): boolean {
+    try {
+      fs.linkSync(existing, file)
+      return true
+    } catch {
+      return false
+    }
+  }
+
   sizeOf(file: string): number | null {
     try {
       return fs.statSync(file, { throwIfNoEntry: false })?.size ?? null
@@ -498,6 +507,11 @@ export function hardLink(existing: string, name: string): boolean {
   } catch (error) {
     throw storageFailure('open', existing, error)
   }
+}
+
+export function hasOtherName(file: string): boolean {
+  const stat = fs.statSync(file, { throwIfNoEntry: false })
+  return stat?.isFile() === true && stat.nlink > 1
 }
 
 /** The one spelling of an existing directory: without links, and in the case in which it is stored. */

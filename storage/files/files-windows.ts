@@ -194,6 +194,12 @@ export class WindowsFiles implements Files {
     )
   }
 
+  link(existing: string, file: string): boolean {
+    const from = this.#onDisk(existing)
+    const to = this.#onDisk(file)
+    return from !== null && to !== null && this.#disk.link?.(from, to) === true
+  }
+
   rename(given: string, givenTo: string): void {
     const rename = { from: path.normalize(given), to: path.normalize(givenTo), waitedMs: 0, failure: null }
     if (this.sizeOf(rename.from) === null) throw storageFailure('rename', given, { code: 'ENOENT' })

@@ -105,8 +105,11 @@ export interface Files {
   readonly syncTimes?: SyncTimes | undefined
 
   /** Renames atomically. The new name is durable only after `syncDirectory` of the parent directory. The same is true
-   *  for created and removed entries. */
+   *  for created and removed entries. Until then, a crash may keep any of these changes, whatever their order. A new
+   *  file or directory also needs a sync of its own, even if it is empty. */
   rename(from: string, to: string): void
+  /** Gives a file a second name (a hard link). Returns false if that is refused for any reason. */
+  link?(existing: string, path: string): boolean
   sizeOf(path: string): number | null
   readFileSync(path: string): Buffer | null
   readFile(path: string): Promise<Buffer | null>
@@ -141,6 +144,16 @@ export async function writeSynced(files: Files, file: string, bytes: Uint8Array,
     files.ftruncate(fd, 0)
     files.writev(fd, [bytes], 0)
     await files.fdatasync(fd, urgent)
+  } finally {
+    files.close(fd, true)
+  }
+}
+
+/** Syncs a file that is not open, and creates it if it is missing. */
+export async function syncFile(files: Files, file: string): Promise<void> {
+  const fd = files.open(file, 'create')
+  try {
+    await files.fdatasync(fd)
   } finally {
     files.close(fd, true)
   }

@@ -1,8 +1,9 @@
-// Simulates what remains of a file and of a directory after a crash. A file tracks which sectors are durable and which
-// are only in the page cache. A directory tracks its durable entries and the changes since its last sync. In a crash
-// each unsynced sector is kept or lost independently, so writes can be torn. The file size after the crash is anywhere
-// between the durable and the newest size. A directory keeps a random number of its unsynced changes. The changes that
-// are kept are always the oldest, as in a file system with a journal.
+// Simulates what remains of a file and of a directory after a crash, which is only what fsync promises.
+// - Each unsynced sector is kept or lost independently, so writes can be torn.
+// - A file has its durable size, its newest size, a size between the two, or that of an unsynced truncation.
+// - A file or directory that was never synced itself can be lost, even if its entry was synced.
+// - A directory keeps any of its unsynced changes. Only the changes of one name are ordered, and a rename within the
+//   directory is atomic. Nothing is ordered between directories.
 
 export interface Dice {
   /** A random integer with 0 <= n < limit. */
@@ -27,6 +28,7 @@ export interface PendingSync {
 }
 
 export class MemoryFile {
+  wasSynced = false
   modifiedMs = 0
   sizeInBytes = 0
   #pages: Buffer = Buffer.alloc(0)
@@ -37,6 +39,8 @@ export class MemoryFile {
   #version = 0
   #sizeVersion = 0
   #isSizeDirty = false
+  /** The unsynced truncations that have shortened the file. */
+  #cuts: { readonly sizeInBytes: number; readonly sizeVersion: number }[] = []
   #begunSyncs = 0
   #versionAtLastSync = 0
   #newestEndedSync = 0
@@ -46,6 +50,7 @@ export class MemoryFile {
 
   static durableWith(bytes: Buffer): MemoryFile {
     const file = new MemoryFile()
+    file.wasSynced = true
     file.#pages = Buffer.from(bytes)
     file.#durable = Buffer.from(bytes)
     file.sizeInBytes = file.#durableSize = bytes.length
@@ -79,6 +84,7 @@ export class MemoryFile {
     this.#pages.fill(0, sizeInBytes)
     for (const sector of this.#dirty.keys()) if (sector * SECTOR_BYTES >= sizeInBytes) this.#dirty.delete(sector)
     if (sizeInBytes % SECTOR_BYTES > 0) this.#touch(sizeInBytes, sizeInBytes)
+    if (sizeInBytes < this.sizeInBytes) this.#cuts.push({ sizeInBytes, sizeVersion: this.#sizeVersion + 1 })
     if (sizeInBytes !== this.sizeInBytes) this.#setSize(sizeInBytes)
   }
 
@@ -123,7 +129,9 @@ export class MemoryFile {
     }
     if (sync.number < this.#newestEndedSync) return
     this.#newestEndedSync = sync.number
+    this.wasSynced = true
     this.#durableSize = sync.sizeInBytes
+    if (this.#cuts.length > 0) this.#cuts = this.#cuts.filter(cut => cut.sizeVersion > sync.sizeVersion)
     // The blocks beyond the durable end are free now. If the file grows again, the old content of those blocks does not
     // return.
     this.#durable.fill(0, sync.sizeInBytes)
@@ -151,20 +159,26 @@ export class MemoryFile {
   /** Returns the file as the next process finds it. */
   afterCrash(dice: Dice, kind: CrashKind): MemoryFile {
     const file = new MemoryFile()
+    file.wasSynced = true
     file.modifiedMs = this.modifiedMs
-    const size = this.#isSizeDirty ? sizeAfterCrash(dice, kind, this.#durableSize, this.sizeInBytes) : this.#durableSize
+    const cut = kind === 'mixed' ? this.#cuts.find(() => dice.below(2) === 0) : undefined
+    const oldSize = cut?.sizeInBytes ?? this.#durableSize
+    const size = this.#isSizeDirty ? sizeAfterCrash(dice, kind, oldSize, this.sizeInBytes) : oldSize
     const bytes = Buffer.alloc(size)
-    this.#durable.copy(bytes, 0, 0, Math.min(size, this.#durable.length))
+    this.#durable.copy(bytes, 0, 0, Math.min(cut?.sizeInBytes ?? size, this.#durable.length))
     for (const sector of this.#dirty.keys()) {
       const from = sector * SECTOR_BYTES
-      const isKept = kind === 'keep' || (kind === 'mixed' && dice.below(2) === 0)
-      if (isKept && from < size) this.#pages.copy(bytes, from, from, Math.min(from + SECTOR_BYTES, size))
+      if (survives(dice, kind) && from < size) this.#pages.copy(bytes, from, from, Math.min(from + SECTOR_BYTES, size))
     }
     file.#pages = bytes
     file.#durable = Buffer.from(bytes)
     file.sizeInBytes = file.#durableSize = size
     return file
   }
+}
+
+function survives(dice: Dice, kind: CrashKind): boolean {
+  return kind === 'keep' || (kind === 'mixed' && dice.below(2) === 0)
 }
 
 function sizeAfterCrash(dice: Dice, kind: CrashKind, durable: number, newest: number): number {
@@ -188,6 +202,7 @@ export type Node = MemoryFile | MemoryDirectory
 type Change = readonly (readonly [name: string, node: Node | null])[]
 
 export class MemoryDirectory {
+  wasSynced = false
   readonly entries = new Map<string, Node>()
   #durable = new Map<string, Node>()
   #changes: Change[] = []
@@ -208,20 +223,41 @@ export class MemoryDirectory {
   }
 
   endSync(count: number): void {
+    this.wasSynced = true
     if (count <= this.#durableChanges) return
     for (const change of this.#changes.splice(0, count - this.#durableChanges)) applyTo(this.#durable, change)
     this.#durableChanges = count
   }
 
   afterCrash(dice: Dice, kind: CrashKind): MemoryDirectory {
-    const count = this.#changes.length
-    const kept = kind === 'keep' ? count : kind === 'drop' ? 0 : dice.below(count + 1)
     const names = new Map(this.#durable)
-    for (const change of this.#changes.slice(0, kept)) applyTo(names, change)
+    for (const change of this.#survivingChanges(dice, kind)) applyTo(names, change)
     const directory = new MemoryDirectory()
-    for (const [name, node] of names) directory.entries.set(name, node.afterCrash(dice, kind))
+    directory.wasSynced = true
+    for (const [name, node] of names) {
+      if (node.wasSynced || survives(dice, kind)) directory.entries.set(name, node.afterCrash(dice, kind))
+    }
     directory.#durable = new Map(directory.entries)
     return directory
+  }
+
+  #survivingChanges(dice: Dice, kind: CrashKind): Change[] {
+    const surviving: Change[] = []
+    const changedLater = new Set<string>()
+    for (const change of this.#changes.toReversed()) {
+      if (!change.some(([name]) => changedLater.has(name)) && !survives(dice, kind)) continue
+      for (const [name] of change) changedLater.add(name)
+      surviving.push(change)
+    }
+    return surviving.reverse()
+  }
+
+  /** Removes the entries one by one, so that a crash can bring back the directory with some of them. */
+  empty(): void {
+    for (const [name, node] of [...this.entries]) {
+      if (node instanceof MemoryDirectory) node.empty()
+      this.apply([[name, null]])
+    }
   }
 }
 

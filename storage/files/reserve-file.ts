@@ -1,15 +1,20 @@
 // Space that the broker holds for the time when another program or a quota leaves none: a file without meaning, and
 // some empty files for a disk without inodes. The space is given up step by step, so that the broker can start, commit
 // metadata and delete a topic. From the first step on the file is spent, and clients cannot append. The name of the
-// file shows that, so that it is known after a restart. Nothing here is synced, and no failure is reported: the next
-// real write meets the same failure.
+// file shows that, so that it is known after a restart. No failure is reported: the next real write meets the same
+// failure.
 import path from 'node:path'
-import { type Files, isOutOfSpace } from './files.ts'
+import { ignoreFailure } from '../../protocol/failure.ts'
+import { allSynced, type Files, isOutOfSpace, syncFile } from './files.ts'
 
 export const RESERVE_FILE = 'moldau-reserve'
 const SPENT_SUFFIX = '-spent'
 const STEP_BYTES = 32 * 1024
 const BASE_BYTES = 8 * STEP_BYTES
+/** Records that were accepted before the disk was found full, indexes, snapshots and compaction must leave this share
+ *  of the reserve file. The next start needs it if their write fails after all. */
+export const KEPT_FROM_LOGS = 0.5
+const KEPT_BYTES = BASE_BYTES * KEPT_FROM_LOGS
 /** A start changes the leader of each partition twice, and rewrites checkpoint files with a line for each. */
 const BYTES_PER_PARTITION = 512
 /** The file is written without a pause, which must not hold up the event loop for long. */
@@ -26,6 +31,8 @@ export class ReserveFile {
   readonly #files: Files
   readonly #spareDirectory: string | null
   #isSpent: boolean
+  /** False at first, because the previous process may have ended before its sync. */
+  #isSynced = false
   #onSpent: () => void = () => {}
   #freeingSpares: Promise<void> = Promise.resolve()
 
@@ -70,8 +77,22 @@ export class ReserveFile {
   async fill(roomBytes: number): Promise<void> {
     const size = this.#sizeOf(this.#pathIf(this.#isSpent)) ?? 0
     const wanted = Math.min(this.#wantedBytes, size + Math.floor(roomBytes / STEP_BYTES) * STEP_BYTES)
+    if (size < KEPT_BYTES && wanted > KEPT_BYTES) await this.#writeKeptPart()
     if (size < wanted) this.#resize(wanted)
-    await this.#createSpares()
+    await Promise.all([this.#createSpares(), this.#sync()])
+  }
+
+  /** btrfs frees only whole extents. The sync makes the rest of the file another extent, which the logs can then free. */
+  async #writeKeptPart(): Promise<void> {
+    if (this.#resize(KEPT_BYTES)) await this.#sync()
+  }
+
+  /** Another program may fill the disk between a power loss and the next start. */
+  async #sync(): Promise<void> {
+    const file = this.#pathIf(this.#isSpent)
+    if (this.#isSynced || !this.#sizeOf(file)) return
+    this.#isSynced = true
+    await allSynced([syncFile(this.#files, file), this.#files.syncDirectory(this.#directory)]).catch(ignoreFailure)
   }
 
   /** Ends the state `spent` if the whole reserve can be taken and there is still room. `freeBytes` is what the file
@@ -80,9 +101,10 @@ export class ReserveFile {
     if (freeBytes < this.#wantedBytes + PROBE_BYTES) return
     const hasSpares = await this.#createSpares()
     const before = this.#sizeOf(this.#pathIf(true)) ?? 0
+    if (hasSpares && before < KEPT_BYTES) await this.#writeKeptPart()
     const hasRoom = hasSpares && this.#resize(this.#wantedBytes + PROBE_BYTES)
     this.#resize(hasRoom ? this.#wantedBytes : before)
-    if (hasRoom) this.#rename(false)
+    if (hasRoom && this.#rename(false)) await this.#sync()
   }
 
   get #wantedBytes(): number {
@@ -110,6 +132,7 @@ export class ReserveFile {
     const file = this.#pathIf(this.#isSpent)
     const size = this.#sizeOf(file) ?? 0
     if (size === wanted) return true
+    this.#isSynced = false
     const resize = (): void => {
       const fd = files.open(file, 'create')
       try {

@@ -2,12 +2,9 @@
 // directory has given up space (reserve-file.ts). A sync is never tried again.
 import path from 'node:path'
 import { type DirectFile, type DiskUsage, type FileStat, type Files, isOutOfSpace, type OpenMode } from './files.ts'
-import { ReserveFile } from './reserve-file.ts'
+import { KEPT_FROM_LOGS, ReserveFile } from './reserve-file.ts'
 import type { Sendfile } from './sendfile.ts'
 
-/** Records that were accepted before the disk was found full, indexes, snapshots and compaction must leave this share
- *  of the reserve file. The next start needs it if their write fails after all. */
-const KEPT_FROM_LOGS = 0.5
 /** These match paths relative to the log directory. The journal, or the directory of a topic that is not internal: */
 const OF_CLIENTS = /^(unreplayed-journal|(?!__)[^\\/]+-\d+(\.\w+-future)?)([\\/]|$)/
 /** An index, a producer snapshot or a compacted copy: */
@@ -140,6 +137,10 @@ export class ReservingFiles implements Files {
 
   fdatasync(fd: number, urgent?: boolean): Promise<void> {
     return this.#files.fdatasync(fd, urgent)
+  }
+
+  link(existing: string, file: string): boolean {
+    return this.#files.link?.(existing, file) ?? false
   }
 
   sizeOf(file: string): number | null {

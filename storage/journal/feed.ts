@@ -78,7 +78,7 @@ export class Feed implements Source {
     return this.#pendingReleases > 0
   }
 
-  /** Called before the first write of a new log, whose empty segment at offset 0 is durable. */
+  /** Called before the first write of a new log, whose segment at offset 0 a replay can create. */
   beginsEmpty(): void {
     this.#next = { segmentBase: 0, position: 0, previousSize: 0, previousCrc: 0 }
     this.#isIncomplete = false

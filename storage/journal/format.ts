@@ -11,6 +11,8 @@
 // A commit follows the previous one directly, or begins on a new page if that one was not yet durable, or if
 // one of the two was written without the page cache.
 //
+// Version 3, which moldau 0.4 and 0.5 write, has the same layout. Their replay does not create a missing segment, and
+// that of 0.4 fails on an entry at position 0.
 // Version 2, which moldau 0.3 writes, lacks the two numbers: each commit was durable before the next was written.
 // Version 1, which moldau 0.2.0 writes, also has no owner and no topic ids.
 //
@@ -27,7 +29,8 @@ export const TOPIC_ID_BYTES = 16
 export const SALT_BYTES = 8
 
 const MAGIC = 0x4d4a4e4c // "MJNL"
-const VERSION = 3
+/** Raise it whenever the replay of the last release would not restore every entry, even if the layout stays. */
+const VERSION = 4
 const COMMIT_HEADER_BYTES = SALT_BYTES + 8
 const NUMBERS_BYTES = 8
 const ENTRIES_AT = COMMIT_HEADER_BYTES + NUMBERS_BYTES

@@ -16,6 +16,7 @@ import { writeChecksums } from './write-checksums.ts'
 /** Waits for a running truncation, makes everything durable and closes all files. Returns the recovery point. */
 export async function close(log: LogState): Promise<Offset> {
   await log.truncation.last
+  await log.truncation.replacing
   if (!log.isOffline) {
     trim(log, log.segments.active)
     await checkpoint(log)
@@ -28,6 +29,7 @@ export async function close(log: LogState): Promise<Offset> {
  *  deletes. Returns null if the log's files are all durable, or if the next start has to recover it. */
 export async function shutDown(log: LogState): Promise<ClosedLog | null> {
   await log.truncation.last
+  await log.truncation.replacing
   while (log.checkpoint.running) await checkpointsIdle(log)
   let closed: ClosedLog | null = null
   if (!log.isOffline && !isWrittenDown(log)) {

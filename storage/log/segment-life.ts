@@ -2,9 +2,10 @@
 // a new segment as synced before the previous segment is synced.
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
+import { isOutOfSpace } from '../files/files.ts'
 import { checkpointInBackground, noteRoll } from './checkpoint.ts'
 import { type NextBatch, Segment } from './segments/segment.ts'
-import { deleteMarkedFiles, markSegmentDeleted } from './segments/segment-files.ts'
+import { deleteMarkedFiles, markDeleted } from './segments/segment-files.ts'
 import type { LogState } from './state/state.ts'
 
 const RETRY_MS = 1000
@@ -23,6 +24,30 @@ export function rollFor(log: LogState, batch: NextBatch): void {
 
 export function roll(log: LogState, nowMs: TimestampMs): void {
   orOffline(log, () => startSegment(log, nowMs))
+  syncActiveIfEmpty(log)
+}
+
+/** Adds an empty segment to the next sync. Its name may become the only record of the log end offset. */
+function syncActiveIfEmpty({ segments, writer, isUnmade }: LogState): void {
+  if (segments.active.sizeInBytes === 0 && !isUnmade) writer.resized(segments.active)
+}
+
+/** Runs `work`, which renames segment files, after earlier such work. A truncation and a shutdown wait for it. */
+export function renameInTurn<T>({ truncation }: LogState, work: () => Promise<T>): Promise<T> {
+  const done = truncation.replacing.then(work)
+  truncation.replacing = done.catch(() => {})
+  return done
+}
+
+/** Called before segments are removed, because recovery expects a log that is marked as new to begin at offset 0. A full
+ *  disk keeps the mark, because it must be able to free space. */
+export async function removeNewMark(log: LogState): Promise<void> {
+  const { files, topicId, syncTopicId } = log.options
+  try {
+    if (topicId !== null) await syncTopicId?.(files, log, topicId)
+  } catch (error) {
+    if (!isOutOfSpace(error) && !isFailure(error, 'ERR_TOO_MANY_FILES')) throw error
+  }
 }
 
 /** Runs `work`, and takes the log offline if a file operation fails. A shortage of descriptors is rethrown instead. */
@@ -102,17 +127,22 @@ function removeZeros(log: LogState, segment: Segment): void {
  *  the files to `.deleted`, and deletes them after file.delete.delay.ms, because reads may still use them. */
 export async function retireSegments(log: LogState, removed: readonly Segment[]): Promise<void> {
   const { files, openFiles } = log.options
+  const place = { files, openFiles, directory: log.directory }
+  const firstBaseOffset = log.segments.first.baseOffset
+  const isGone = (): boolean => log.isOffline || log.directory !== place.directory
   try {
-    await log.writer.flush()
+    await renameInTurn(log, async () => {
+      syncActiveIfEmpty(log)
+      await log.writer.flush()
+      await removeNewMark(log)
+      await markDeleted(place, removed, isGone)
+      if (!isGone()) await log.snapshots.deleteBelow(firstBaseOffset)
+    })
   } catch (error) {
     for (const segment of removed) openFiles.close(segment.file)
-    if (isFailure(error, 'ERR_LOG_OFFLINE') || isFailure(error, 'ERR_CLOSED')) return
-    throw error
+    if (!isGone()) throw error
   }
-  const place = { files, openFiles, directory: log.directory }
-  for (const segment of removed) markSegmentDeleted(place, segment)
-  await log.snapshots.deleteBelow(log.segments.first.baseOffset)
-  deleteLater(log, removed, place.directory)
+  if (!isGone()) deleteLater(log, removed, place.directory)
 }
 
 /** Deletes the `.deleted` files of the segments after file.delete.delay.ms, or at once on a full disk. Until the log's

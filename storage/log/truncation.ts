@@ -12,6 +12,7 @@ import { readProducers, splitProducers } from './producers/producer-snapshots.ts
 import { slicesAndRanges } from './read/checked-scan.ts'
 import { isGapSuspect } from './read/gap-check.ts'
 import { locate } from './read/times.ts'
+import { removeNewMark } from './segment-life.ts'
 import { EPOCHS_FILE } from './segments/file-names.ts'
 import { positionsIn } from './segments/scan.ts'
 import { Segment } from './segments/segment.ts'
@@ -143,6 +144,7 @@ export class Truncation {
   async #restartAt(offset: Offset, keeper?: CutKeeper): Promise<void> {
     const log = this.#log
     await log.options.recordFirstSegment?.()
+    await removeNewMark(log)
     // The new segment takes the file of this one.
     const reused = [...log.segments].find(each => each.baseOffset === offset)
     if (reused) await keeper?.copy(reused, 0, offset)

@@ -64,6 +64,7 @@ export class Disk {
       read: (fd, buffer, position) => later(() => real.read(fd, buffer, position)),
       ftruncate: (fd, size) => unlessDead(() => real.ftruncate(fd, size)),
       fdatasync: (fd, urgent) => later(() => real.fdatasync(fd, urgent)),
+      link: (existing, path) => !incarnation.isDead && real.link?.(existing, path) === true,
       rename: (from, to) => unlessDead(() => real.rename(from, to)),
       sizeOf: path => real.sizeOf(path),
       readFileSync: path => real.readFileSync(path),

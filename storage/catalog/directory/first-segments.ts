@@ -21,7 +21,7 @@ import { partitionName } from './partition-names.ts'
 type Logs = ReadonlyMap<string, Log>
 
 /** Shows that the process which uses the directory keeps the file up to date. A clean stop of any release removes it. */
-const UPKEEP_MARK = path.join(IN_USE_DIRECTORY, 'first-segments')
+export const UPKEEP_MARK = path.join(IN_USE_DIRECTORY, 'first-segments')
 const SEGMENT_AT_ZERO = fileName(0, 'log')
 
 /** Deletes the file after the crash of a release that does not write it, because the last retention of that release may
@@ -33,14 +33,14 @@ export async function dropStaleFirstSegments(files: Files, directory: string, na
   await files.syncDirectory(directory)
 }
 
-/** A full disk goes without the mark, which costs only the check after a crash. */
+/** Durably creates the mark as a new, empty file. A full disk goes without it, which costs the check after a crash. */
 export async function markUpkeep(files: Files, directory: string): Promise<void> {
   const mark = path.join(directory, UPKEEP_MARK)
   try {
-    if (!(await files.stat(mark))) files.close(files.open(mark, 'create'), true)
-    await files.syncDirectory(path.dirname(mark))
+    await files.writeFileAtomically(mark, Buffer.alloc(0))
   } catch (error) {
     if (!isOutOfSpace(error)) throw error
+    await files.syncDirectory(path.dirname(mark))
   }
 }
 

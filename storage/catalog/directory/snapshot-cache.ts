@@ -7,7 +7,7 @@ import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
 import { isHeldByFlock, lockFile as takeLock } from '../../files/file-lock.ts'
 import { storageFailure } from '../../files/files.ts'
-import { hardLink, realPath, removeEntries, shortPathTo } from '../../files/files-node.ts'
+import { hardLink, hasOtherName, realPath, removeEntries, shortPathTo } from '../../files/files-node.ts'
 
 /** A small ordered key-value store. A crash may lose the most recent write batches. */
 export interface KeyStore {
@@ -213,6 +213,9 @@ async function openLevel(
 ): Promise<KeyStore> {
   const attempt = async () => {
     hardLink(lockFile, `${directory}/LOCK`)
+    // LevelDB does not sync its deletions. Without a file system journal, a power loss can bring back such a name for an
+    // inode that another file has got meanwhile, and LevelDB would overwrite that file.
+    removeEntries(directory, name => !name.startsWith('LOCK') && hasOtherName(`${directory}/${name}`))
     const level = new Level(directory, {
       valueEncoding: 'view',
       cacheSize: 1024 * 1024,

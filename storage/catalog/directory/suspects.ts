@@ -8,7 +8,7 @@
 // is created instead, which needs no free disk block. The empty file marks all logs of the directory.
 import path from 'node:path'
 import type { Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
-import type { Files } from '../../files/files.ts'
+import { type Files, syncFile } from '../../files/files.ts'
 import { parseDirectoryName, partitionName } from './partition-names.ts'
 
 export interface Suspect extends TopicPartition {
@@ -111,7 +111,7 @@ export class Suspects {
   async #writeEmptyMarks(): Promise<boolean> {
     const written = await Promise.allSettled(
       this.#emptyMarks.map(async mark => {
-        this.#files.close(this.#files.open(mark, 'create'))
+        await syncFile(this.#files, mark)
         await this.#files.syncDirectory(path.dirname(mark))
       })
     )

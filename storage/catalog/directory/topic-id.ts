@@ -1,8 +1,9 @@
 // The topic id of a partition's directory. The partition.metadata of a new log is not synced until the log's first
-// checkpoint. Meanwhile an empty file has the id in its name, which the sync of the directory makes durable.
+// checkpoint. Meanwhile an empty file has the id in its name, which the sync of the directory makes durable. That
+// sync does not cover a new inode, so this mark is a hard link to a file that is durable already.
 import { isFailure } from '../../../protocol/failure.ts'
 import type { Uuid } from '../../../protocol/types.ts'
-import { type Files, isOutOfSpace } from '../../files/files.ts'
+import { type Files, isOutOfSpace, syncFile } from '../../files/files.ts'
 import { pathIn } from '../../log/segments/file-names.ts'
 import { formatPartitionMetadata, PARTITION_METADATA, parsePartitionMetadata } from './checkpoints.ts'
 
@@ -41,9 +42,19 @@ export function writeTopicId(files: Files, directory: string, topicId: Uuid): Pr
   return files.writeFileAtomically(pathIn(directory, PARTITION_METADATA), contentOf(topicId))
 }
 
-/** The id is durable once the caller has synced the directory. */
-export function markTopicId(files: Files, directory: string, topicId: Uuid): void {
-  files.close(files.open(pathIn(directory, markOf(topicId)), 'create'), true)
+/** The id is durable once the caller has synced the directory. `emptyFile` must be durable. */
+export async function markTopicId(files: Files, directory: string, topicId: Uuid, emptyFile: string): Promise<void> {
+  const mark = pathIn(directory, markOf(topicId))
+  if (!files.link?.(emptyFile, mark)) await syncFile(files, mark)
+  writeUnsynced(files, directory, topicId)
+}
+
+/** `names` are the entries of the log's directory. */
+export function hasMark(topicId: Uuid, names: readonly string[]): boolean {
+  return names.includes(markOf(topicId))
+}
+
+function writeUnsynced(files: Files, directory: string, topicId: Uuid): void {
   const fd = files.open(pathIn(directory, PARTITION_METADATA), 'create')
   try {
     files.ftruncate(fd, 0)
@@ -53,12 +64,12 @@ export function markTopicId(files: Files, directory: string, topicId: Uuid): voi
   }
 }
 
-/** Writes partition.metadata again if a power loss has taken its content. `names` are the entries of the directory. */
-export function restoreTopicId(files: Files, directory: string, topicId: Uuid, names: readonly string[]): void {
-  if (!names.includes(markOf(topicId))) return
+/** Writes the partition.metadata of a marked log again if a power loss has taken it. */
+export async function restoreTopicId(files: Files, directory: string, topicId: Uuid): Promise<void> {
   const found = files.readFileSync(pathIn(directory, PARTITION_METADATA))
   try {
-    if (!found?.equals(contentOf(topicId))) markTopicId(files, directory, topicId)
+    if (!found?.equals(contentOf(topicId))) writeUnsynced(files, directory, topicId)
+    if (found === null) await files.syncDirectory(directory)
   } catch (error) {
     // The mark is enough until the first checkpoint.
     if (!isOutOfSpace(error)) throw error
@@ -68,6 +79,7 @@ export function restoreTopicId(files: Files, directory: string, topicId: Uuid, n
 /** Makes partition.metadata durable, and removes the mark. The log's directory may be renamed meanwhile. */
 export async function syncTopicId(files: Files, log: { readonly directory: string }, topicId: Uuid): Promise<void> {
   if (files.sizeOf(pathIn(log.directory, markOf(topicId))) === null) return
+  const isMissing = files.sizeOf(pathIn(log.directory, PARTITION_METADATA)) === null
   const fd = files.open(pathIn(log.directory, PARTITION_METADATA), 'create')
   try {
     // After a failed write to the disk, the page would count as clean (rule 5 in storage/README.md).
@@ -76,5 +88,6 @@ export async function syncTopicId(files: Files, log: { readonly directory: strin
   } finally {
     files.close(fd, true)
   }
+  if (isMissing) await files.syncDirectory(log.directory)
   await files.unlink(pathIn(log.directory, markOf(topicId)))
 }

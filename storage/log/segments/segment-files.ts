@@ -67,18 +67,29 @@ export async function copyBytes(
   files.close(target, true)
 }
 
-/** Deletes the files immediately, without the delay for readers. Used by recovery and truncation. */
+/** Deletes the files immediately, without the delay for readers. Used by recovery and truncation. The log file is
+ *  durably gone before any other (rule 18 in storage/README.md). */
 export async function deleteSegmentFiles(o: SegmentFiles, segment: Segment): Promise<void> {
   o.openFiles.close(segment.file)
-  for (const kind of SEGMENT_KINDS) await o.files.unlink(filePath(o.directory, segment.baseOffset, kind))
+  for (const kind of SEGMENT_KINDS) {
+    await o.files.unlink(filePath(o.directory, segment.baseOffset, kind))
+    if (kind === 'log') await o.files.syncDirectory(o.directory)
+  }
 }
 
-/** Renames the existing files to `.deleted`. Files that this process does not delete are deleted at the next start. */
-export function markSegmentDeleted(o: SegmentFiles, segment: Segment): void {
-  o.openFiles.close(segment.file)
-  for (const kind of SEGMENT_KINDS) {
-    const from = filePath(o.directory, segment.baseOffset, kind)
-    if (o.files.sizeOf(from) !== null) o.files.rename(from, filePath(o.directory, segment.baseOffset, kind, 'deleted'))
+/** Renames the existing files to `.deleted`, in the same order. Stops if `isGone`, because the directory may then belong
+ *  to another log. Files that this process does not delete are deleted at the next start. */
+export async function markDeleted(o: SegmentFiles, segments: readonly Segment[], isGone: () => boolean): Promise<void> {
+  for (const segment of segments) o.openFiles.close(segment.file)
+  for (const { baseOffset, file } of segments) {
+    // A read may have opened it again.
+    o.openFiles.close(file)
+    for (const kind of SEGMENT_KINDS) {
+      if (isGone()) return
+      const from = filePath(o.directory, baseOffset, kind)
+      if (o.files.sizeOf(from) !== null) o.files.rename(from, filePath(o.directory, baseOffset, kind, 'deleted'))
+      if (kind === 'log') await o.files.syncDirectory(o.directory)
+    }
   }
 }
 

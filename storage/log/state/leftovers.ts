@@ -43,13 +43,14 @@ async function finishSwaps(
   cleaned: FileName[]
 ): Promise<void> {
   const firstCleaned = Math.min(Number.POSITIVE_INFINITY, ...cleaned.map(name => name.baseOffset))
-  const whole = swaps.filter(swap => swap.baseOffset < firstCleaned)
+  const whole = swaps.filter(swap => swap.baseOffset < firstCleaned && !needsRebuild(swap, swaps, kept))
   const logs = whole.filter(swap => swap.kind === 'log')
   const ends = new Map<FileName, Offset>()
   for (const log of logs) ends.set(log, await endOffsetOf(files, nameIn(directory, log), log.baseOffset))
   for (const swap of swaps) {
-    if (swap.baseOffset >= firstCleaned) await files.unlink(nameIn(directory, swap))
+    if (!whole.includes(swap)) await files.unlink(nameIn(directory, swap))
   }
+  await files.syncDirectory(directory)
   for (const [log, end] of ends) {
     for (const name of [...kept]) {
       const parsed = parseFileName(name)
@@ -59,13 +60,23 @@ async function finishSwaps(
       kept.delete(name)
     }
   }
+  await files.syncDirectory(directory)
   // `.log.swap` files are renamed before their indexes. In the opposite order, a crash could leave a `.log.swap` file
   // next to its renamed indexes, and the loop above would delete those indexes at the next startup.
   for (const swap of [...logs, ...whole.filter(({ kind }) => kind !== 'log')]) {
     const name = fileName(swap.baseOffset, swap.kind)
     files.rename(nameIn(directory, swap), path.join(directory, name))
     kept.add(name)
+    if (swap.kind === 'log') await files.syncDirectory(directory)
   }
+}
+
+/** A `.txnindex` beside a `.log.swap` may be the old segment's, or the new one's whose rename alone has survived. Without
+ *  the offset index, recovery rebuilds all indexes of the segment. */
+function needsRebuild({ kind, baseOffset }: FileName, swaps: readonly FileName[], kept: ReadonlySet<string>): boolean {
+  const kinds = swaps.filter(each => each.baseOffset === baseOffset).map(each => each.kind)
+  if (kind !== 'index' || !kinds.includes('log') || kinds.includes('txnindex')) return false
+  return kept.has(fileName(baseOffset, 'txnindex'))
 }
 
 function nameIn(directory: string, name: FileName): string {

@@ -9,7 +9,7 @@ import path from 'node:path'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { baseOffset, partitionLeaderEpoch, sizeInBytes } from '../../../protocol/records/batch.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import { isOutOfSpace } from '../../files/files.ts'
+import { allSynced, isOutOfSpace, syncFile } from '../../files/files.ts'
 import { ProducerSnapshots } from '../producers/producer-snapshots.ts'
 import { ProducerStates } from '../producers/producers.ts'
 import { LeaderEpochs } from '../segments/epochs.ts'
@@ -61,13 +61,15 @@ export interface Recovered {
   readonly gapsEnd: Offset
 }
 
-/** Gets the names of a log's files before recovery changes any, and may refuse the log. */
-export type FilesCheck = (names: readonly string[]) => Promise<void>
+/** Gets the names of a log's files before recovery changes any, and may refuse the log. `isMarkedNew`: `syncTopicId`
+ *  has not run for it. */
+export type FilesCheck = (names: readonly string[]) => Promise<{ isMarkedNew: boolean }>
 
 export async function recover(o: LogOptions, checkFiles?: FilesCheck, closed?: ClosedLog): Promise<Recovered> {
   const found = await o.files.readdir(o.directory).catch(error => makeIfMissing(o, error))
-  await checkFiles?.(found)
+  const checked = await checkFiles?.(found)
   const names = await settleLeftovers(o.files, o.directory, found)
+  if (checked?.isMarkedNew && mayBeUnsynced(o, found)) return await recoverNew(o, names)
   if (closed === undefined) return await run(new Recovery(o, names))
   if (!o.cleanShutdown || o.syncedEnd !== closed.endOffset || !isAsClosed(o.files, o.directory, closed))
     return await run(new Recovery({ ...o, cleanShutdown: false }, names))
@@ -78,6 +80,20 @@ export async function recover(o: LogOptions, checkFiles?: FilesCheck, closed?: C
     for (const [name, from] of closed.tails) if (index.path.endsWith(name)) index.noteUnsynced(from)
   }
   return { ...recovered, recoveryPoint: o.recoveryPoint }
+}
+
+/** Whether nothing shows that the first segment was ever synced. Other programs leave the mark of a new log in place. */
+function mayBeUnsynced(o: LogOptions, names: readonly string[]): boolean {
+  if (o.isForeign || o.syncedEnd || o.recoveryPoint > 0 || o.logStartOffset > 0) return false
+  return !names.includes(EPOCHS_FILE) && !names.includes(fileName(0, 'log', 'deleted'))
+}
+
+/** A power loss can take any segment of a new log and leave later ones. That is a torn tail, and must not pass for
+ *  retention or compaction. */
+async function recoverNew(o: LogOptions, names: readonly string[]): Promise<Recovered> {
+  const first = fileName(0, 'log')
+  if (!names.includes(first)) await syncFile(o.files, pathIn(o.directory, first))
+  return await run(new Recovery({ ...o, syncedEnd: 0 }, [...names, first]))
 }
 
 async function run(recovery: Recovery): Promise<Recovered> {
@@ -261,9 +277,7 @@ class Recovery {
     const size = { sizeInBytes: 0, createdMs: clock.nowMs(), rollJitterMs: 0 }
     const segment = new Segment(files, directory, offset, size)
     segment.resetIndexes()
-    files.close(files.open(segment.file.path, 'create'))
-    if (this.#segments.length > 0) await files.syncDirectory(directory)
-    else this.#isDirectoryDirty = true
+    await allSynced([syncFile(files, segment.file.path), files.syncDirectory(directory)])
     this.#segments = [segment]
     return this.#result(offset)
   }

@@ -38,7 +38,7 @@ export interface TruncationState {
   count: number
   /** Resolves when the last truncation has ended, successfully or not. */
   last: Promise<void>
-  /** Resolves when compaction has finished replacing segments. A truncation waits for this. */
+  /** Resolves when compaction and retention have finished renaming segments. A truncation waits for this. */
   replacing: Promise<unknown>
 }
 

@@ -82,7 +82,7 @@ export class LogWriter {
   /** Null until the first write, and while the log does not use a journal. */
   #feed: Feed | null = null
   #isJournalPaused = false
-  /** True until the first write of a log whose empty segment `make` has made durable. */
+  /** True until the first write of a log whose empty segment `make` has created. */
   #isNew: boolean
   #flushTimer: { cancel(): void } | null = null
   /** Retry timer while no descriptor is available for the segment. */
@@ -181,7 +181,7 @@ export class LogWriter {
     this.#unmadeSegments.set(segment, create)
   }
 
-  /** Called when the file size was changed. The next sync must cover the change. */
+  /** Called when the file size was changed, or an empty file has to be durable. The next sync must cover the change. */
   resized(segment: Segment): void {
     this.#dirty.add(segment)
     this.#feed?.needsSegmentSync()

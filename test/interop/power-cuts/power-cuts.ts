@@ -144,10 +144,14 @@ export const powerCuts: Suite = {
     if (kind !== 'moldau') return checks.notApplicable('all', 'Kafka acknowledges records before their fsync')
     const obstacle = whyNoDisks()
     if (obstacle !== null) return checks.skip('all', obstacle)
-    const disks = new Disks()
-    for (const [index, [name, scene]] of Object.entries(SCENES).entries()) {
-      await checks.check(name, () => play(scene, join(scratch, String(index)), disks), { limitMs: LIMIT_MS })
-      disks.close()
+    for (const hasJournal of [true, false]) {
+      const disks = new Disks({ hasJournal })
+      for (const [index, [name, scene]] of Object.entries(SCENES).entries()) {
+        const folder = join(scratch, `${index}-${hasJournal}`)
+        const title = `${name}, ${hasJournal ? 'with' : 'without'} the journal of ext4`
+        await checks.check(title, () => play(scene, folder, disks), { limitMs: LIMIT_MS })
+        disks.close()
+      }
     }
   }
 }

@@ -7,7 +7,7 @@ import { storiesWithBug } from './stories-with-bug.ts'
 
 const withBug = (t: Test, changes: Plant['changes']) => storiesWithBug<typeof stories>(t, 'disk-stories', changes)
 
-const WITHOUT_RESERVE_FILE = one('storage/files/reserve-file.js', 'if (size < wanted)', 'if (false)')
+const WITHOUT_RESERVE_FILE = one('storage/files/reserve-file.js', 'Math.min(this.#wantedBytes,', 'Math.min(0,')
 const AFTER_THE_STOP = ['start: up', 'records: 60', 'write: null', 'write after the deletion: 1']
 
 test('a broker stops on a full disk, starts again, and makes room by deleting a topic', async t => {

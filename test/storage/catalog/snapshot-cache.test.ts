@@ -1,6 +1,6 @@
 // The cache returns the stored value or nothing. If the cache is deleted, corrupt or outdated, this only costs time.
 // The first tests run with both stores, and further tests damage the files of LevelDB.
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { linkSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import {
@@ -171,4 +171,14 @@ test('if the store behind the snapshot cache fails, the cache is disabled and no
     failures.map(each => each.message),
     ['write', 'read']
   )
+})
+
+test('LevelDB does not overwrite a file to which fsck has linked one of its names', async t => {
+  const directory = temporaryDirectory()
+  const segment = join(directory, 'segment')
+  mkdirSync(join(directory, 'state'))
+  writeFileSync(segment, 'records')
+  linkSync(segment, join(directory, 'state', 'MANIFEST-000002'))
+  await (await openCache(openLevelStore, directory)).close()
+  t.equal(readFileSync(segment, 'utf8'), 'records')
 })

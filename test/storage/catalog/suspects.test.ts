@@ -40,7 +40,10 @@ test('if the list of suspect logs cannot be written to one location, it is still
 
 test('on a full disk, one empty file marks all logs as suspect; with free space, marks are per log', async t => {
   const files = await disk()
-  for (const name of ['orders-0', 'orders-1', 'gone-0.4711-delete']) await files.mkdir(`/data/${name}`)
+  for (const name of ['orders-0', 'orders-1', 'gone-0.4711-delete']) {
+    await files.mkdir(`/data/${name}`)
+    await files.syncDirectory(`/data/${name}`)
+  }
   await files.syncDirectory('/data')
   files.totalBytes = files.usedBytes
   const suspects = new Suspects(files, PLACES, DIRECTORY_ID)

@@ -2,6 +2,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { test } from 'tap'
+import { FUSE } from '../../../storage/files/block-size.ts'
 import { PAGE_BYTES } from '../../../storage/files/files.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
@@ -35,4 +36,9 @@ test('a direct write fills whole pages, and tells a refusal from a failure', asy
   t.equal(await endingWith(null, 512), false, 'incomplete')
   await t.rejects(endingWith({ code: 'EIO' }), { message: /sync .*journal.*EIO/ })
   direct.close()
+
+  const { statfsSync } = fs
+  Object.assign(fs, { statfsSync: () => ({ type: FUSE }) })
+  t.equal(files.openDirect(file), null, 'FUSE')
+  Object.assign(fs, { statfsSync })
 })

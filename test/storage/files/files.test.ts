@@ -188,7 +188,7 @@ test('on the in-memory disk, a crash during a sync may lose the data that is bei
   const next = files.crash(never, 'drop')
   for (const complete of pending.splice(0)) complete()
   await Promise.resolve()
-  t.equal(next.readFileSync('/f')?.length, 0)
+  t.equal(next.readFileSync('/f'), null, 'the sync of the directory does not cover the file')
   t.equal(returned, false)
 })
 
@@ -222,7 +222,7 @@ test('a failed sync of the in-memory disk loses data, and a later sync does not 
   t.not(files.crash(never, 'keep').readFileSync('/f')?.toString('latin1'), 'one')
 })
 
-test('a crash of the in-memory disk loses random sectors of files, and the latest directory changes', async t => {
+test('a crash of the in-memory disk loses random sectors of files, and random directory changes', async t => {
   const seen = new Set<string>()
   for (let seed = 0; seed < 200; seed++) {
     const dice = seededRandom(seed)
@@ -231,8 +231,7 @@ test('a crash of the in-memory disk loses random sectors of files, and the lates
     await files.fdatasync(fd)
     await files.syncDirectory('/')
     files.writev(fd, [Buffer.alloc(1024, 'a')], 0)
-    files.open('/g', 'create')
-    files.open('/h', 'create')
+    for (const name of ['/g', '/h']) await files.fdatasync(files.open(name, 'create'))
     const next = files.crash(dice)
     const found = next.readFileSync('/f')
     const sectors = [found?.[0], found?.[512]].map(byte => byte ?? '-').join()
@@ -244,7 +243,7 @@ test('a crash of the in-memory disk loses random sectors of files, and the lates
     'each sector is kept or lost independently'
   )
   t.ok(seen.has('f') && seen.has('f,g') && seen.has('f,g,h'))
-  t.notOk(seen.has('f,h'), 'never a later change without an earlier one')
+  t.ok(seen.has('f,h'), 'a later change without an earlier one')
 })
 
 test('injected faults of the in-memory disk occur at the chosen operation and file', async t => {

@@ -62,7 +62,7 @@ test('until a clean stop, the directory has what Kafka and moldau 0.2.0 refuse',
   const own = async () =>
     (await machine.agenda.settled(machine.files.readdir('/data'))).filter(name => /in-use|journal/.test(name))
   t.strictSame((await own()).sort(), ['in-use-by-moldau', 'moldau-journal-a', 'unreplayed-journal'])
-  t.equal(machine.files.readFileSync('/data/moldau-journal-a')?.readUInt32BE(4), 3, 'a version that 0.2.0 refuses')
+  t.equal(machine.files.readFileSync('/data/moldau-journal-a')?.readUInt32BE(4), 4, 'a version that 0.2.0 refuses')
   await onlyReplica(machine)
   for (const value of ['x', 'y', 'z']) await machine.append([await machine.log(0)], value)
   await machine.agenda.settled(machine.catalog.close({ brokerEpoch: 1 }))

@@ -95,10 +95,22 @@ test('a journal of a later version stops the start and stays', async t => {
   const [machine, ...logs] = await Machine.withLogs(1)
   await machine.append(logs, 'third')
   const header = (machine.files.readFileSync(JOURNAL) as Buffer).subarray(0, 24)
-  header.writeUInt32BE(4, 4)
+  header.writeUInt32BE(5, 4)
   header.writeUInt32BE(crc32c(header.subarray(0, 20)), 20)
   overwrite(machine, JOURNAL, header)
   machine.end('kill')
-  await t.rejects(machine.start(), { code: 'ERR_WRONG_DIRECTORY', message: /journal has version 4/ })
+  await t.rejects(machine.start(), { code: 'ERR_WRONG_DIRECTORY', message: /journal has version 5/ })
   t.equal(machine.journalFiles.length, 2)
+})
+
+test('a journal of version 3 is replayed', async t => {
+  const [machine, ...logs] = await Machine.withLogs(1)
+  await machine.append(logs, 'third')
+  for (const file of [JOURNAL, '/data/moldau-journal-a', '/data/in-use-by-moldau/notice']) {
+    const bytes = machine.files.readFileSync(file)!
+    bytes.writeUInt32BE(3, 4)
+    bytes.writeUInt32BE(crc32c(bytes.subarray(0, 20)), 20)
+    machine.files.replace(file, bytes)
+  }
+  t.strictSame(await machine.valuesAfter('drop'), ['first', 'second', 'third'])
 })

@@ -86,7 +86,7 @@ class Life {
 
   async run(lives: number, steps: number): Promise<Story> {
     await this.#agenda.settled(this.#files.mkdir('/data'))
-    await this.#agenda.settled(this.#files.syncDirectory('/'))
+    for (const each of ['/', '/data']) await this.#agenda.settled(this.#files.syncDirectory(each))
     for (let life = 0; life < lives; life++) {
       try {
         this.#mustCrash = false
