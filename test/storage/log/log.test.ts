@@ -75,7 +75,7 @@ test('with the page-cache policy, data is readable once written; flush.messages 
   t.equal(clock.timerCount, 1)
   clock.advance(1000)
   await new Promise(setImmediate)
-  t.equal(syncs, 2, 'the file and its directory')
+  t.equal(syncs, 1)
   t.equal(log.state.durableEndOffset, 1)
   t.equal(clock.timerCount, 0, 'no timer if there is nothing to flush')
   log.appendAsLeader(batchOf({ count: 3 }), client)
