@@ -55,8 +55,10 @@ export interface TopicRestoreReport extends Pick<RestoreReport, 'notes' | 'losse
   readonly originalId?: Uuid
   /** The offsets in the snapshot, under the new name. The command commits them. */
   readonly groups?: readonly GroupOffsets[]
-  /** The offsets that none of the cuts has. Brokers of 0.5.0 report neither these nor `settings`. */
+  /** The offsets that none of the cuts has. Brokers of 0.5.0 report neither these nor the fields below. */
   readonly gaps?: readonly PartitionRange[]
+  /** Whether the topic is a compacted one in a later cut. */
+  readonly wasCompacted?: boolean
   readonly settings?: Readonly<Record<string, string>>
 }
 

@@ -69,6 +69,7 @@ export async function restoreTopic(
     topic: coverage,
     originalId,
     gaps,
+    wasCompacted: later.some(each => each.compacts),
     settings: { ...cluster.defaults, ...restored.settings },
     groups,
     notes,

@@ -33,6 +33,8 @@ export interface Recovered {
   readonly gaps: readonly PartitionRange[]
   readonly expired: readonly PartitionRange[]
   readonly settings: Readonly<Record<string, string>>
+  /** Whether a later snapshot has the topic as a compacted one. */
+  readonly wasCompacted?: boolean | undefined
   /** By partition of the present topic: where `--drop-until` ends. */
   readonly keptFrom: readonly Offset[]
 }
@@ -84,6 +86,8 @@ function effect(kind: Effect['kind'], records: Affected | null, reason: string, 
 
 function* ofRecords({ recovered, present, keyless }: Situation): Generator<Effect> {
   const { source, isOfPresent, partitions, keptFrom } = recovered
+  for (const { partition, from: to } of partitions)
+    yield effect('missing', inRecovered({ partition, from: 0, to }), 'deleted before this snapshot; see --at')
   for (const each of recovered.expired) yield effect('missing', inRecovered(each), 'expired; see --keep-expired')
   for (const each of recovered.gaps) yield effect('missing', inRecovered(each), NOT_SAVED)
   for (const { partition, to } of source === 'snapshot' && !isOfPresent ? partitions : [])
@@ -105,13 +109,13 @@ function* ofRecords({ recovered, present, keyless }: Situation): Generator<Effec
     )
 }
 
-function* ofSettings({ recovered: { settings }, presentSettings }: Situation): Generator<Effect> {
+function* ofSettings({ recovered: { settings, wasCompacted }, presentSettings }: Situation): Generator<Effect> {
   const limitOf = (text = '-1'): number => (Number(text) < 0 ? Number.POSITIVE_INFINITY : Number(text))
   for (const key of RETENTION_SETTINGS) {
     if (!(key in settings) || limitOf(presentSettings[key]) >= limitOf(settings[key])) continue
     yield effect('missing', null, `records that expire before they are copied, under ${key}=${presentSettings[key]}`)
   }
-  if (compacts(presentSettings) && 'cleanup.policy' in settings && !compacts(settings))
+  if ((wasCompacted || compacts(presentSettings)) && 'cleanup.policy' in settings && !compacts(settings))
     yield effect(
       'missing',
       null,

@@ -4,13 +4,15 @@ import type { TopicRestoreOptions, TopicRestoreReport } from '../../../broker/ba
 import { stagedName, type TopicIdentity } from '../../../protocol/cluster/replacement.ts'
 import { READ_COMMITTED } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import type { Offset, TimestampMs, TopicPartition, Uuid } from '../../../protocol/types.ts'
-import type { Place } from '../../ranges.ts'
+import type { Bounds, Place } from '../../ranges.ts'
 import { offsetsOf } from '../../remote/places.ts'
 import { FETCH_BY_NAME } from '../../remote/reader.ts'
 import { type Remote, ResponseError } from '../../remote/remote.ts'
 import { leaderOf, topicsOf } from '../../remote/topics.ts'
+import { deletedTopics } from '../deleted-topics.ts'
 import { demandsOf, judgeSpace, type SpaceVerdict, surveySpace } from '../store/disk-demand.ts'
 import { storeJob, type Watch } from '../store/jobs.ts'
 import { setAllOffsets } from '../store/restore.ts'
@@ -61,11 +63,16 @@ export function stagingOf({
 }
 
 /** As it is if no topic has the name. */
-export function recoveredIn({ topic: { partitions }, gaps = [], settings = {} }: TopicRestoreReport): Recovered {
+export function recoveredIn({
+  topic: { partitions },
+  gaps = [],
+  settings = {},
+  wasCompacted
+}: TopicRestoreReport): Recovered {
   const rangesUpTo = (end: 'endOffset' | 'expiredOffset') =>
     partitions.map(each => ({ partition: each.partition, from: each.startOffset, to: each[end] }))
   const ranges = { partitions: rangesUpTo('endOffset'), expired: rangesUpTo('expiredOffset'), gaps }
-  return { source: 'snapshot', isOfPresent: false, keptFrom: [], settings, ...ranges }
+  return { source: 'snapshot', isOfPresent: false, keptFrom: [], settings, wasCompacted, ...ranges }
 }
 
 export async function previewReplacement(
@@ -76,6 +83,7 @@ export async function previewReplacement(
   const { originalId, topic, groups = [], cutMs: sinceMs } = report
   const { present } = await new Requests(remote, { name: options.as }).inspect()
   const bounds = await boundsOfAll(remote, options.as, present?.partitionCount ?? 0)
+  if (present?.topicId !== originalId && options.dropsUntil === null) await refuseRepetition(remote, report, bounds)
   const kept = await keptPart(remote, options)
   const survey = await surveySpace(remote)
   const sizes = survey.sizesOf(options.as)
@@ -94,6 +102,21 @@ export async function previewReplacement(
   const recovered = { ...recoveredIn(report), isOfPresent: present?.topicId === originalId, keptFrom: kept?.from ?? [] }
   const effects = await forecast(remote, { ...options, name: options.as, recovered, groups, sinceMs, bounds })
   return { ...preview, effects, space: judgeSpace(survey.disks, demands) }
+}
+
+/** A command that is repeated after its rename would append the restored records to themselves. */
+async function refuseRepetition(
+  remote: Remote,
+  { originalId, topic }: TopicRestoreReport,
+  bounds: readonly Bounds[]
+): Promise<void> {
+  const original = (await deletedTopics(remote)).find(each => each.topicId === originalId)
+  const overlaps = bounds.some(
+    ({ partition, start, end }) => start < Math.min(end, topic.partitions[partition]?.endOffset ?? 0)
+  )
+  if (!original?.isReplaced || original.name !== bounds[0]?.topic || !overlaps) return
+  const advice = 'to restore it again, leave out what the topic has with --drop-until, or choose a later --at'
+  throw new MoldauError('ERR_REQUEST_FAILED', `topic ${original.name} has been replaced since that snapshot; ${advice}`)
 }
 
 export async function restoreInPlace(outer: Remote, options: ReplacingOptions, watch: Watch = {}): Promise<Replaced> {

@@ -4,6 +4,7 @@
 import type { PartitionRange } from '../../../protocol/cluster/replacement.ts'
 import { ignoreFailure } from '../../../protocol/failure.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
+import { listed } from '../../../protocol/listing.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import { pause } from '../../pause.ts'
@@ -74,19 +75,20 @@ export class Skips {
 
   async afterRename(): Promise<void> {
     if (this.#holds.length === 0) return
+    const groups = listed(this.#waiting.map(each => each.group))
+    this.#o.watch.onWait?.(`the topic is replaced; waiting for these groups to read the recovered records: ${groups}`)
     await this.#moveAll().catch(ignoreFailure)
     this.#holds = []
     await this.#hold().catch(ignoreFailure)
   }
 
   async #moveAll(): Promise<void> {
-    const { signal, onProgress } = this.#o.watch
+    const { signal } = this.#o.watch
     const limitMs = performance.now() + SKIP_WITHIN_MS
     for (let endMs = limitMs; performance.now() < endMs && !signal?.aborted; await pause(POLL_MS)) {
       if (!(await this.#hold())) continue
       const waiting = this.#waiting
       if (waiting.length === 0) return
-      onProgress?.(`replaced; waiting for group ${waiting[0]!.group} to read the recovered records`)
       await severalAtOnce(GROUPS_AT_ONCE, waiting, each => this.#moveIfArrived(each))
       if (this.#waiting.length === waiting.length) continue
       endMs = Math.max(this.#waiting.length > 0 ? limitMs : 0, performance.now() + REJOIN_MS)

@@ -223,7 +223,12 @@ test('a restore joins later snapshots, and commits no transaction whose marker i
   await commit('billing', 6)
   await backUp()
   await trim()
-  const { out } = await run(broker, ['restore', '--topic', topic, '--at', at, '--replace'])
+  const restore = ['restore', '--topic', topic, '--replace']
+  shows(t, await run(broker, [...restore, '--dry-run']), {
+    out: /^missing: .* 5 offsets from 0 on: deleted before this/m
+  })
+  const { out } = await run(broker, [...restore, '--at', at])
+  shows(t, await run(broker, [...restore, '--at', at]), { code: 1, err: /has been replaced since that snapshot/ })
   t.match(out, /^reordered for group billing: partition 0 .* 5 offsets from 1 on/m)
   t.equal(await texts(), 'abcd')
   t.strictSame(await offsetsOf('billing'), [1])
