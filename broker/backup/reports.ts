@@ -57,6 +57,8 @@ export interface TopicRestoreReport extends Pick<RestoreReport, 'notes' | 'losse
   readonly groups?: readonly GroupOffsets[]
   /** The offsets that none of the cuts has. Brokers of 0.5.0 report neither these nor the fields below. */
   readonly gaps?: readonly PartitionRange[]
+  /** The offsets that have records of open transactions, which the restore aborts. */
+  readonly undecided?: readonly PartitionRange[]
   /** Whether the topic is a compacted one in a later cut. */
   readonly wasCompacted?: boolean
   readonly settings?: Readonly<Record<string, string>>

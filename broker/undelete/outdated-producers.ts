@@ -17,7 +17,7 @@ import type { Clock } from '../runtime/clock.ts'
 const WATCHED_MS = 600_000
 /** Covers the requests that a producer sends before its refresh has ended. */
 const REFUSING_MS = 1000
-const DECODED_BYTES_MAX = 4 * 1024 * 1024
+const DECODED_BYTES_MAX = 32 * 1024 * 1024
 
 type Request = RequestOf<typeof produce>
 
@@ -27,6 +27,8 @@ interface Change {
   readonly atMs: number
   readonly formerCount: number
   readonly count: number
+  /** Whether an outdated send goes to one broker. */
+  readonly hadOneLeader: boolean
   /** By connection: the time from which its writes are accepted. */
   readonly acceptedFromMs: Map<number, number>
 }
@@ -49,8 +51,9 @@ export class OutdatedProducers {
         [...delta.deletedTopics.values()].find(each => each.name === name)?.partitions.length ??
         keptTopics(image).findLast(each => each.name === name)?.partitionCount
       if (formerCount === undefined || formerCount === partitions.length) continue
+      const hadOneLeader = formerCount === 1 || image.brokers.size === 1
       const atMs = this.#clock.monotonicMs()
-      this.#changes.set(name, { atMs, formerCount, count: partitions.length, acceptedFromMs: new Map() })
+      this.#changes.set(name, { atMs, formerCount, count: partitions.length, hadOneLeader, acceptedFromMs: new Map() })
     }
   }
 
@@ -70,23 +73,26 @@ export class OutdatedProducers {
     if (knowsNewPartition) change.acceptedFromMs.set(connectionId, nowMs)
     const acceptedFromMs = change.acceptedFromMs.get(connectionId) ?? nowMs + REFUSING_MS
     if (nowMs >= acceptedFromMs) return false
-    if (kafkajs !== undefined && !partitionData.some(each => mayHaveMisplacedKey(each.records, change))) return false
+    // kafkajs loses a part of a send that only some brokers refuse, and that it then divides anew (../kafkajs/README.md).
+    const isSafe = () => change.hadOneLeader && partitionData.some(each => hasMisplacedKey(each, change))
+    if (kafkajs !== undefined && !isSafe()) return false
     change.acceptedFromMs.set(connectionId, acceptedFromMs)
     return true
   }
 }
 
-/** kafkajs can lose a part of a send that only some brokers refuse (../kafkajs/README.md). So records without keys are
- *  never refused, and if an outdated send can span several brokers, each refuses its part whatever the keys are. */
-function mayHaveMisplacedKey(batch: Buffer | null, { formerCount, count }: Change): boolean {
+function hasMisplacedKey(
+  { index, records: batch }: Request['topicData'][number]['partitionData'][number],
+  { count }: Change
+): boolean {
   if (batch === null) return false
   try {
     checkBatch(batch, 0)
     for (const { key } of decodeRecords(batch, 0, { maxBytes: DECODED_BYTES_MAX }))
-      if (key !== null && (formerCount > 1 || partitionOfKey(key, count) !== 0)) return true
+      if (key !== null && partitionOfKey(key, count) !== index) return true
     return false
   } catch (error) {
     if (!isFailure(error)) throw error
-    return true
+    return false
   }
 }

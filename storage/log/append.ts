@@ -109,7 +109,8 @@ function appendBatch(log: LogState, batch: Buffer, o: AppendOptions): AppendResu
   const isLogAppendTime = timestampTypeOf(batch, 0) === 'LogAppendTime'
   if (verdict.kind === 'refused' && !followsTakeover(log, batch, verdict.errorCode, o))
     return refused(verdict.errorCode, verdict.errorMessage)
-  if (verdict.kind === 'duplicate') {
+  // If the retry of a batch went to another topic of this name, kafkajs uses its sequence numbers for other records.
+  if (verdict.kind === 'duplicate' && !precedesTakeover(log, verdict.lastOffset, o)) {
     const { baseOffset, lastOffset, timestamp } = verdict
     return { kind: 'duplicate', baseOffset, lastOffset, logAppendTimeMs: isLogAppendTime ? timestamp : -1 }
   }
@@ -133,17 +134,17 @@ function appendBatch(log: LogState, batch: Buffer, o: AppendOptions): AppendResu
 }
 
 /** Whether the batch was refused only for sequence numbers that its producer may have used in that other log. */
-function followsTakeover(
-  log: LogState,
-  batch: Buffer,
-  errorCode: number,
-  { takeoverEpoch = -1 }: AppendOptions
-): boolean {
+function followsTakeover(log: LogState, batch: Buffer, errorCode: number, o: AppendOptions): boolean {
   if (errorCode !== ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER) return false
   const producer = log.producers.get(producerId(batch, 0))
   const last = producer?.batches.at(-1)
   if (producer === undefined || last === undefined || producer.currentTxnFirstOffset >= 0) return false
-  return (log.epochs.epochForOffset(last.lastOffset) ?? -1) < takeoverEpoch
+  return (log.epochs.epochForOffset(last.lastOffset) ?? -1) < (o.takeoverEpoch ?? -1)
+}
+
+/** False if retention has removed the epoch of the offset. */
+function precedesTakeover(log: LogState, offset: number, { takeoverEpoch = -1 }: AppendOptions): boolean {
+  return (log.epochs.epochForOffset(offset) ?? takeoverEpoch) < takeoverEpoch
 }
 
 function updateProducer(log: LogState, batch: Buffer): void {

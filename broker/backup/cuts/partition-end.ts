@@ -35,6 +35,7 @@ export class PartitionEnd {
   readonly #leaderEpoch: LeaderEpoch
   readonly #entries: SavedPartition['entries']
   readonly #facts: LogFacts
+  readonly #openFrom: Offset | undefined
   readonly #notedMs: TimestampMs
 
   constructor(o: BackupParts, partition: Partition, coverage: Coverage) {
@@ -49,6 +50,7 @@ export class PartitionEnd {
       compacted: storeEntry(image, resource, ENTRIES.compacted)
     }
     this.#facts = factsOf(partition, o.tiering.access.claim?.name ?? '')
+    this.#openFrom = partition.log.producers.firstUndecidedOffset ?? undefined
     this.#notedMs = o.dataClock.nowMs()
     this.release = holdCompaction(partition.log)
   }
@@ -72,7 +74,7 @@ export class PartitionEnd {
     }
     const pieces = [...plan.kept, ...(await this.#write(packs, plan, endOffset, check))]
     const stamp = previous && plan.kept.length > 0 ? previous.stamp : stampOf(this.#facts, this.#notedMs)
-    const range = { startOffset, tailOffset, endOffset, tail: pieces.map(each => each.piece) }
+    const range = { startOffset, tailOffset, endOffset, openFrom: this.#openFrom, tail: pieces.map(each => each.piece) }
     return [
       { ...partitionIdOf(this.partition), leaderEpoch, entries: this.#entries, kind, ...range },
       { leaderEpoch, pieces, stamp }

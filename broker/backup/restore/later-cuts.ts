@@ -108,12 +108,13 @@ async function continuePartition(
   const gaps: PartitionRange[] = []
   let { tail } = found
   const covering = cuts.filter(each => each.partitions[partition]?.kind)
+  const wasCompacted = cuts.some(each => each.compacts)
   for (const [at, cut] of covering.entries()) {
     const saved = cut.partitions[partition]!
     const end = tail?.pieces.at(-1)?.endOffset ?? found.endOffset
     const next = covering[at + 1]
     // A later cut has the same records in fewer pieces.
-    if (next && !next.compacts && next.partitions[partition]!.startOffset <= Math.max(end, saved.startOffset)) continue
+    if (next && !wasCompacted && next.partitions[partition]!.startOffset <= Math.max(end, saved.startOffset)) continue
     const pieces = await piecesFrom(store, cut, saved, Math.max(end, saved.startOffset)).catch(noneIfCorrupt)
     if (!pieces?.length) continue
     if (saved.startOffset > end) {

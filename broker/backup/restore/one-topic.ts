@@ -1,6 +1,6 @@
 // Brings one topic from the store's history into the running cluster, as a new topic with copies of the objects.
 
-import { finalName } from '../../../protocol/cluster/replacement.ts'
+import { finalName, type PartitionRange } from '../../../protocol/cluster/replacement.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs, Uuid } from '../../../protocol/types.ts'
 import { newTopicRefusals } from '../../../replication/controller/restore.ts'
@@ -12,7 +12,7 @@ import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
 import type { TopicRestoreOptions, TopicRestoreReport } from '../reports.ts'
 import type { SavedCluster } from '../stored/cluster.ts'
-import { purgedTopicIds, readCutDocument, readSection } from '../stored/cuts.ts'
+import { purgedTopicIds, readCutDocument, readSection, type SavedPartition } from '../stored/cuts.ts'
 import { type ChosenCut, cutsUpTo, isInHistory, openCut } from './chosen-cut.ts'
 import { cutsAfter, groupsOfTopic, lastCertainOffsets, withLaterRecords } from './later-cuts.ts'
 import { LOSS_REFUSAL, planRestore } from './plan.ts'
@@ -40,7 +40,9 @@ export async function restoreTopic(
   const originalId = source.found.topicId
   const follows = options.takesLater !== undefined && image.topicsByName.get(finalName(name))?.topicId === originalId
   const later = follows ? await cutsAfter({ store, image, job }, cut.name, originalId) : []
-  const { found, gaps } = await withLaterRecords(store, source.found, options.takesLater === 'records' ? later : [])
+  const joined = options.takesLater === 'records' ? later : []
+  const { found, gaps } = await withLaterRecords(store, source.found, joined)
+  const last = joined.at(-1)?.partitions ?? [...cut.partitions.values()].filter(each => each.topicId === originalId)
   const topicId = random.uuid()
   const target = {
     image: metadata.image,
@@ -69,6 +71,7 @@ export async function restoreTopic(
     topic: coverage,
     originalId,
     gaps,
+    undecided: last.flatMap(undecidedIn),
     wasCompacted: later.some(each => each.compacts),
     settings: { ...cluster.defaults, ...restored.settings },
     groups,
@@ -88,6 +91,12 @@ export async function restoreTopic(
   if (!metadata.image.topicsById.has(topicId)) refuse(['the active controller cannot restore a topic; upgrade it'])
   o.logger.info({ topic: options.topic, as: name, cutMs: report.cutMs }, 'topic-restored')
   return report
+}
+
+function undecidedIn(saved: SavedPartition | undefined): PartitionRange[] {
+  return saved?.openFrom === undefined
+    ? []
+    : [{ partition: saved.partition, from: saved.openFrom, to: saved.endOffset }]
 }
 
 interface Source {

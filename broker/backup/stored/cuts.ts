@@ -55,6 +55,8 @@ export interface SavedPartition extends PartitionId {
   readonly startOffset: Offset
   readonly tailOffset: Offset
   readonly endOffset: Offset
+  /** Where the first open transaction begins. Releases up to 0.5.0 do not store it. */
+  readonly openFrom?: Offset | undefined
   /** The records from `tailOffset` on, with those of open transactions. The first piece may begin earlier. */
   readonly tail: readonly Piece[]
 }

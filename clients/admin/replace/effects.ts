@@ -31,6 +31,7 @@ export interface Recovered {
   readonly isOfPresent: boolean
   readonly partitions: readonly PartitionRange[]
   readonly gaps: readonly PartitionRange[]
+  readonly undecided?: readonly PartitionRange[]
   readonly expired: readonly PartitionRange[]
   readonly settings: Readonly<Record<string, string>>
   /** Whether a later snapshot has the topic as a compacted one. */
@@ -90,6 +91,11 @@ function* ofRecords({ recovered, present, keyless }: Situation): Generator<Effec
     yield effect('missing', inRecovered({ partition, from: 0, to }), 'deleted before this snapshot; see --at')
   for (const each of recovered.expired) yield effect('missing', inRecovered(each), 'expired; see --keep-expired')
   for (const each of recovered.gaps) yield effect('missing', inRecovered(each), NOT_SAVED)
+  for (const { partition, from, to } of recovered.undecided ?? []) {
+    const copiedFrom = isOfPresent ? Math.max(present[partition]!.from, keptFrom[partition] ?? 0) : to
+    const aborted = inRecovered({ partition, from, to: Math.min(to, copiedFrom) })
+    yield effect('missing', aborted, 'those of transactions that were open in the snapshot')
+  }
   for (const { partition, to } of source === 'snapshot' && !isOfPresent ? partitions : [])
     yield effect('missing', inRecovered({ partition, from: to, to: null }), 'any that were written after the snapshot')
   for (const { partition, from: start } of present) {
@@ -131,7 +137,15 @@ function* ofProducers({ recovered, present }: Situation): Generator<Effect> {
   const change = `the topic goes from ${present.length} to ${plural(length, 'partition')}`
   const clients = 'for other partitioners, for acks=0, and for the waiting sends of clients other than kafkajs'
   yield effect('reordered', null, `${change}; keys are divided as by kafkajs and Java, and can be misplaced ${clients}`)
-  yield effect('missing', null, 'in a cluster, stock kafkajs can drop a part of its next sendBatch() to several topics')
+  const stock = 'in a cluster, stop the producers that use stock kafkajs'
+  if (present.length > 1)
+    yield effect('reordered', null, `${stock}: they use the former partitions for up to 5 minutes`)
+  else
+    yield effect(
+      'missing',
+      null,
+      `${stock} with another partitioner or with sendBatch(): they can drop a part of a send`
+    )
 }
 
 function* ofGroupAfterDeletion(situation: Situation, reader: Reader): Generator<Effect> {
@@ -170,7 +184,12 @@ function* ofGroupAfterTrim(situation: Situation, reader: Reader): Generator<Effe
     const missed = missedBy(situation, reader, partition)
     if (missed === null || offset === undefined) continue
     const doubtful = inPresent({ partition, ...missed })
-    yield effect('reordered', doubtful, 'it may have missed these, and gets them after later records', reader)
+    yield effect(
+      'reordered',
+      doubtful,
+      'it may have missed these, and gets them after later records; see --keep-order',
+      reader
+    )
     // The running consumer groups share one hold.
     const sharing = isHeld(reader) ? readers.filter(isHeld) : [reader]
     const to = Math.min(offset, Math.max(...sharing.map(each => missedBy(situation, each, partition)?.to ?? 0)))
@@ -196,8 +215,9 @@ function withoutOffset(range: PartitionRange, reader: Reader): Effect {
   return effect('missing', inRecovered(range), reason, reader)
 }
 
-function* ofFinished({ keepsOrder }: Situation, reader: Reader, records: Affected): Generator<Effect> {
-  if (keepsOrder) yield effect('repeated', records, 'because of --keep-order', reader)
+function* ofFinished({ keepsOrder, recovered }: Situation, reader: Reader, records: Affected): Generator<Effect> {
+  if (keepsOrder || compacts(recovered.settings))
+    yield effect('repeated', records, 'so that it ends with the last value of each key', reader)
   else if (isHeld(reader))
     yield effect('repeated', records, `only if the earlier records take it over ${SKIP_WITHIN_MS / 1000} s`, reader)
   else if (reader.type !== 'share') yield effect('repeated', records, 'unless its consumers are running', reader)

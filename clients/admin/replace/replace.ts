@@ -81,6 +81,7 @@ interface Work {
   readonly present: TopicIdentity
   readonly copy: RecordCopy
   readonly groups: GroupMoves
+  readonly isCompacted: boolean
 }
 
 class Replacement<Origin> {
@@ -161,7 +162,7 @@ class Replacement<Origin> {
     const { name, keepsOrder } = this.#recovery
     const parts = { remote: this.#remote, requests: this.#requests, name, stagedId, watch: this.#watch }
     const skips = new Skips(parts, (await work?.groups.move()) ?? [])
-    if (!keepsOrder) await skips.beforeRename()
+    if (!keepsOrder && !work?.isCompacted) await skips.beforeRename()
     const { obstacle, isPresentKept } = await this.#requests.send('replace', stagedId, { presentId, ends })
     if (obstacle !== null) return obstacle
     await skips.afterRename()
@@ -209,7 +210,12 @@ class Replacement<Origin> {
     const parts = { remote, name, range }
     const copy = new RecordCopy({ ...parts, ends, keepsPartitions, needsKeys, breaks, watch: this.#watch, save })
     const stagedStarts = (await boundsOfAll(remote, stagedName(name), ends.length)).map(each => each.start)
-    return { present, copy, groups: new GroupMoves({ ...parts, copy, stagedStarts, resumptions }) }
+    return {
+      present,
+      copy,
+      isCompacted: needsKeys,
+      groups: new GroupMoves({ ...parts, copy, stagedStarts, resumptions })
+    }
   }
 
   async #rangeOf(present: TopicIdentity): Promise<CopyRange> {

@@ -63,15 +63,12 @@ export function stagingOf({
 }
 
 /** As it is if no topic has the name. */
-export function recoveredIn({
-  topic: { partitions },
-  gaps = [],
-  settings = {},
-  wasCompacted
-}: TopicRestoreReport): Recovered {
+export function recoveredIn(report: TopicRestoreReport): Recovered {
+  const { gaps = [], undecided = [], settings = {}, wasCompacted } = report
+  const { partitions } = report.topic
   const rangesUpTo = (end: 'endOffset' | 'expiredOffset') =>
     partitions.map(each => ({ partition: each.partition, from: each.startOffset, to: each[end] }))
-  const ranges = { partitions: rangesUpTo('endOffset'), expired: rangesUpTo('expiredOffset'), gaps }
+  const ranges = { partitions: rangesUpTo('endOffset'), expired: rangesUpTo('expiredOffset'), gaps, undecided }
   return { source: 'snapshot', isOfPresent: false, keptFrom: [], settings, wasCompacted, ...ranges }
 }
 

@@ -425,9 +425,9 @@ function enterEpoch(state: ProducerState, epoch: number): void {
   state.batches.length = 0
 }
 
-/** Finds a known batch with exactly these first and last sequence numbers. */
+/** Finds the newest batch with exactly these first and last sequence numbers. */
 function findDuplicate(state: ProducerState, first: number, last: number): ProducerVerdict | undefined {
-  const batch = state.batches.find(known => {
+  const batch = state.batches.findLast(known => {
     return known.lastSequence === last && sequenceAfter(first, known.offsetDelta) === last
   })
   if (batch === undefined) return undefined

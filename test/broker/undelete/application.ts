@@ -28,16 +28,19 @@ export interface Group {
 
 export class Application {
   readonly written: Written[] = []
+  readonly usesStock: boolean
   readonly groups: Group[] = []
   readonly #site: Site
   readonly #topic: string
-  readonly #producer: stock.Producer
+  readonly #newProducer: () => stock.Producer
+  #producer: stock.Producer | null = null
 
   constructor(site: Site, topic: string, Kafka: typeof stock.Kafka, idempotent: boolean) {
     this.#site = site
     this.#topic = topic
     const createPartitioner = stock.Partitioners.DefaultPartitioner
-    this.#producer = this.#client(Kafka).producer({ idempotent, createPartitioner })
+    this.usesStock = Kafka === stock.Kafka
+    this.#newProducer = () => this.#client(Kafka).producer({ idempotent, createPartitioner })
   }
 
   addConsumer(Kafka: typeof stock.Kafka, fromBeginning: boolean): void {
@@ -61,7 +64,10 @@ export class Application {
   }
 
   async write(count = KEYS): Promise<void> {
-    if (this.written.length === 0) await this.#producer.connect()
+    if (this.#producer === null) {
+      this.#producer = this.#newProducer()
+      await this.#producer.connect()
+    }
     for (let sent = 0; sent < count; sent++) {
       const number = this.written.length
       const key = `key-${number % KEYS}`
@@ -85,8 +91,13 @@ export class Application {
     }
   }
 
+  async stopProducer(): Promise<void> {
+    await this.#producer?.disconnect()
+    this.#producer = null
+  }
+
   async stop(): Promise<void> {
-    await Promise.all([this.#producer.disconnect(), ...this.groups.map(each => each.stop?.())])
+    await Promise.all([this.stopProducer(), ...this.groups.map(each => each.stop?.())])
   }
 
   #addGroup(type: Group['type'], begin: (group: Group) => Promise<() => Promise<unknown>>): void {

@@ -128,7 +128,12 @@ async function check(t: Test, story: Story, command: string): Promise<void> {
   const { effects } = JSON.parse(await story.moldau(`${command} --dry-run -o json`)) as { effects: Effect[] }
   const known = written.length
   const handledBefore = groups.map(each => each.handled.length)
-  let isDone = false
+  const mustStop =
+    application.usesStock &&
+    site.all.length > 1 &&
+    effects.some(each => each.reason.includes('use the former partitions'))
+  if (mustStop) await application.stopProducer()
+  let isDone = mustStop
   const recovery = story.moldau(command).finally(() => {
     isDone = true
   })

@@ -11,6 +11,8 @@ import { restoreTopic, setOffsets } from '../../../clients/admin/store/restore.t
 import { addPartitions, createEach, deleteEach } from '../../../clients/admin/topics.ts'
 import { queue } from '../../../clients/queue/queue.ts'
 import { committedOffsets } from '../../../clients/remote/groups.ts'
+import { produce } from '../../../protocol/messages/produce.ts'
+import { buildBatch } from '../../../protocol/records/builder.ts'
 import { partitionOfKey } from '../../../protocol/records/partitioner.ts'
 import { DiskSpace } from '../../../storage/files/disk-space.ts'
 import { brokerWith, run } from '../../clients/commands/command-process.ts'
@@ -112,6 +114,22 @@ test('a transactional producer continues its sequence, and its open transaction 
   await (await begin('d')).commit()
   t.equal(await texts(), 'abcd')
   t.strictSame(await offsetsOf('current'), [3], 'a marker is no unread record')
+})
+
+test('sequence numbers from before the deletion do not make new records count as duplicates', async t => {
+  const { remote, recreate, replace, texts } = await setUp(t)
+  const write = (value: string) => {
+    const record = { timestamp: Date.now(), key: null, value: Buffer.from(value) }
+    const records = buildBatch({ records: [record], producerId: 7, producerEpoch: 0, baseSequence: 0 })
+    const topicData = [{ name: topic, partitionData: [{ index: 0, records }] }]
+    return remote.any(produce, { acks: -1, timeoutMs: 30_000, topicData }, { upTo: 12 })
+  }
+  await write('a')
+  await recreate()
+  await replace()
+  await write('b')
+  await write('b')
+  t.equal(await texts(), 'ab')
 })
 
 test('an interrupted replacement leaves the topic in use, and continues without duplicates', async t => {
@@ -218,6 +236,9 @@ test('a restore joins later snapshots, and commits no transaction whose marker i
   await backUp()
   await aborted.abort()
   await broker.records(topic)
+  shows(t, await run(broker, ['restore', '--topic', topic, '--as', 'copy', '--dry-run']), {
+    out: /1 offset from 3 on: those of transactions/
+  })
   await trim()
   await (await begin('d')).commit()
   await commit('billing', 6)
