@@ -74,6 +74,15 @@ const sharePartitions = array({
   discards: array({ count: i64, offset: i64, timeMs: i64 }).tag(1005, 6)
 })
 
+/** What a reader of a time range needs to know about one partition. */
+const timeRanges = array({
+  /** False only if no record below the log start offset had a timestamp in the range. */
+  mayBeDeleted: bool,
+  /** Offsets that certainly have no data record in the range: ascending, disjoint, on batch boundaries and below the
+   *  high watermark. `to` is exclusive. The list need not be complete. */
+  skipped: array({ from: i64, to: i64 })
+})
+
 /** Asks for the offset at a timestamp, or at either end of a log. */
 export const listOffsets = api({
   key: 2,
@@ -94,7 +103,9 @@ export const listOffsets = api({
     }),
     timeoutMs: i32.since(10),
     /** Asks for the state of this share group in each partition. */
-    shareGroupId: text.tag(1000, 6)
+    shareGroupId: text.tag(1000, 6),
+    /** At most one entry. Asks where each partition can have records with `since <= timestamp < before`. */
+    timeRange: array({ since: i64, before: i64 }).tag(1001, 6)
   },
   response: {
     throttleTimeMs: i32.since(2),
@@ -107,7 +118,9 @@ export const listOffsets = api({
         offset: i64.default(-1),
         leaderEpoch: i32.since(4).default(-1),
         /** One entry if the request has a `shareGroupId` and the partition has no error. */
-        sharePartitions: sharePartitions.tag(1000, 6)
+        sharePartitions: sharePartitions.tag(1000, 6),
+        /** One entry if the request has a `timeRange` and the partition has no error. */
+        timeRanges: timeRanges.tag(1001, 6)
       })
     })
   }
