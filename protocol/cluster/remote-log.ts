@@ -1,6 +1,8 @@
 // The part of a partition's log that is in the object store. Its segments follow each other without gap or overlap. The
 // newest are named here, and the others in lists, which are objects themselves. So the text that the metadata log holds
 // for a partition stays small, and one request finds any segment.
+
+import type { TimeBounds } from '../records/time-bounds.ts'
 import type { LeaderEpoch, Offset, TimestampMs } from '../types.ts'
 
 export interface RemoteRange {
@@ -9,6 +11,8 @@ export interface RemoteRange {
   readonly endOffset: Offset
   /** The time of the upload if no record has a timestamp. */
   readonly maxTimestamp: TimestampMs
+  /** Of the data records. Releases up to 0.5.0 do not write this, and drop it from the rows that they rewrite. */
+  readonly timeBounds?: TimeBounds
   /** Of the record batches. */
   readonly sizeInBytes: number
   /** The sequence of the remote log that first named these objects. */
@@ -45,6 +49,8 @@ export interface RemoteLog {
   readonly lists: readonly RemoteList[]
   /** Those after the lists, oldest first. */
   readonly segments: readonly RemoteSegment[]
+  /** No record below `endOffset` had a larger timestamp. Read it with `newestExpired`. */
+  readonly expired?: Pick<RemoteRange, 'endOffset' | 'maxTimestamp'>
 }
 
 export const NO_REMOTE_LOG: RemoteLog = {
@@ -60,6 +66,14 @@ export const NO_REMOTE_LOG: RemoteLog = {
 /** The lists and then the segments that are in no list, in the order of their offsets. */
 export function rangesOf(log: RemoteLog): readonly (RemoteList | RemoteSegment)[] {
   return [...log.lists, ...log.segments]
+}
+
+/** A timestamp that no record before the first segment has exceeded. Undefined if that is unknown: releases up to 0.5.0
+ *  remove segments without updating the field. */
+export function newestExpired(log: RemoteLog): TimestampMs | undefined {
+  const baseOffset = rangesOf(log)[0]?.baseOffset ?? log.startOffset
+  if (baseOffset === 0) return Number.MIN_SAFE_INTEGER
+  return log.expired?.endOffset === baseOffset ? log.expired.maxTimestamp : undefined
 }
 
 export function hasSegments({ lists, segments }: RemoteLog): boolean {
@@ -80,8 +94,8 @@ export function remoteSegmentCount(log: RemoteLog): number {
 
 /** Segments and lists are stored as arrays, which take a third of the space of objects. */
 type RangeRow = [Offset, Offset, TimestampMs, sizeInBytes: number, sequence: number, id: string]
-export type SegmentRow = [...RangeRow, objects: number, uploaderEpoch: LeaderEpoch]
-type ListRow = [...RangeRow, count: number]
+export type SegmentRow = [...RangeRow, objects: number, uploaderEpoch: LeaderEpoch, timeBounds?: TimeBounds]
+type ListRow = [...RangeRow, count: number, timeBounds?: TimeBounds]
 
 function rangeRow(of: RemoteRange): RangeRow {
   return [of.baseOffset, of.endOffset, of.maxTimestamp, of.sizeInBytes, of.sequence, of.id]
@@ -91,21 +105,25 @@ function rangeIn([baseOffset, endOffset, maxTimestamp, sizeInBytes, sequence, id
   return { baseOffset, endOffset, maxTimestamp, sizeInBytes, sequence, id }
 }
 
+function boundsColumn({ timeBounds }: RemoteRange): [] | [TimeBounds] {
+  return timeBounds ? [timeBounds] : []
+}
+
 export function segmentRow(segment: RemoteSegment): SegmentRow {
-  return [...rangeRow(segment), segment.objects, segment.uploaderEpoch]
+  return [...rangeRow(segment), segment.objects, segment.uploaderEpoch, ...boundsColumn(segment)]
 }
 
 export function segmentIn(row: SegmentRow): RemoteSegment {
-  return { ...rangeIn(row), objects: row[6], uploaderEpoch: row[7] }
+  return { ...rangeIn(row), objects: row[6], uploaderEpoch: row[7], ...(row[8] && { timeBounds: row[8] }) }
 }
 
 export function formatRemoteLog(log: RemoteLog): string {
-  const lists = log.lists.map((each): ListRow => [...rangeRow(each), each.count])
+  const lists = log.lists.map((each): ListRow => [...rangeRow(each), each.count, ...boundsColumn(each)])
   return JSON.stringify({ ...log, lists, segments: log.segments.map(segmentRow) })
 }
 
 export function parseRemoteLog(text: string): RemoteLog {
   const stored: Omit<RemoteLog, 'lists' | 'segments'> & { lists: ListRow[]; segments: SegmentRow[] } = JSON.parse(text)
-  const lists = stored.lists.map(row => ({ ...rangeIn(row), count: row[6] }))
+  const lists = stored.lists.map(row => ({ ...rangeIn(row), count: row[6], ...(row[7] && { timeBounds: row[7] }) }))
   return { ...stored, lists, segments: stored.segments.map(segmentIn) }
 }

@@ -4,6 +4,7 @@ import path from 'node:path'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { Files } from '../files/files.ts'
+import { DELETED_TIME_FILE } from '../log/deleted-times.ts'
 import { checkedSlices } from '../log/read/checked-scan.ts'
 import { boundaryAt, rulesOf } from '../log/read/checked-slices.ts'
 import { BatchCheck, type Boundary } from '../log/segments/batch-check.ts'
@@ -168,12 +169,13 @@ export class LogCopy {
     }
   }
 
-  /** The names of the indexes, the producer snapshots and the epochs file. */
+  /** The names of the indexes, the producer snapshots, the epochs file and the newest deleted timestamp's file. */
   async #smallFiles(): Promise<string[]> {
     const names = await this.#files.readdir(this.#log.directory).catch(unreadable)
     return names.filter(name => {
       const parsed = parseFileName(name)
-      return name === EPOCHS_FILE || (parsed !== null && parsed.stage === null && parsed.kind !== 'log')
+      if (parsed === null) return name === EPOCHS_FILE || name === DELETED_TIME_FILE
+      return parsed.stage === null && parsed.kind !== 'log'
     })
   }
 

@@ -6,14 +6,17 @@
 import type { RemoteLog } from '../../protocol/cluster/remote-log.ts'
 import { isFailedAssertion, type MoldauError } from '../../protocol/failure.ts'
 import type { Holds } from '../../protocol/memory-pool.ts'
+import type { TimeRange } from '../../protocol/records/time-bounds.ts'
 import type { LeaderEpoch, Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { type AppendOptions, type AppendResult, appendAsFollower, appendAsLeader } from './append.ts'
 import { checkpoint } from './checkpoint.ts'
 import { close } from './close.ts'
+import { mayHaveDeleted, newestBelow } from './deleted-times.ts'
 import type { ProducerStates } from './producers/producers.ts'
 import { AbortFinder, abortedBetween, abortedIn, type Fetched, lastStableOffset } from './read/committed-read.ts'
 import { bytesBetween, isSegmentBehind, maxTimestampOffset, offsetForTimestamp, read } from './read/reader.ts'
 import { isLargeRead, readBatchSpan, readSpan, type SpanOptions, type SpanRead } from './read/span-read.ts'
+import { offsetsOutside, type SkippedRange } from './read/time-ranges.ts'
 import type { TimestampOffset } from './read/times.ts'
 import { advanceLogStartOffset, deleteOldSegments, oldestSegment } from './retention.ts'
 import type { AbortedTransaction } from './segments/aborted-index.ts'
@@ -33,8 +36,10 @@ import { Truncation } from './truncation.ts'
 import { writeChecksums } from './write-checksums.ts'
 
 export type { AppendResult } from './append.ts'
+export { newestAcceptedAt } from './deleted-times.ts'
 export { AbortFinder, inOrderOfRecords } from './read/committed-read.ts'
 export type { SpanRead } from './read/span-read.ts'
+export type { SkippedRange } from './read/time-ranges.ts'
 export type { TimestampOffset } from './read/times.ts'
 export type { AbortedTransaction } from './segments/aborted-index.ts'
 export { type DamagedRange, damageOf } from './state/damage.ts'
@@ -335,6 +340,21 @@ export class Log {
   /** Finds the first record with the largest timestamp. Returns null if that record is not below `upto`. */
   maxTimestampOffset(upto: Offset): Promise<TimestampOffset | null> {
     return maxTimestampOffset(this.state, upto)
+  }
+
+  /** Ascending local ranges without a data record in `range`. Reads segments until `isOver` returns true. */
+  offsetsOutside(range: TimeRange, isOver: () => boolean): Promise<SkippedRange[]> {
+    return offsetsOutside(this.state, range, isOver)
+  }
+
+  /** False only if no record below the log start offset had a timestamp of at least `since`. */
+  mayHaveDeleted(since: TimestampMs): Promise<boolean> {
+    return mayHaveDeleted(this.state, since)
+  }
+
+  /** A timestamp that no record below `offset` has exceeded, including the deleted ones. */
+  newestBelow(offset: Offset): TimestampMs {
+    return newestBelow(this.state, offset)
   }
 
   lastStableOffset(highWatermark: Offset): Offset {

@@ -8,6 +8,7 @@
 import assert from 'node:assert/strict'
 import { hasSegments } from '../../protocol/cluster/remote-log.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
+import { recordDeletedTime } from './deleted-times.ts'
 import { lastStableOffset } from './read/committed-read.ts'
 import { retireSegments, roll } from './segment-life.ts'
 import type { LogConfig } from './segments/config.ts'
@@ -46,6 +47,7 @@ export function deleteOldSegments(log: LogState, highWatermark: Offset, nowMs: T
   // The active segment of a tiered log is closed even if it has to stay, so that a quiet topic reaches the store.
   if (count === segments.count || (due === segments.count && log.config.tiering?.copies)) roll(log, nowMs)
   if (count === 0 || log.isOffline) return 0
+  recordDeletedTime(log, segments.at(count)!.baseOffset)
   const removed = segments.replace(0, count)
   if (!log.config.tiering) advanceLogStartOffset(log, segments.first.baseOffset)
   retireSegments(log, removed).catch(error => log.writer.fail(error, 'write'))

@@ -8,6 +8,7 @@ import { MoldauError } from '../../protocol/failure.ts'
 import { lastOffset, sizeInBytes } from '../../protocol/records/batch.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import { checkpointsIdle } from './checkpoint.ts'
+import { forgetDeletedTime } from './deleted-times.ts'
 import { readProducers, splitProducers } from './producers/producer-snapshots.ts'
 import { slicesAndRanges } from './read/checked-scan.ts'
 import { isGapSuspect } from './read/gap-check.ts'
@@ -148,6 +149,7 @@ export class Truncation {
     // The new segment takes the file of this one.
     const reused = [...log.segments].find(each => each.baseOffset === offset)
     if (reused) await keeper?.copy(reused, 0, offset)
+    await forgetDeletedTime(log)
     await this.#hideFrom(offset)
     log.logStartOffset = offset
     log.recordedStart = null

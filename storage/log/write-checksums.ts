@@ -10,12 +10,15 @@ import type { LogState } from './state/state.ts'
 
 /** Returns whether the file was written. A failure is no error, because a start can do without the file. */
 export function writeChecksums(log: LogState, upto = log.recoveryPoint): boolean {
+  return !log.isOffline && overwriteSideFile(log, CHECKSUMS_FILE, encodeChecksums(checksumsOf(log, upto)))
+}
+
+/** Writes a file that has its own checksum and may be lost, without an fsync. Returns false after a failure. */
+export function overwriteSideFile(log: LogState, name: string, bytes: Buffer): boolean {
   const { files, diskSpace } = log.options
-  if (log.isOffline) return false
-  const bytes = encodeChecksums(checksumsOf(log, upto))
   if (diskSpace.isLow && diskSpace.takeRoom?.(Math.max(PAGE_BYTES, bytes.length)) === false) return false
   try {
-    const fd = files.open(pathIn(log.directory, CHECKSUMS_FILE), 'create')
+    const fd = files.open(pathIn(log.directory, name), 'create')
     try {
       // In this order, because ext4 flushes a file that was truncated to zero bytes when it is closed.
       files.writev(fd, [bytes], 0)

@@ -12,6 +12,7 @@ import {
   timestampTypeOf
 } from '../../protocol/records/batch.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
+import { BoundsReader, EMPTY_BOUNDS, joinBounds, type TimeBounds } from '../../protocol/records/time-bounds.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import type { Limiter } from '../files/limiter.ts'
 import type { Log } from '../log/log.ts'
@@ -171,8 +172,22 @@ export class DataObjects {
       pieces.push(bytes)
     }
     const extent = { object, position, length: read.sizeInBytes, crc32c: checksum }
-    this.chunks.push({ ...extent, endOffset: read.endOffset, maxTimestamp: newest })
+    const chunk = { ...extent, endOffset: read.endOffset, maxTimestamp: newest }
+    // No consumer reads the backup of another log, so its batches need not be decompressed.
+    this.chunks.push(log.config.tiering ? { ...chunk, timeBounds: await this.#boundsOf(read.records) } : chunk)
     return read.sizeInBytes
+  }
+
+  async #boundsOf(pieces: readonly Buffer[]): Promise<TimeBounds> {
+    const reader = new BoundsReader()
+    let bounds = EMPTY_BOUNDS
+    for (const bytes of pieces) {
+      for (const at of batchesOf(bytes)) {
+        bounds = joinBounds(bounds, reader.boundsOf(bytes, at))
+        if (reader.isTurnOver) await reader.nextTurn(this.#o.log.state.options.clock)
+      }
+    }
+    return bounds
   }
 
   /** A damaged batch is reported like one that a consumer has met, so that another replica takes over. */

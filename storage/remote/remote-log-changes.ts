@@ -2,7 +2,13 @@
 // most INLINE_MAX segments are named in it, and at most LISTS_MAX lists. The newest segment is never in a list, because a
 // replica begins its log from it.
 import assert from 'node:assert/strict'
-import { type RemoteList, type RemoteLog, type RemoteSegment, rangesOf } from '../../protocol/cluster/remote-log.ts'
+import {
+  newestExpired,
+  type RemoteList,
+  type RemoteLog,
+  type RemoteSegment,
+  rangesOf
+} from '../../protocol/cluster/remote-log.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
 import type { ObjectStore } from '../store/store.ts'
@@ -62,7 +68,8 @@ export async function withSegments(
     lastEpoch: newest.lastEpoch,
     uploadedMs: newest.uploadedMs,
     lists: listed.length === 0 ? log.lists : await listsWith(place, sequence, log.lists, listed),
-    segments: all.slice(listed.length)
+    segments: all.slice(listed.length),
+    ...(log.expired && { expired: log.expired })
   })
 }
 
@@ -142,5 +149,10 @@ export function withStart(log: RemoteLog, startOffset: Offset, around: readonly 
   const lists = log.lists.filter(isKept).map(each => (each === cut ? listOf(each, around.filter(isKept)) : each))
   const segments = log.segments.filter(isKept)
   const end = segments.length > 0 ? {} : { endOffset: startOffset, lastEpoch: -1 }
-  return checkRemoteLog({ ...log, sequence: log.sequence + 1, startOffset, lists, segments, ...end })
+  const next = checkRemoteLog({ ...log, sequence: log.sequence + 1, startOffset, lists, segments, ...end })
+  const removed = [...rangesOf(log), ...around].filter(each => !isKept(each))
+  const earlier = newestExpired(log)
+  if (earlier === undefined || removed.length === 0) return next
+  const maxTimestamp = removed.reduce((max, each) => Math.max(max, each.timeBounds?.[1] ?? each.maxTimestamp), earlier)
+  return { ...next, expired: { endOffset: rangesOf(next)[0]?.baseOffset ?? log.endOffset, maxTimestamp } }
 }

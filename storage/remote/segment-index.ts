@@ -3,6 +3,7 @@
 // read_committed, and a replica can begin its log at the end of any segment.
 import type { RemoteSegment } from '../../protocol/cluster/remote-log.ts'
 import { crc32c } from '../../protocol/records/crc32c.ts'
+import type { TimeBounds } from '../../protocol/records/time-bounds.ts'
 import type { Offset, TimestampMs, Uuid } from '../../protocol/types.ts'
 import type { AbortedTransaction } from '../log/segments/aborted-index.ts'
 import type { EpochEntry } from '../log/segments/epochs.ts'
@@ -25,6 +26,8 @@ export interface Chunk extends Extent {
   readonly endOffset: Offset
   /** -1 if no batch has a timestamp. */
   readonly maxTimestamp: TimestampMs
+  /** Of the data records. Only uploads of tiered logs have this, and not those of releases up to 0.5.0. */
+  readonly timeBounds?: TimeBounds
 }
 
 export interface SegmentIndex {

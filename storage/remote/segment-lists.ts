@@ -10,6 +10,7 @@ import {
   segmentIn,
   segmentRow
 } from '../../protocol/cluster/remote-log.ts'
+import { boundsOfAll } from '../../protocol/records/time-bounds.ts'
 import type { ObjectStore } from '../store/store.ts'
 import { damaged, encodeDocument, readDocument } from './documents.ts'
 import { listKey } from './keys.ts'
@@ -46,6 +47,7 @@ export function listOf(name: Pick<RemoteList, 'sequence' | 'id'>, segments: read
     baseOffset: segments[0]!.baseOffset,
     endOffset: segments.at(-1)!.endOffset,
     maxTimestamp: segments.reduce((max, each) => Math.max(max, each.maxTimestamp), 0),
+    ...boundsOfAll(segments),
     sizeInBytes: segments.reduce((sum, each) => sum + each.sizeInBytes, 0),
     sequence: name.sequence,
     id: name.id,

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import type { RemoteSegment } from '../../protocol/cluster/remote-log.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { NO_TIMESTAMP } from '../../protocol/records/batch.ts'
+import { boundsOfAll } from '../../protocol/records/time-bounds.ts'
 import type { Uuid } from '../../protocol/types.ts'
 import { abortedBetween } from '../log/read/committed-read.ts'
 import { DataObjects, type DataOptions } from './data-objects.ts'
@@ -68,6 +69,7 @@ export class SegmentUpload {
     const segment: RemoteSegment = {
       ...name,
       maxTimestamp: newest < 0 ? Math.floor(uploadedMs) : newest,
+      ...(log.config.tiering && boundsOfAll(chunks)),
       sizeInBytes: chunks.reduce((sum, each) => sum + each.length, 0),
       objects: producers.object + 1
     }

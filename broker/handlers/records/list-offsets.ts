@@ -2,12 +2,14 @@
 // (as far as the isolation level allows), -2 earliest, -3 the record with the largest timestamp (version 7), -4
 // earliest local (version 8), -5 last tiered (version 9), -6 earliest not uploaded (version 11). For a topic
 // that is not tiered, -4 returns the log start offset, and -5 and -6 return no offset, as in Kafka. With moldau's own field
-// `shareGroupId`, the response also has the state of that share group in each partition.
+// `shareGroupId`, the response also has the state of that share group in each partition, and with `timeRange` the
+// offsets that a reader of that range can skip.
 
 import { EARLIEST, EARLIEST_LOCAL, LATEST, MAX_TIMESTAMP, READ_COMMITTED } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
+import type { TimeRange } from '../../../protocol/records/time-bounds.ts'
 import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { Limiter } from '../../../storage/files/limiter.ts'
 import { errorCodeOf } from '../../net/error-code.ts'
@@ -16,6 +18,7 @@ import { whenAcknowledgedIsCommitted } from '../../partitions/acknowledged.ts'
 import { refusalOf } from '../../partitions/epoch-check.ts'
 import { CONSUMER, DEBUGGING_CONSUMER, localReplica } from '../../partitions/local-replica.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
+import { mayBeDeleted, skippedRanges } from '../../tiering/reads/time-ranges.ts'
 import { maxTimestampOffset, offsetForTimestamp } from '../../tiering/reads/times.ts'
 import { divide, on, partitionErrors } from '../base/check.ts'
 import { ALL_THAT_FIT, handler } from '../base/handler.ts'
@@ -40,12 +43,18 @@ const SINCE_VERSION: Readonly<Record<number, number>> = {
 /** The first version with the error code OFFSET_NOT_AVAILABLE (KIP-207). */
 const NOT_AVAILABLE_SINCE = 5
 const LOOKUPS_AT_ONCE = 32
+const SCANS_AT_ONCE = 4
+/** How long a request may search for offsets to skip. A later request continues the search. */
+const SCAN_MS_MAX = 5000
 
 interface Call {
   readonly request: Request
   readonly context: RequestContext
   /** Spreads the request's lookups by time over several turns. */
   readonly lookups: Limiter
+  readonly scans: Limiter
+  readonly deadlineMs: number
+  readonly scanDeadlineMs: number
 }
 
 interface Found {
@@ -75,7 +84,7 @@ export const onListOffsets = handler({
     return { topics: merged(topics?.map(each => (check.has('keys', each.name) ? each : withoutKeys(each)))) }
   },
   handle: async (request, context, services: Needs) => {
-    const call = { request, context, lookups: new Limiter(LOOKUPS_AT_ONCE, { clock: services.clock }) }
+    const call = callOf(request, context, services)
     const seen = new Map<string, number>()
     for (const { name, partitions } of request.topics) {
       for (const { partitionIndex } of partitions) {
@@ -101,6 +110,19 @@ export const onListOffsets = handler({
   }
 })
 
+function callOf(request: Request, context: RequestContext, { clock, config }: Needs): Call {
+  const timeoutMs = request.timeoutMs > 0 ? request.timeoutMs : config.get('remote.list.offsets.request.timeout.ms')
+  const nowMs = clock.monotonicMs()
+  return {
+    request,
+    context,
+    lookups: new Limiter(LOOKUPS_AT_ONCE, { clock }),
+    scans: new Limiter(SCANS_AT_ONCE, { clock }),
+    deadlineMs: nowMs + timeoutMs,
+    scanDeadlineMs: nowMs + Math.min(SCAN_MS_MAX, timeoutMs / 2)
+  }
+}
+
 /** Keys are record data, which Describe does not permit to see. */
 function withoutKeys(topic: TopicResult): TopicResult {
   const partitions = (topic.partitions ?? []).map(partition => ({
@@ -123,15 +145,21 @@ async function answerOne(call: Call, topic: string, asked: Asked, services: Need
   const since = SINCE_VERSION[timestamp]
   if (since !== undefined && context.apiVersion < since) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
   if (timestamp < EARLIEST_PENDING_UPLOAD) return { errorCode: ErrorCode.UNSUPPORTED_VERSION }
+  if (request.timeRange.length > 1) return { errorCode: ErrorCode.INVALID_REQUEST }
   const leader = services.partitions.locate(topic, null, partitionIndex)
   const located = request.replicaId === DEBUGGING_CONSUMER ? localReplica(leader, partitionIndex, services) : leader
   const errorCode = refusalOf(currentLeaderEpoch, located)
   if (located.partition === null || errorCode !== ErrorCode.NONE) return { errorCode }
   try {
     const found = await find(located.partition, timestamp, call, services)
-    if (request.shareGroupId === '' || 'errorCode' in found) return found
+    if ('errorCode' in found) return found
+    const [range] = request.timeRange
+    const answer = range
+      ? { ...found, timeRanges: [await describeRange(located.partition, range, call, services)] }
+      : found
+    if (request.shareGroupId === '') return answer
     return {
-      ...found,
+      ...answer,
       sharePartitions: [await services.shares.partitions.describe(request.shareGroupId, located.partition)]
     }
   } catch (error) {
@@ -143,16 +171,13 @@ async function answerOne(call: Call, topic: string, asked: Asked, services: Need
 async function find(
   partition: Partition,
   timestamp: number,
-  { request, context, lookups }: Call,
+  { request, context, lookups, deadlineMs }: Call,
   services: Needs
 ): Promise<Found | { errorCode: number }> {
   if (timestamp === EARLIEST) return at(partition, partition.logStartOffset)
   if (timestamp === EARLIEST_LOCAL) return at(partition, partition.log.localStartOffset)
   if (timestamp === LATEST_TIERED) return latestTiered(partition)
   if (timestamp === EARLIEST_PENDING_UPLOAD) return earliestPendingUpload(partition)
-  const timeoutMs =
-    request.timeoutMs > 0 ? request.timeoutMs : services.config.get('remote.list.offsets.request.timeout.ms')
-  const deadlineMs = services.clock.monotonicMs() + timeoutMs
   const knowsCode = context.apiVersion >= NOT_AVAILABLE_SINCE
   const notAvailable = { errorCode: knowsCode ? ErrorCode.OFFSET_NOT_AVAILABLE : ErrorCode.LEADER_NOT_AVAILABLE }
   if (isClient(request)) {
@@ -167,15 +192,37 @@ async function find(
   if (timestamp === LATEST) {
     return mayGoBack ? notAvailable : { ...at(partition, upto), leaderEpoch: partition.leaderEpoch }
   }
-  const { leaderEpoch, isLeader } = partition
+  const checkLeader = leaderCheck(partition)
   const lookup = { reads: services.tiering.reads, partition, upto, deadlineMs, isAbandoned: () => hasLeft(context) }
   const found = await lookups.run(() => {
-    // The log may have been truncated or closed since `upto` was read.
-    if (partition.leaderEpoch !== leaderEpoch || partition.isLeader !== isLeader)
-      throw new MoldauError('ERR_NOT_LEADER', `the leader of ${partition} has changed`)
+    checkLeader()
     return timestamp === MAX_TIMESTAMP ? maxTimestampOffset(lookup) : offsetForTimestamp(lookup, timestamp)
   })
   return found ?? (mayGoBack ? notAvailable : NOTHING)
+}
+
+async function describeRange(partition: Partition, range: TimeRange, call: Call, { tiering, clock }: Needs) {
+  const { context, deadlineMs, scanDeadlineMs } = call
+  const checkLeader = leaderCheck(partition)
+  const isAbandoned = (): boolean => hasLeft(context)
+  const isOver = (): boolean => isAbandoned() || clock.monotonicMs() >= scanDeadlineMs
+  const lookup = { reads: tiering.reads, partition, upto: partition.highWatermark, deadlineMs, isAbandoned }
+  const skipped = await call.scans.run(() => skippedRanges({ ...lookup, deadlineMs: scanDeadlineMs }, range, isOver))
+  const isUncertain = await call.lookups.run(() => {
+    checkLeader()
+    return mayBeDeleted(lookup, range)
+  })
+  checkLeader()
+  return { skipped, mayBeDeleted: isUncertain }
+}
+
+/** Returns a function that throws if the log may have been truncated or closed since this call. */
+function leaderCheck(partition: Partition): () => void {
+  const { leaderEpoch, isLeader } = partition
+  return () => {
+    if (partition.leaderEpoch !== leaderEpoch || partition.isLeader !== isLeader)
+      throw new MoldauError('ERR_NOT_LEADER', `the leader of ${partition} has changed`)
+  }
 }
 
 function latestTiered({ remote, log }: Partition): Found {

@@ -22,7 +22,7 @@ export interface Lookup {
   readonly isAbandoned?: () => boolean
 }
 
-type Part = RemoteList | RemoteSegment | MappedChunk
+export type Part = RemoteList | RemoteSegment | MappedChunk
 type Found = TimestampOffset | null
 
 /** Finds the first record whose timestamp is at least `timestamp`. */
@@ -64,6 +64,15 @@ async function whileUnchanged(lookup: Lookup, find: (search: Search) => Promise<
   }
 }
 
+/** The segments of a list, or the chunks of a segment. */
+export async function partsOf(
+  { reads, partition }: Lookup,
+  range: RemoteList | RemoteSegment
+): Promise<readonly Part[]> {
+  if ('count' in range) return await reads.documents.segmentsIn(partition, range)
+  return (await reads.documents.chunksOf(partition, range)).chunks
+}
+
 /** A search among the records that are only in the store. */
 class Search {
   readonly from: Offset
@@ -94,7 +103,7 @@ class Search {
       const found =
         'crc32c' in part
           ? this.#recordsIn(await this.#batchesOf(part), () => timestamp).next().value
-          : await this.first(await this.#partsOf(part), timestamp)
+          : await this.first(await partsOf(this.#lookup, part), timestamp)
       if (found) return found
     }
     return null
@@ -110,7 +119,7 @@ class Search {
         for (const record of this.#recordsIn(await this.#batchesOf(part), () => best?.timestamp ?? 0)) {
           if (beats(record.timestamp, record.offset)) best = record
         }
-      } else best = await this.newest(await this.#partsOf(part), best)
+      } else best = await this.newest(await partsOf(this.#lookup, part), best)
     }
     return best
   }
@@ -119,12 +128,6 @@ class Search {
     return parts.filter(
       each => each.maxTimestamp >= timestamp && each.endOffset > this.from && each.baseOffset < this.upto
     )
-  }
-
-  async #partsOf(range: RemoteList | RemoteSegment): Promise<readonly Part[]> {
-    const { reads, partition } = this.#lookup
-    if ('count' in range) return await reads.documents.segmentsIn(partition, range)
-    return (await reads.documents.chunksOf(partition, range)).chunks
   }
 
   async #batchesOf({ baseOffset, endOffset, length }: MappedChunk): Promise<readonly Buffer[]> {

@@ -72,13 +72,19 @@ export class LedRemoteLog {
   async upload(remote: RemoteLog, baseOffset: Offset, endOffset: Offset): Promise<RemoteSegment> {
     const store = await this.#o.access.openForWriting()
     const range = { baseOffset, endOffset, producers: await this.#producersAt(store, remote, baseOffset) }
-    const { next, segment, producers } = await this.#writer.upload(store, remote, range)
+    const { next, segment, producers } = await this.#writer.upload(store, this.#withExpired(remote, baseOffset), range)
     await this.#commit(remote, next)
     this.#producers = producers && { offset: segment.endOffset, snapshot: producers }
     const replaced = remote.lists.filter(list => !next.lists.some(each => each.id === list.id))
     const keys = replaced.map(list => listKey(this.#folder, list))
     await this.#deleteOrLeave(next, keys)
     return segment
+  }
+
+  /** Before its first segment, a remote log takes over what the local log knows about deleted records. */
+  #withExpired(remote: RemoteLog, endOffset: Offset): RemoteLog {
+    if (remote.segments.length > 0 || endOffset === (remote.expired?.endOffset ?? 0)) return remote
+    return { ...remote, expired: { endOffset, maxTimestamp: this.#partition.log.newestBelow(endOffset) } }
   }
 
   abandonUpload(): void {

@@ -62,7 +62,7 @@ export async function findNewest(log: LogState, from: Offset): Promise<Timestamp
 }
 
 /** The largest timestamp of the segment, verified against the log file. Infinity if the time index is damaged. */
-async function newestBound(log: LogState, segment: Segment): Promise<TimestampMs> {
+export async function newestBound(log: LogState, segment: Segment): Promise<TimestampMs> {
   // Retention may already have deleted the segment.
   if (log.segments.indexOf(segment) < 0) return -1
   const { files, openFiles } = log.options
