@@ -19,7 +19,7 @@ import type { Topic } from '../../replication/metadata/partition.ts'
 import { PAUSED_READS, PAUSED_WRITES, pausesOf, stagingResource } from '../../replication/metadata/replacements.ts'
 import { pause } from '../../storage/files/pause.ts'
 import { markFinished } from './group-positions.ts'
-import { newReader } from './new-readers.ts'
+import { newReader, type ReaderCheck, readerText } from './new-readers.ts'
 import { catchUp, type KeptParts, type KeptRequest, takeStep } from './parts.ts'
 import { allFacts, haveMembersRejoined } from './survey.ts'
 
@@ -31,14 +31,10 @@ const PROGRESS_LENGTH_MAX = 2_000_000
 
 type Run = ReplacementDetails & { readonly stagedId: Uuid }
 
-export async function inspect(
-  o: KeptParts,
-  name: string,
-  checksReaders: boolean
-): Promise<ReplacementAnswers['inspect']> {
+export async function inspect(o: KeptParts, name: string, check: ReaderCheck): Promise<ReplacementAnswers['inspect']> {
   await catchUp(o)
   const { image } = o.metadata
-  const refusal = refusalOf(o, name) ?? (checksReaders ? exposureOf(o, name) : null)
+  const refusal = refusalOf(o, name) ?? (check ? exposureOf(o, name, check.maySeeAcls) : null)
   if (refusal !== null) throw new MoldauError('ERR_REQUEST_FAILED', `it cannot be replaced: ${refusal}`)
   const staged = image.topicsByName.get(stagedName(name))
   return {
@@ -58,12 +54,12 @@ function refusalOf({ metadata: { image }, config }: KeptParts, name: string): st
   return replacementRefusal(image, name, []) ?? topicNameRefusal(stagedName(name))
 }
 
-function exposureOf({ metadata: { image }, config }: KeptParts, name: string): string | null {
+function exposureOf({ metadata: { image }, config }: KeptParts, name: string, maySeeAcls: boolean): string | null {
   const guarded = (each: string) => ({ name: each, acls: aclsOfTopic(image, each) })
   const allowsIfNoAcl = config.get('allow.everyone.if.no.acl.found')
-  if (newReader(guarded(name), guarded(stagedName(name)), config.get('super.users'), allowsIfNoAcl) === null)
-    return null
-  return `the ACLs of the temporary name ${stagedName(name)} admit readers who cannot read ${name}; restrict them`
+  const reader = newReader(guarded(name), guarded(stagedName(name)), config.get('super.users'), allowsIfNoAcl)
+  if (reader === null) return null
+  return `the ACLs of the temporary name ${stagedName(name)} admit readers who cannot read ${name} (${readerText(reader, maySeeAcls)}); restrict them, for example with an ACL that denies Read on the temporary name`
 }
 
 export async function saveProgress(o: KeptParts, kind: 'claim' | 'save', request: KeptRequest): Promise<null> {

@@ -1,5 +1,6 @@
 // Lists, undeletes and purges kept topics. The caller's rights on the names have been checked.
 
+import { CLUSTER_NAME } from '../../protocol/acls.ts'
 import { type KeptAnswers, lastOfNameNote } from '../../protocol/cluster/kept-topics.ts'
 import { finalName, isStagedName } from '../../protocol/cluster/replacement.ts'
 import { MoldauError } from '../../protocol/failure.ts'
@@ -17,7 +18,7 @@ import type { RequestContext } from '../net/request-context.ts'
 import type { Authorizer } from '../security/acls/authorizer.ts'
 import { ownPositions } from './group-positions.ts'
 import type { KeptTopics } from './kept-topics.ts'
-import { newReader } from './new-readers.ts'
+import { newReader, type ReaderCheck, readerText } from './new-readers.ts'
 import { catchUp, type KeptParts, type KeptRequest, takeStep } from './parts.ts'
 import { finishJobs, holdReads, inspect, pauseWrites, replace, saveProgress } from './replacement.ts'
 import { allCopies, allPositions, allSizes, areOfAllBrokers, ownCopies, ownFacts, ownSizes } from './survey.ts'
@@ -29,14 +30,15 @@ export function carryOut(
   authorizer: Authorizer
 ): Promise<KeptAnswers[keyof KeptAnswers]> {
   const o = topics.parts
-  const checksReaders = authorizer.isEnabled && !request.allowsNewReaders
+  const maySeeAcls = authorizer.wouldAllow(context, 'DESCRIBE', 'CLUSTER', CLUSTER_NAME)
+  const check = authorizer.isEnabled && !request.allowsNewReaders ? { maySeeAcls } : null
   switch (request.action) {
     case 'list':
       return list(o, name => authorizer.wouldAllow(context, 'DESCRIBE', 'TOPIC', name))
     case 'undelete':
-      return undelete(o, request, checksReaders)
+      return undelete(o, request, check)
     case 'preview':
-      return preview(o, request, checksReaders, group => authorizer.wouldAllow(context, 'DESCRIBE', 'GROUP', group))
+      return preview(o, request, check, group => authorizer.wouldAllow(context, 'DESCRIBE', 'GROUP', group))
     case 'positions':
       return ownPositions(o, request.topicId ?? '')
     case 'purge':
@@ -46,7 +48,7 @@ export function carryOut(
     case 'copies':
       return ownCopies(o, request.topicId ?? '', request.metadataEnd, request.acceptsLoss)
     case 'inspect':
-      return inspect(o, request.name, checksReaders)
+      return inspect(o, request.name, check)
     case 'claim':
     case 'save':
       return saveProgress(o, request.action, request)
@@ -80,13 +82,13 @@ async function list(o: KeptParts, isVisible: (name: string) => boolean): Promise
   }))
 }
 
-async function undelete(o: KeptParts, request: KeptRequest, checksReaders: boolean): Promise<KeptAnswers['undelete']> {
+async function undelete(o: KeptParts, request: KeptRequest, check: ReaderCheck): Promise<KeptAnswers['undelete']> {
   await catchUp(o)
   const name = request.newName ?? request.name
   // A client repeats a request whose answer was lost.
   if (o.metadata.image.topicsByName.get(name)?.topicId === request.topicId)
     return { name, topicId: request.topicId, notes: [] }
-  const { kept, notes } = chosenTopic(o, request, checksReaders)
+  const { kept, notes } = chosenTopic(o, request, check)
   const { topicId, leaderEpoch } = kept
   const { acceptsLoss } = request
   const reports = await allCopies(o, topicId, acceptsLoss)
@@ -98,11 +100,11 @@ async function undelete(o: KeptParts, request: KeptRequest, checksReaders: boole
 async function preview(
   o: KeptParts,
   request: KeptRequest,
-  checksReaders: boolean,
+  check: ReaderCheck,
   isVisible: (group: string) => boolean
 ): Promise<KeptAnswers['preview']> {
   await catchUp(o)
-  const { kept, notes } = chosenTopic(o, request, checksReaders)
+  const { kept, notes } = chosenTopic(o, request, check)
   const { topicId } = kept
   const [reports, positions] = await Promise.all([allCopies(o, topicId, false), allPositions(o, topicId)])
   const { image } = o.metadata
@@ -123,7 +125,7 @@ async function preview(
   }
 }
 
-function chosenTopic(o: KeptParts, request: KeptRequest, checksReaders: boolean): { kept: KeptTopic; notes: string[] } {
+function chosenTopic(o: KeptParts, request: KeptRequest, check: ReaderCheck): { kept: KeptTopic; notes: string[] } {
   const name = request.newName ?? request.name
   const named = keptTopics(o.metadata.image).filter(each => each.name === request.name)
   const kept = named.findLast(each => request.topicId === null || each.topicId === request.topicId)
@@ -131,19 +133,24 @@ function chosenTopic(o: KeptParts, request: KeptRequest, checksReaders: boolean)
     const advice = keepingRefusal(o.metadata.image, []) ?? "see 'moldau topic list --deleted'"
     throw new MoldauError('ERR_UNKNOWN_NAME', `there is no such soft-deleted topic; ${advice}`)
   }
-  if (checksReaders) checkReaders(o, kept, name)
-  if (checksReaders && isStagedName(name)) checkReaders(o, kept, finalName(name))
+  if (check) checkReaders(o, kept, name, check.maySeeAcls)
+  if (check && isStagedName(name)) checkReaders(o, kept, finalName(name), check.maySeeAcls)
   return { kept, notes: request.topicId === null && named.length > 1 ? [lastOfNameNote(named.length)] : [] }
 }
 
-function checkReaders({ metadata: { image }, config }: KeptParts, kept: KeptTopic, name: string): void {
+function checkReaders(
+  { metadata: { image }, config }: KeptParts,
+  kept: KeptTopic,
+  name: string,
+  maySeeAcls: boolean
+): void {
   const before = { name: kept.name, acls: keptDetailsOf(image, kept.topicId).acls }
   const after = { name, acls: aclsOfTopic(image, name) }
-  if (newReader(before, after, config.get('super.users'), config.get('allow.everyone.if.no.acl.found')) === null) return
-  // The caller may have no right to see ACLs, so the principal is not named.
+  const reader = newReader(before, after, config.get('super.users'), config.get('allow.everyone.if.no.acl.found'))
+  if (reader === null) return
   throw new MoldauError(
     'ERR_REQUEST_FAILED',
-    `the ACLs of the name ${name} admit readers who could not read the topic when it was deleted; choose another name with --as, or add --allow-new-readers`
+    `the ACLs of the name ${name} admit readers who could not read the topic when it was deleted (${readerText(reader, maySeeAcls)}); choose another name with --as, or add --allow-new-readers`
   )
 }
 

@@ -2,7 +2,7 @@
 import { test } from 'tap'
 import { newReader } from '../../../broker/undelete/new-readers.ts'
 import type { Connection } from '../../../clients/connection.ts'
-import type { Acl } from '../../../protocol/acls.ts'
+import { type Acl, AclPattern } from '../../../protocol/acls.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
@@ -28,9 +28,9 @@ test('neither another name nor a later ACL opens a deleted topic', async t => {
   const manages = [aclOf('CREATE TOPIC'), aclOf('DELETE TOPIC')]
   await setAcls(admin, [...manages, aclOf('READ TOPIC', 'mine')])
   t.equal(await ask(alice, 'undelete', { newName: 'mine' }), 'TOPIC_AUTHORIZATION_FAILED')
-  t.match(await ask(admin, 'undelete', { newName: 'mine' }), /admit readers who could not read/)
+  t.match(await ask(admin, 'undelete', { newName: 'mine' }), /could not read.*User:alice on the topic 'mine'/)
   await setAcls(admin, [...manages, aclOf('READ TOPIC', 'secret')])
-  t.match(await ask(alice, 'undelete'), /admit readers who could not read/)
+  t.match(await ask(alice, 'undelete'), /was deleted \(to see who, you need Describe on the cluster\);/)
   t.equal(await ask(alice, 'undelete', { allowsNewReaders: true }), 'CLUSTER_AUTHORIZATION_FAILED')
   shows(t, JSON.parse(await ask(admin, 'undelete', { allowsNewReaders: true })), { name: 'secret', notes: [] })
 })
@@ -44,7 +44,12 @@ test('a replacement needs rights on both names, and its temporary name opens not
       t.equal(await ask(alice, action), 'TOPIC_AUTHORIZATION_FAILED', `${action} with rights on ${name}`)
   }
   t.match(await ask(admin, 'inspect'), /admit readers who cannot read secret/)
-  await setAcls(admin, manages('*'))
+  const ofBob = aclOf('READ TOPIC', 'secret.', { principal: 'User:bob', patternType: AclPattern.PREFIXED })
+  await setAcls(admin, [...manages('*'), ofBob])
+  t.match(await ask(admin, 'inspect'), "(User:bob, through the ACL for User:bob on the topic prefix 'secret.')")
+  t.match(await ask(alice, 'inspect'), /^(?!.*(bob|prefix)).*admit readers/)
+  const denial = aclOf('READ TOPIC', 'secret.moldau-staged', { ...DENY, principal: 'User:bob' })
+  await setAcls(admin, [...manages('*'), ofBob, denial])
   shows(t, JSON.parse(await ask(alice, 'inspect')), { present: null })
   t.match(await ask(alice, 'pause', { details: Buffer.from('{"runId":7}') }), /invalid/)
   t.equal(await ask(alice, 'facts'), 'CLUSTER_AUTHORIZATION_FAILED')
@@ -53,7 +58,7 @@ test('a replacement needs rights on both names, and its temporary name opens not
 test('denials, addresses and names without ACLs count', async t => {
   const read = (more: Partial<Acl> = {}): Acl => aclOf('READ TOPIC', '*', more)
   const found = (before: Acl[], after: Acl[], allowsIfNoAcl = false) =>
-    newReader({ name: 'a', acls: before }, { name: 'b', acls: after }, 'User:admin', allowsIfNoAcl)
+    newReader({ name: 'a', acls: before }, { name: 'b', acls: after }, 'User:admin', allowsIfNoAcl)?.principal ?? null
   const everybody = read({ principal: 'User:*' })
   t.equal(found([everybody], [read()]), null)
   t.equal(found([], [read({ principal: 'User:admin' })]), null)
