@@ -1,12 +1,13 @@
 // The step of the image's entry that runs as root: chooses the user of the container, and gives it the data directories
 // that belong to root, as those of new volumes do.
-import { existsSync, lchownSync, mkdirSync, readdirSync, statSync } from 'node:fs'
+import { existsSync, lchownSync, readdirSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { completeSources } from '../../broker/config/images/complete.ts'
 import { readList } from '../../broker/config/settings/setting.ts'
 import { gather } from '../../broker/config/sources/sources.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { META_PROPERTIES } from '../../storage/catalog/directory/checkpoints.ts'
+import { makePrivateDirectory } from '../../storage/files/private-directory.ts'
 import { argumentsOfStart } from './arguments.ts'
 
 interface Owner {
@@ -54,7 +55,7 @@ function nearestExisting(path: string): string {
 }
 
 function give(directory: string, { uid, gid }: Owner, isOfImage: boolean): void {
-  const isNew = mkdirSync(directory, { recursive: true }) !== undefined
+  const isNew = makePrivateDirectory(directory)
   if (!isNew && statSync(directory).uid !== 0) return
   // A mistaken log.dirs must not change the owner of other files.
   const isEmpty = readdirSync(directory).every(name => name === 'lost+found' || name.startsWith('.'))

@@ -26,6 +26,7 @@ import {
   writeAtomically
 } from './files.ts'
 import { Limiter } from './limiter.ts'
+import { privateMode } from './private-directory.ts'
 import { type Sendfile, sendfile } from './sendfile.ts'
 import { giveSpare, keepSpares, openFilesLimit } from './spare-descriptors.ts'
 import { SyncCredit } from './sync-credit.ts'
@@ -382,10 +383,10 @@ export class NodeFiles implements Files {
 
   /** Does not use `recursive: true`, because with that option mkdir never returns if an existing parent, such as /proc,
    *  cannot contain new directories. */
-  async mkdir(directory: string): Promise<void> {
+  async mkdir(directory: string, access?: 'private'): Promise<void> {
     const parent = path.dirname(directory)
     try {
-      return await makeDirectory(directory)
+      return await makeDirectory(directory, access)
     } catch (error) {
       if (!isMissing(error) || parent === directory) throw storageFailure('create', directory, error)
     }
@@ -393,7 +394,7 @@ export class NodeFiles implements Files {
     // The caller cannot know which parents were missing. If another process has just made this one, that process may not
     // have synced its entry yet.
     await this.syncDirectory(path.dirname(parent))
-    await attempt('create', directory, makeDirectory(directory))
+    await attempt('create', directory, makeDirectory(directory, access))
   }
 
   unlink(file: string): Promise<void> {
@@ -555,9 +556,9 @@ export function removeEntries(directory: string, doomed: (name: string) => boole
 }
 
 /** Creates one directory, unless it exists. */
-async function makeDirectory(directory: string): Promise<void> {
+async function makeDirectory(directory: string, access?: 'private'): Promise<void> {
   try {
-    await fs.promises.mkdir(directory)
+    await fs.promises.mkdir(directory, access === 'private' ? privateMode(directory) : undefined)
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'EEXIST' && fs.statSync(directory).isDirectory()) return

@@ -116,8 +116,9 @@ export interface Files {
   stat(path: string): Promise<FileStat | null>
   /** Names in no particular order. */
   readdir(path: string): Promise<string[]>
-  /** Creates the directory and missing parents. No error if it exists. */
-  mkdir(path: string): Promise<void>
+  /** Creates the directory and missing parents. No error if it exists. `access` applies only to the directory itself,
+   *  and only if it is new: see private-directory.ts. */
+  mkdir(path: string, access?: 'private'): Promise<void>
   /** Removes a file. No error if it is missing. */
   unlink(path: string): Promise<void>
   /** Removes a directory with its content. No error if it is missing. */

@@ -93,8 +93,8 @@ export class ReservingFiles implements Files {
     this.#retrying(() => this.#files.rename(from, to), { mayTakeAll: true })
   }
 
-  mkdir(directory: string): Promise<void> {
-    return this.#spendingOn(directory, () => this.#files.mkdir(directory))
+  mkdir(directory: string, access?: 'private'): Promise<void> {
+    return this.#spendingOn(directory, () => this.#files.mkdir(directory, access))
   }
 
   async writeFileAtomically(file: string, bytes: Uint8Array, urgent?: boolean): Promise<void> {

@@ -1,11 +1,12 @@
 // What `moldau secure` does. All settings are changed and checked in memory before the first file is written. The
 // settings files are written last, so that they never name a certificate that does not exist.
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { WITHOUT_FILE } from '../../../broker/config/sources/sources.ts'
 import { SECURITY_FILE, securityText } from '../../../broker/startup/secured-directory.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { META_PROPERTIES, parseMetaProperties } from '../../../storage/catalog/directory/checkpoints.ts'
+import { makePrivateDirectory } from '../../../storage/files/private-directory.ts'
 import type { Login } from './client-settings.ts'
 import {
   hostsOf,
@@ -102,7 +103,7 @@ function markDirectory({ config }: NodeFile): void {
       ? parseMetaProperties(readFileSync(meta, 'utf8'), meta).nodeId === config.nodeId
       : isDefault
     if (!isOwn) return
-    mkdirSync(directory, { recursive: true })
+    makePrivateDirectory(directory)
     writeFileSync(join(directory, SECURITY_FILE), securityText(config))
   } catch {
     // The directory may belong to the broker's user. The broker then marks it at its first secured start.

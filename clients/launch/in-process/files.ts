@@ -71,7 +71,7 @@ export class Disk {
       readFile: path => later(() => real.readFile(path)),
       stat: path => later(() => real.stat(path)),
       readdir: path => later(() => real.readdir(path)),
-      mkdir: path => later(() => real.mkdir(path)),
+      mkdir: (path, access) => later(() => real.mkdir(path, access)),
       unlink: path => later(() => real.unlink(path)),
       removeDirectory: path => later(() => real.removeDirectory(path)),
       syncDirectory: path => later(() => real.syncDirectory(path)),

@@ -42,7 +42,7 @@ export async function prepareDirectory(config: BrokerConfig): Promise<void> {
     // This voter is late, or has lost its volume and would return under its old directory id. In a directory that
     // counts as used, it does not vote until it has the leader's records (broker/quorum/load-voters.ts).
     const files = new NodeFiles()
-    await files.mkdir(config.dataDirectory)
+    await files.mkdir(config.dataDirectory, 'private')
     await storeBrokerEpoch(files, config.dataDirectory, -1, false)
   }
   const origin = config.givenBy('moldau.initial.controllers') ?? 'controller.quorum.bootstrap.servers'

@@ -130,7 +130,7 @@ export async function formatAhead(
     const stat = await o.files.stat(directory)
     if (stat !== null && !stat.isDirectory)
       throw new DirectoryRefusal('ERR_STORAGE', directory, 'it is a file, not a directory')
-    await o.files.mkdir(directory)
+    await o.files.mkdir(directory, 'private')
     await (stat === null ? o.files.syncDirectory(path.dirname(directory)) : syncParentIfUnformatted(o.files, directory))
     const found = await readMeta(o.files, directory)
     if (found === null) await refuseForeignContent(o.files, directory, false)
@@ -162,6 +162,7 @@ async function lock(o: LogDirectoryOptions, directory: string): Promise<KeyStore
       throw new DirectoryRefusal('ERR_STORAGE', directory, 'it is a file, not a directory')
     const state = path.join(directory, o.isWithoutMetadata ? LOCK_DIRECTORY : STATE_DIRECTORY)
     if (o.files.sizeOf(state) !== null) await syncParentIfUnformatted(o.files, directory)
+    if (stat === null) await o.files.mkdir(directory, 'private')
     await o.files.mkdir(state)
     // The store is opened while the directory is still being synced. That is safe, because the store is only a cache.
     const named = stat === null ? o.files.syncDirectory(path.dirname(directory)) : null
