@@ -77,7 +77,7 @@ const program = new CommandWithUsage('moldau')
   .description('A Kafka-compatible partitioned log broker.')
   .version(VERSION)
   .exitOverride()
-  .configureOutput({ outputError: (line, write) => write(line.replace(/^error: /, 'moldau: ')) })
+  .configureOutput({ outputError: line => note(line.trimEnd().replace(/^error: /, 'moldau: ')) })
 
 program
   .command('start')

@@ -1,7 +1,7 @@
 // Writes commands that people copy into a shell, for messages and for the console. Runs in the browser too.
+import { hasControl } from '../protocol/control-characters.ts'
 
 const PLATFORM = (globalThis as { process?: { platform: string } }).process?.platform ?? 'browser'
-const INVISIBLE = /[\p{Cc}\u202a-\u202e\u2066-\u2069]/u
 
 /** Quotes a text for a shell if necessary. On Windows, double quotes are the only quotes that cmd.exe, PowerShell and
  *  Git Bash all understand. */
@@ -13,12 +13,12 @@ export function shellWord(text: string, platform: string = PLATFORM): string {
   // zsh replaces a word that begins with = by the path of a program.
   if (/^(?!=)[\w./:=,@+-]+$/.test(text)) return text
   // A terminal would act on a pasted control character, even between quotes.
-  if (INVISIBLE.test(text)) return `$'${Array.from(text, escaped).join('')}'`
+  if (hasControl(text)) return `$'${Array.from(text, escaped).join('')}'`
   return `'${text.replaceAll("'", "'\\''")}'`
 }
 
 function escaped(character: string): string {
-  if (!INVISIBLE.test(character)) return character.replace(/['\\]/, '\\$&')
+  if (!hasControl(character)) return character.replace(/['\\]/, '\\$&')
   return Array.from(new TextEncoder().encode(character), byte => `\\${byte.toString(8).padStart(3, '0')}`).join('')
 }
 

@@ -1,4 +1,5 @@
 // Writes metrics in Prometheus' text format, version 0.0.4.
+import { escapeControlsAsJson, hasControl } from '../../protocol/control-characters.ts'
 
 export const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8'
 
@@ -37,13 +38,24 @@ export function histogramLines(
   return [...lines, `${name}_sum${braced} ${totalMs / 1000}`, `${name}_count${braced} ${below}`]
 }
 
-/** Escapes the value of a label. Needed for values that clients choose, such as group ids. */
+const UNICODE_ESCAPE = /\\u[\da-f]{4}/g
+
+/** Escapes the value of a label. Needed for values that clients choose, such as group ids. The format has no escape for
+ *  most control characters, so the value gets the text `\u001b`. If it has such a text already, that backslash is
+ *  escaped likewise: two names must not share a series, and ACLs are checked against the result of `unescaped`. */
 export function escaped(value: string): string {
-  return value.replace(/[\\"\n]/g, each => (each === '\n' ? '\\n' : `\\${each}`))
+  const distinct = value.replace(UNICODE_ESCAPE, each => (decoded(each) === each ? each : `\\u005c${each.slice(1)}`))
+  return escapeControlsAsJson(distinct).replace(/[\\"\n]/g, each => (each === '\n' ? '\\n' : `\\${each}`))
 }
 
 export function unescaped(value: string): string {
-  return value.replace(/\\(.)/g, (_, each: string) => (each === 'n' ? '\n' : each))
+  return value.replace(/\\(.)/g, (_, each: string) => (each === 'n' ? '\n' : each)).replace(UNICODE_ESCAPE, decoded)
+}
+
+/** Keeps the sequences that `escaped` does not write, as in the name `SALES\u1234`. */
+function decoded(sequence: string): string {
+  const character = String.fromCharCode(Number.parseInt(sequence.slice(2), 16))
+  return character === '\\' || hasControl(character) ? character : sequence
 }
 
 /** The number of lines that `metricOf` yields at a time. */

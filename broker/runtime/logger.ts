@@ -2,6 +2,7 @@
 // as fields. Changes of state are logged, single requests are not. The lines are JSON, or shorter text on a terminal.
 // Only this file uses pino; all other files import the type `Logger` from here.
 import pino from 'pino'
+import { escapeControlsAsJson } from '../../protocol/control-characters.ts'
 import { isBug } from '../../protocol/failure.ts'
 
 export type Logger = pino.Logger
@@ -34,6 +35,7 @@ export function createLogger({ level, to, readable = false }: LogOptions): Logge
     level,
     onChild: child => family.add(new WeakRef(child as Logger)),
     base: null,
+    hooks: { streamWrite: escapeControlsAsJson },
     timestamp: pino.stdTimeFunctions.isoTime,
     formatters: { level: label => ({ level: label }) },
     serializers: { error: errorOnOneLine, err: errorOnOneLine }
@@ -59,7 +61,7 @@ export function readableLine(json: string): string {
   const words = [String(time).slice(11, 23), String(level).padEnd(5), String(msg ?? '')]
   for (const [name, value] of Object.entries(fields)) words.push(`${name}=${shown(value)}`)
   // Clients choose names, and a terminal would act on control characters in them.
-  const line = words.join(' ').replace(/\p{Cc}/gu, each => `\\u${each.charCodeAt(0).toString(16).padStart(4, '0')}`)
+  const line = escapeControlsAsJson(words.join(' ')).replaceAll('\n', '\\u000a')
   return `${line}\n`
 }
 

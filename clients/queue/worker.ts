@@ -1,6 +1,7 @@
 // One member of a share group, from its start to its stop. It passes jobs to a loop or a handler, and lets the sessions
 // fetch only while that loop or handler is ready for another job.
 import { type Clock, keepingAlive, systemClock, systemRandom } from '../../broker/runtime/clock.ts'
+import { escapeControls } from '../../protocol/control-characters.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { isDenied } from '../remote/denied.ts'
 import { Remote } from '../remote/remote.ts'
@@ -237,7 +238,7 @@ export class Worker {
 
   #warn(warning: Error): void {
     try {
-      if (this.#o.onWarning === undefined) process.stderr.write(`moldau: ${warning.message}\n`)
+      if (this.#o.onWarning === undefined) process.stderr.write(`moldau: ${escapeControls(warning.message)}\n`)
       else this.#o.onWarning(warning)
     } catch (error) {
       this.#fail(error as Error)

@@ -1,6 +1,7 @@
 // The formats in which `moldau consume` prints records: the value alone, a format that the user has typed, JSON lines,
 // or a short form with colours for terminals.
 import type pc from 'picocolors'
+import { escapeControls } from '../../protocol/control-characters.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { Decodings } from '../schemas/decoder.ts'
@@ -96,10 +97,7 @@ export function terminalFormat(colors: Colors, severalTopics: boolean): RecordFo
   }
 }
 
-/** Converts bytes to text. Control characters are replaced by visible text, because a terminal would execute them. */
+/** A line break is escaped too, because the text after it could pass for another record. */
 function visible(bytes: Buffer): string {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: these are the characters to replace.
-  return bytes.toString().replace(/[\u0000-\u0008\u000b-\u001f\u007f-\u009f]/g, character => {
-    return `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`
-  })
+  return escapeControls(bytes.toString().replaceAll('\n', '\\n'), '\t')
 }

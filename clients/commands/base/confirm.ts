@@ -2,7 +2,7 @@
 import { createInterface } from 'node:readline'
 import { Option } from 'commander'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { note } from './print.ts'
+import { note, printable } from './print.ts'
 
 export interface ConfirmFlags {
   readonly yes?: boolean
@@ -31,7 +31,7 @@ export async function confirm({ yes }: ConfirmFlags, prepare: () => Question | P
 
 /** The terminal stays in its line mode, in which Ctrl-C is a signal. The end of the input is an empty answer. */
 async function answerTo(prompt: string): Promise<string> {
-  process.stderr.write(prompt)
+  process.stderr.write(printable(prompt))
   const terminal = createInterface({ input: process.stdin, terminal: false })
   try {
     for await (const line of terminal) return line.trim()

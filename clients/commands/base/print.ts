@@ -2,12 +2,10 @@
 // error. Clients choose the names of groups, members and users, so nothing here lets a control character through.
 import { relative, resolve } from 'node:path'
 import pc from 'picocolors'
+import { escapeControls, escapeControlsAsJson as printableJson } from '../../../protocol/control-characters.ts'
 import { shellWord } from '../../shell-command.ts'
 
-export { shellWord }
-
-/** Control characters, and the marks that reverse the direction of the text after them. */
-const CONTROL = /[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu
+export { printableJson, shellWord }
 
 export function printLine(text: string): void {
   process.stdout.write(`${printableLines(text)}\n`)
@@ -60,22 +58,10 @@ export function pathText(path: string): string {
 
 /** Makes a text fit for one line. White space becomes a space, and other control characters are spelt out: `\x1b`. */
 export function printable(text: string): string {
-  return text.replace(CONTROL, character => {
-    if ('\t\n\r'.includes(character)) return ' '
-    return character < '\u0100' ? `\\x${hexOf(character, 2)}` : `\\u${hexOf(character, 4)}`
-  })
+  return escapeControls(text.replace(/[\t\n\r]/g, ' '))
 }
 
 /** Keeps line breaks, and the tabs at which programs split the output of Kafka's scripts. */
 function printableLines(text: string): string {
   return text.replace(/[^\t\n]+/g, printable)
-}
-
-/** JSON.stringify escapes only the control characters below the space. The result is the same JSON value. */
-export function printableJson(json: string): string {
-  return json.replace(CONTROL, character => (character === '\n' ? character : `\\u${hexOf(character, 4)}`))
-}
-
-function hexOf(character: string, digits: number): string {
-  return character.charCodeAt(0).toString(16).padStart(digits, '0')
 }

@@ -4,6 +4,7 @@
 import { ANSWER_MS } from '../../../broker/http/parent.ts'
 import { type Logger, readableLine } from '../../../broker/runtime/logger.ts'
 import type { Starting } from '../../../broker/start.ts'
+import { escapeControlsAsJson } from '../../../protocol/control-characters.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { freePort, freePorts, isFree } from '../processes/free-ports.ts'
 import { Greeting } from './greeting.ts'
@@ -108,5 +109,5 @@ function forward(line: string, node: number, logger: Logger): void {
     logger.warn({ node, line }, 'broker-process-output')
     return
   }
-  process.stderr.write(process.stderr.isTTY ? readableLine(json) : `${json}\n`)
+  process.stderr.write(process.stderr.isTTY ? readableLine(json) : `${escapeControlsAsJson(json)}\n`)
 }

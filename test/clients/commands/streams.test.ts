@@ -1,10 +1,13 @@
 // Output that fails, input as Windows saves it, and names that a terminal would act on.
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
+import fc from 'fast-check'
 import { test } from 'tap'
-import { readableLine } from '../../../broker/runtime/logger.ts'
+import { escaped, unescaped } from '../../../broker/metrics/exposition.ts'
+import { createLogger, readableLine } from '../../../broker/runtime/logger.ts'
 import { printableJson, tableText } from '../../../clients/commands/base/print.ts'
 import { commandLine } from '../../../clients/console/page/text/terminal.ts'
+import { parseFormat } from '../../../clients/records/record-format.ts'
 import { topicsOf } from '../../../clients/remote/topics.ts'
 import { shellWord } from '../../../clients/shell-command.ts'
 import { longOnly } from '../../form.ts'
@@ -25,6 +28,25 @@ test('tables, JSON and the readable log spell out control characters', async t =
   t.notMatch(json, ACTED_ON)
   t.strictSame(JSON.parse(json), [HOSTILE])
   t.match(readableLine(JSON.stringify({ group: 'a\u001bc' })), 'group=a\\u001bc\n')
+})
+
+test('both forms of the log, and a record on a terminal, have no control characters', async t => {
+  for (const readable of [true, false]) {
+    const lines: string[] = []
+    createLogger({ level: 'info', readable, to: { write: line => lines.push(line) } }).info({ group: HOSTILE }, 'event')
+    t.match(lines.join(), '\\u009b2J\\u202e')
+  }
+  const record = { offset: 0, timestamp: 0, key: null, value: Buffer.from('a\nb\u202e'), headers: [] }
+  t.equal(parseFormat('%v', true)('orders', 0, record).join(''), 'a\\nb\\u202e\n')
+})
+
+test('the label of a metric has no control characters, and identifies one name', async t => {
+  const unit = fc.constantFrom('\\', 'u001b', 'u005c', 'u000a', 'n', '"', '\n', '\u001b', '\u202e')
+  fc.assert(
+    fc.property(fc.string({ unit }), name => !ACTED_ON.test(escaped(name)) && unescaped(escaped(name)) === name),
+    { numRuns: 2000 }
+  )
+  t.equal(escaped('SALES\\u1234'), 'SALES\\\\u1234')
 })
 
 test('no command prints the escapes in the name of a group, or in a record on a terminal', longOnly, async t => {
