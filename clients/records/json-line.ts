@@ -1,11 +1,20 @@
 // Records as JSON lines, which keep every byte: `moldau consume -o json` writes them and `moldau produce --json` reads
 // them. A key or value that is valid UTF-8 becomes a string. Any other key or value becomes {"base64": "..."}. Headers
-// are a list, because a name may occur more than once. What a schema has decoded stands beside the bytes.
+// are a list, because a name may occur more than once. What a schema has decoded stands beside the bytes. Input may also
+// have any JSON as a key or value, and the forms of a kafkajs message.
 import { isUtf8 } from 'node:buffer'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { LogRecord, RecordHeader } from '../../protocol/records/records.ts'
 import { SchemaError } from '../../protocol/schema-formats/base/format.ts'
-import { type JsonObject, parseJson, printJson } from '../../protocol/schema-formats/base/json-tree.ts'
+import {
+  isArray,
+  isObject,
+  type Json,
+  JsonNumber,
+  type JsonObject,
+  parseJson,
+  printJson
+} from '../../protocol/schema-formats/base/json-tree.ts'
 import type { Side } from '../../protocol/schema-formats/base/wire.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import { type Decodings, SIDES } from '../schemas/decoder.ts'
@@ -23,6 +32,7 @@ export interface TypedRecord {
 }
 
 const FIELDS = ['topic', 'partition', 'offset', 'timestamp', 'key', 'value', 'headers']
+const HEADER_FORMS = '"headers" must be {"name": "..."}, or a list of {"key": "name", "value": "..."}'
 const DECODED = { key: 'decodedKey', value: 'decodedValue' } as const
 const ADDED_FIELDS = SIDES.flatMap(side => [DECODED[side], `${side}Schema`, `${side}Problem`])
 
@@ -66,17 +76,31 @@ export function parseJsonLine(line: Buffer, asJson: readonly Side[] = []): Typed
   const record = objectIn(line)
   for (const side of asJson) record[side] = jsonTextOf(line, record, side)
   const unknown = Object.keys(record).find(name => !FIELDS.includes(name) && !ADDED_FIELDS.includes(name))
-  if (unknown !== undefined) throw invalid(`unknown field ${JSON.stringify(unknown)}; there are ${FIELDS.join(', ')}`)
+  if (unknown !== undefined)
+    throw invalid(
+      `unknown field ${JSON.stringify(unknown)}; there are ${FIELDS.join(', ')} (--values stores the whole object)`
+    )
   if (record.value === undefined) throw invalid('the field "value" is missing; write null for a record without a value')
   const { topic = null } = record
   if (topic !== null && typeof topic !== 'string') throw invalid('"topic" must be a text')
+  // JSON.parse is faster, but rounds large numbers and reorders numeric names.
+  let tree: JsonObject | undefined
+  const exact = (name: string): Json => {
+    tree ??= treeOf(line)
+    return tree.get(name) ?? null
+  }
+  const side = (name: Side): Buffer | null => {
+    const given = record[name] ?? null
+    return isBytes(given) ? bytesOf(given, name) : Buffer.from(printJson(exact(name)))
+  }
+  const headers = record.headers ?? []
   return {
     topic,
     partition: numberOf(record.partition, 'partition', 0),
     timestamp: numberOf(record.timestamp, 'timestamp', Number.MIN_SAFE_INTEGER),
-    key: bytesOf(record.key ?? null, 'key'),
-    value: bytesOf(record.value, 'value'),
-    headers: headersOf(record.headers ?? [])
+    key: side('key'),
+    value: side('value'),
+    headers: Array.isArray(headers) ? listedHeaders(headers) : namedHeaders(exact('headers'))
   }
 }
 
@@ -88,9 +112,12 @@ function jsonTextOf(line: Buffer, record: Record<string, unknown>, side: Side): 
   if (name === side && Object.keys(given as object).join() === 'base64') {
     throw invalid(`"${side}" is bytes, but a schema needs JSON; 'moldau consume --decode -o json' writes both`)
   }
+  return printJson(treeOf(line).get(name) ?? null)
+}
+
+function treeOf(line: Buffer): JsonObject {
   try {
-    // JSON.parse has rounded the large numbers.
-    return printJson((parseJson(line.toString()) as JsonObject).get(name) ?? null)
+    return parseJson(line.toString()) as JsonObject
   } catch (error) {
     throw error instanceof SchemaError ? invalid(error.message) : error
   }
@@ -113,13 +140,28 @@ function objectIn(line: Buffer): Record<string, unknown> {
 
 function numberOf(value: unknown, name: string, least: number): Offset | null {
   if (value === undefined || value === null) return null
-  if (Number.isSafeInteger(value) && (value as number) >= least) return value as number
+  // kafkajs writes a timestamp as a string.
+  const number = typeof value === 'string' && /^-?\d+$/.test(value) ? Number(value) : value
+  if (Number.isSafeInteger(number) && (number as number) >= least) return number as number
   throw invalid(`"${name}" must be a whole number`)
+}
+
+function isBytes(value: unknown): boolean {
+  if (value === null || typeof value === 'string') return true
+  return Object.keys(value as object).join() === 'base64' || isBufferJson(value)
+}
+
+/** What JSON.stringify makes of a Buffer. */
+function isBufferJson(value: unknown): value is { data: number[] } {
+  const { type, data } = value as Record<string, unknown>
+  if (type !== 'Buffer' || Object.keys(value as object).length !== 2) return false
+  return Array.isArray(data) && data.every(each => Number.isInteger(each) && each >= 0 && each <= 0xff)
 }
 
 function bytesOf(value: unknown, name: string): Buffer | null {
   if (value === null) return null
   if (typeof value === 'string') return Buffer.from(value)
+  if (isBufferJson(value)) return Buffer.from(value.data)
   const encoded = (value as { base64?: unknown } | undefined)?.base64
   if (typeof encoded === 'string' && Object.keys(value as object).length === 1) {
     const bytes = Buffer.from(encoded, 'base64')
@@ -127,19 +169,31 @@ function bytesOf(value: unknown, name: string): Buffer | null {
     if (bytes.toString('base64') === encoded) return bytes
     throw invalid(`"${name}" is not valid base64`)
   }
-  throw invalid(`"${name}" must be a text, null, or {"base64": "..."}; write JSON inside a record as a text`)
+  throw invalid(`"${name}" must be a text, null, or {"base64": "..."}`)
 }
 
-function headersOf(headers: unknown): readonly RecordHeader[] {
-  const form = '"headers" must be a list of {"key": "name", "value": "..."}'
-  if (!Array.isArray(headers)) throw invalid(form)
+/** The form of kafkajs, in which a list repeats a name. */
+function namedHeaders(headers: Json): readonly RecordHeader[] {
+  if (!isObject(headers)) throw invalid(HEADER_FORMS)
+  if (headers.size === 2 && headers.has('key') && headers.has('value'))
+    throw invalid('"headers" could be one header or two; write a list of {"key": "name", "value": "..."}')
+  return [...headers].flatMap(([key, values]) =>
+    (isArray(values) ? values : [values]).map(each => {
+      const text = printJson(each)
+      const isText = each instanceof JsonNumber || typeof each === 'boolean'
+      return { key, value: bytesOf(isText ? text : JSON.parse(text), `header ${key}`) }
+    })
+  )
+}
+
+function listedHeaders(headers: readonly unknown[]): readonly RecordHeader[] {
   return headers.map(each => {
     const { key, value, ...others } = (each ?? {}) as Record<string, unknown>
-    if (typeof key !== 'string' || value === undefined || Object.keys(others).length > 0) throw invalid(form)
+    if (typeof key !== 'string' || value === undefined || Object.keys(others).length > 0) throw invalid(HEADER_FORMS)
     return { key, value: bytesOf(value, `header ${key}`) }
   })
 }
 
-function invalid(why: string): MoldauError {
+export function invalid(why: string): MoldauError {
   return new MoldauError('ERR_INVALID_RECORD', why)
 }

@@ -6,6 +6,7 @@ import { withoutByteOrderMark } from './text-input.ts'
 
 const LF = 0x0a
 const CR = 0x0d
+const [SPACE, TAB] = Buffer.from(' \t')
 /** The default of socket.request.max.bytes. A longer line is refused, because brokers with this default would not
  *  accept it. */
 const MAX_LINE_BYTES = 104_857_600
@@ -48,6 +49,10 @@ export async function* linesOf(
     signal.removeEventListener('abort', stop)
   }
   if (bytes > 0 && !signal.aborted) yield [withoutCr(Buffer.concat(parts))]
+}
+
+export function isBlank(line: Buffer): boolean {
+  return line.every(byte => byte === SPACE || byte === TAB)
 }
 
 function withoutCr(line: Buffer): Buffer {

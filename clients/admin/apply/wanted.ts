@@ -2,6 +2,7 @@
 import { type Static, type TProperties, type TSchema, Type } from 'typebox'
 import { Value } from 'typebox/value'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { parseJson, printJson } from '../../../protocol/schema-formats/base/json-tree.ts'
 import { collisionKey, topicNameRefusal } from '../../../protocol/topic-names.ts'
 
 const closed = <T extends TProperties>(fields: T) => Type.Object(fields, { additionalProperties: false })
@@ -52,9 +53,9 @@ export function parseWanted(text: string, path: string): Wanted {
   }
   let wanted: unknown
   try {
-    wanted = JSON.parse(text)
+    wanted = JSON.parse(printJson(parseJson(text, { allowsComments: true })))
   } catch (error) {
-    fail(`it is not JSON: ${syntaxProblem(text, error as Error)}`)
+    fail(`it is not JSON: ${syntaxProblem(error as Error)}; // comments are allowed, but # and trailing commas are not`)
   }
   if (!Value.Check(WANTED, wanted)) {
     const { instancePath, message, params } = Value.Errors(WANTED, wanted).at(-1)!
@@ -77,9 +78,7 @@ export function parseWanted(text: string, path: string): Wanted {
   return wanted
 }
 
-/** The parser's message quotes the text, which may contain a password, or be a password file named by mistake. */
-function syntaxProblem(text: string, error: Error): string {
-  if (!text.trimStart().startsWith('{')) return "it must begin with '{', and cannot have comments"
-  if (/password\W?\s*[:=]/i.test(text)) return 'the place is not shown, because it may contain a password'
-  return error.message.replace(/\s+/g, ' ')
+/** Omits the character that the parser quotes, because a password file may have been named by mistake. */
+function syntaxProblem({ message }: Error): string {
+  return message.replace(/, but found .*/s, '')
 }

@@ -1,6 +1,8 @@
 // moldau produce: writes records from standard input or a file, and prints how many the cluster has acknowledged.
 
 import { fstatSync } from 'node:fs'
+import { Readable } from 'node:stream'
+import { setImmediate } from 'node:timers/promises'
 import type { ReadStream } from 'node:tty'
 import { type Command, Option } from 'commander'
 import { decodeText } from '../../../broker/config/sources/file-text.ts'
@@ -8,51 +10,50 @@ import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { CODECS, type Codec } from '../../../protocol/records/batch.ts'
 import type { RecordHeader } from '../../../protocol/records/records.ts'
 import { readInputFile } from '../../input-file.ts'
-import { parseJsonLine } from '../../records/json-line.ts'
-import { linesOf } from '../../records/lines.ts'
+import type { Document } from '../../records/document.ts'
+import { parseJsonLine, type TypedRecord } from '../../records/json-line.ts'
+import { isBlank } from '../../records/lines.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { checkWritable, partitionOf, topicsOf } from '../../remote/topics.ts'
 import { type OutgoingRecord, RecordWriter, RefusedRecord } from '../../remote/writer.ts'
 import { commandText } from '../../shell-command.ts'
 import { withConnection, withRemote } from '../base/connection-flags.ts'
 import { interrupts } from '../base/interrupt.ts'
-import { note } from '../base/print.ts'
+import { hint, note } from '../base/print.ts'
 import { Progress, progressText, recordsText } from '../base/progress.ts'
 import { parsed, parsedList } from '../base/record-flags.ts'
-import {
-  copiedIdWarning,
-  type EncodeRecord,
-  encodedSides,
-  recordEncoder,
-  type SchemaFlags,
-  withSchemaFlags
-} from './produce-schemas.ts'
+import { checkDocumentFlags, type InputFlags, type Lines, openInput, withDocumentFlags } from './produce-input.ts'
+import { copiedIdWarning, type EncodeRecord, encodedSides, recordEncoder, withSchemaFlags } from './produce-schemas.ts'
 
-interface Flags extends SchemaFlags {
+interface Flags extends InputFlags {
   readonly key?: string
   readonly keySeparator?: string
   readonly header?: readonly RecordHeader[]
   readonly partition?: number
-  readonly json?: boolean
   readonly samePartitions?: boolean
-  readonly file?: string
   readonly compression: Codec
 }
 
-type LineParser = (line: Buffer) => OutgoingRecord
+/** Returns null for a line that is skipped. */
+type LineParser = (line: Buffer) => OutgoingRecord | null
+type Complete = (record: TypedRecord) => OutgoingRecord
 
 /** In a Windows console, Node.js knows no key that ends the input. */
 const FINISH_KEY = process.platform === 'win32' ? 'Ctrl-C' : 'Ctrl-D'
 
 const TYPED_LINES = 100
 
-const [SPACE, TAB] = Buffer.from(' \t')
+/** Signals are handled only between turns of the event loop. */
+const ENTRIES_PER_TURN = 1000
 
 const HELP = `
 Each line of standard input is the value of a record. With --key-separator ':' a
 line is KEY:VALUE. With --json it is an object, as 'moldau consume -o json' writes
 it; binary data is {"base64": "..."}:
-  {"key": "customer-1", "value": "...", "headers": [{"key": "a", "value": "b"}]}
+  {"key": "customer-1", "value": {"total": 12.5}, "headers": {"source": "shop"}}
+
+--json also reads an array of such records, or of plain values. An array and CSV
+are checked completely before the first record is written.
 
 With --schema each value is JSON, and is written as Avro, Protobuf or JSON with
 the id of its schema. A schema from a file is registered as TOPIC-value first.
@@ -60,6 +61,7 @@ the id of its schema. A schema from a file is registered as TOPIC-value first.
 Examples:
   echo hello | moldau produce greetings
   moldau produce orders --key-separator ':' < orders.txt
+  moldau produce orders --csv --key-field customer --file orders.csv
   moldau produce documents --file invoice.pdf -k invoice-17
   echo '{"id": 7, "total": 12.5}' | moldau produce orders --schema order.avsc`
 
@@ -78,15 +80,21 @@ export function define(command: Command): void {
       'write to this partition (default: chosen by the key, as Kafka does)',
       parsed('--partition', parsePartition)
     )
-    .addOption(new Option('--json', 'lines are JSON objects').conflicts(['key', 'keySeparator', 'header', 'file']))
+    .addOption(new Option('--json', 'read JSON lines or a JSON array').conflicts(['key', 'keySeparator', 'header']))
     .option('--same-partitions', 'with --json: write to the partition given in each line')
-    .addOption(new Option('--file <FILE>', 'write this file as one record').conflicts('keySeparator'))
+    .addOption(
+      new Option(
+        '--file <FILE>',
+        'write this file as one record; with --csv or --json, read records from it'
+      ).conflicts('keySeparator')
+    )
     .addOption(
       new Option('--compression <CODEC>', 'the compression codec for record batches').choices(CODECS).default('none')
     )
-  withSchemaFlags(command)
+  withSchemaFlags(withDocumentFlags(command))
     .addHelpText('after', HELP)
     .action((topic: string | undefined, flags: Flags) => {
+      checkDocumentFlags(flags)
       if (flags.samePartitions && !flags.json) command.error('error: --same-partitions needs --json')
       if (topic === undefined && (!flags.samePartitions || encodedSides(flags).length > 0))
         command.error("error: missing required argument 'TOPIC'; write moldau produce TOPIC")
@@ -113,8 +121,10 @@ async function produce(topic: string | null, flags: Flags): Promise<void> {
     const hasSchema = topic !== null && encodedSides(flags).length > 0
     const encode: EncodeRecord = hasSchema ? await recordEncoder(remote, topic, flags) : record => record
     const writer = await RecordWriter.open(remote, { compression: flags.compression })
-    if (file === null) await writeLines(writer, parserFor(topic, flags), encode, flags, interrupt.signal)
-    else {
+    if (file === null || flags.csv || flags.json) {
+      const stream = file === null ? process.stdin : Readable.from([file])
+      await writeInput(writer, stream, topic, encode, flags, interrupt.signal)
+    } else {
       const value = flags.schema === undefined ? file : Buffer.from(decodeText(file, `--file ${flags.file}`).text)
       await writer.write(encode({ topic: topic as string, ...sameForAll(flags), value }))
       await writer.flush()
@@ -130,21 +140,80 @@ async function checkTopic(remote: Remote, name: string, partition: number | unde
   checkWritable(name)
   const [topic] = await topicsOf(remote, [name]).catch(error => {
     if (!isFailure(error, 'ERR_UNKNOWN_NAME')) throw error
-    const hint = `to create it: ${commandText(['topic', 'create'], [name])}`
-    throw new MoldauError('ERR_UNKNOWN_NAME', `${error.message} (${hint})`, { cause: error })
+    const advice = `to create it: ${commandText(['topic', 'create'], [name])}`
+    throw new MoldauError('ERR_UNKNOWN_NAME', `${error.message} (${advice})`, { cause: error })
   })
   if (topic !== undefined && partition !== undefined) partitionOf(topic, partition)
 }
 
-async function writeLines(
+async function writeInput(
   writer: RecordWriter,
-  parse: LineParser,
+  stream: Readable,
+  topic: string | null,
   encode: EncodeRecord,
   flags: Flags,
   signal: AbortSignal
 ): Promise<void> {
+  if (flags.file === undefined && process.stdin.isTTY && process.stderr.isTTY)
+    note(`type one record per line; press ${FINISH_KEY} to finish`)
+  if (flags.keySeparator === ',' || flags.keySeparator === ';')
+    hint('a header and quotes are stored as they are; for CSV, use --csv --key-field NAME')
+  const input = await openInput(stream, flags, signal).catch(error => {
+    if (signal.aborted) return null
+    throw located(error, null, writer)
+  })
+  if (input === null) return
+  if (!('entries' in input)) return await writeLines(writer, input, parserFor(topic, flags), encode, flags)
+  const complete = completer(topic, flags)
+  await writeDocument(writer, input, record => encode(complete(record)), signal)
+}
+
+/** Converts every entry twice, because the records would take several times the memory of the text. */
+async function writeDocument(
+  writer: RecordWriter,
+  document: Document,
+  complete: Complete,
+  signal: AbortSignal
+): Promise<void> {
+  const progress = new Progress(seconds => progressText(writer.acknowledged, null, seconds))
+  let current: number | null = null
+  try {
+    for (const pass of ['check', 'write']) {
+      for await (const { number, parse } of document.entries()) {
+        if (number % ENTRIES_PER_TURN === 0) await setImmediate()
+        if (signal.aborted) break
+        current = number
+        const record = complete(parse())
+        if (pass === 'write') await writer.write({ ...record, origin: number })
+        current = null
+      }
+      if (signal.aborted) break
+    }
+    await writer.flush()
+  } catch (error) {
+    await writer.flush().catch(() => {})
+    const at = error instanceof RefusedRecord ? (error.origin ?? current) : current
+    throw located(error, at === null ? null : `${document.unit} ${at}`, writer)
+  } finally {
+    progress.stop()
+  }
+}
+
+/** Adds the place in the input to a failure, and how much was written. */
+function located(error: unknown, place: string | null, { acknowledged }: RecordWriter): unknown {
+  if (!isFailure(error)) return error
+  const message = `${error.message}; ${recordsText(acknowledged)} acknowledged`
+  return new MoldauError(error.code, place === null ? message : `${place}: ${message}`, { cause: error })
+}
+
+async function writeLines(
+  writer: RecordWriter,
+  chunks: Lines,
+  parse: LineParser,
+  encode: EncodeRecord,
+  flags: Flags
+): Promise<void> {
   const input = process.stdin as ReadStream & { readonly bytesRead: number }
-  if (input.isTTY && process.stderr.isTTY) note(`type one record per line; press ${FINISH_KEY} to finish`)
   const isJson = flags.json === true || flags.schema !== undefined
   const size = sizeOfInput()
   let number = 0
@@ -158,11 +227,13 @@ async function writeLines(
     input.isTTY || (size === null && number < TYPED_LINES) ? null : text(seconds)
   )
   try {
-    for await (const lines of linesOf(input, signal)) {
+    for await (const lines of chunks) {
       for (const line of lines) {
         number++
-        if (isJson && line.every(byte => byte === SPACE || byte === TAB)) continue
-        await writer.write({ ...encode(parse(line)), origin: number })
+        if (number === 1 && line.length === 1 && line.toString() === '[')
+          note('moldau: warning: each line is a record; for a JSON array, use --json')
+        const record = isJson && isBlank(line) ? null : parse(line)
+        if (record !== null) await writer.write({ ...encode(record), origin: number })
       }
     }
     await writer.flush()
@@ -170,10 +241,8 @@ async function writeLines(
     // After an invalid line, `flush` still writes the records of the preceding lines. After a refused record, `flush`
     // waits for the requests in flight.
     await writer.flush().catch(() => {})
-    if (!isFailure(error)) throw error
     const at = error instanceof RefusedRecord ? (error.origin ?? number) : Math.max(1, number)
-    const message = `line ${at}: ${error.message}; ${recordsText(writer.acknowledged)} acknowledged`
-    throw new MoldauError(error.code, message, { cause: error })
+    throw located(error, `line ${at}`, writer)
   } finally {
     progress.stop()
   }
@@ -194,23 +263,31 @@ function sameForAll({ key, header = [], partition }: Flags): Omit<OutgoingRecord
 }
 
 function parserFor(topic: string | null, flags: Flags): LineParser {
-  if (flags.json) return jsonParser(topic, flags)
+  if (flags.json) {
+    const asJson = encodedSides(flags)
+    const complete = completer(topic, flags)
+    return line => complete(parseJsonLine(line, asJson))
+  }
   const same = { topic: topic as string, ...sameForAll(flags) }
   if (flags.keySeparator === undefined) return value => ({ ...same, value })
   const separator = Buffer.from(flags.keySeparator.replaceAll('\\t', '\t'))
   return line => {
     const at = line.indexOf(separator)
+    if (at < 0 && isBlank(line)) return null
     if (at < 0) throw new MoldauError('ERR_INVALID_RECORD', `it has no '${flags.keySeparator}' after the key`)
     return { ...same, key: line.subarray(0, at), value: line.subarray(at + separator.length) }
   }
 }
 
-function jsonParser(topic: string | null, flags: Flags): LineParser {
+/** Returns a function that adds what the command line says to a record of the input. */
+function completer(topic: string | null, flags: Flags): Complete {
+  if (flags.csv) {
+    const same = { topic: topic as string, ...sameForAll(flags) }
+    return ({ key, value }) => ({ ...same, key: key ?? same.key, value })
+  }
   const { samePartitions, partition: fixed } = flags
-  const asJson = encodedSides(flags)
   const warnOfId = copiedIdWarning(flags)
-  return line => {
-    const { topic: named, partition, ...record } = parseJsonLine(line, asJson)
+  return ({ topic: named, partition, ...record }) => {
     const target = topic ?? named
     if (target === null)
       throw new MoldauError('ERR_INVALID_RECORD', 'the line names no topic, and the command was called without TOPIC')

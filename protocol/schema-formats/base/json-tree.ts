@@ -32,6 +32,11 @@ export function parseJson(text: string, { allowsComments = false } = {}): Json {
   return new Parser(text, allowsComments).whole()
 }
 
+/** Parses the elements of an array one at a time, or else the values that follow each other in the text. */
+export function jsonItems(text: string): Iterable<Json> {
+  return new Parser(text, false).items()
+}
+
 /** Without blanks. */
 export function printJson(value: Json): string {
   if (value instanceof JsonNumber) return value.text
@@ -56,6 +61,17 @@ class Parser {
     const value = this.#value(0)
     if (this.#peek() !== undefined) this.#expected('the end')
     return value
+  }
+
+  *items(): Generator<Json> {
+    if (!this.#takes('[')) {
+      while (this.#peek() !== undefined) yield this.#value(0)
+    } else if (!this.#takes(']')) {
+      do yield this.#value(1)
+      while (this.#takes(','))
+      if (!this.#takes(']')) this.#expected("',' or ']'")
+    }
+    if (this.#peek() !== undefined) this.#expected('the end')
   }
 
   #value(depth: number): Json {

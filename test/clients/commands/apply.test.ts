@@ -160,3 +160,8 @@ test('a wrong file is refused with the place of the mistake', async t => {
   refuses('{"topics": [{"name": "a", "partitions": 0}]}', /^f: \/topics\/0\/partitions /)
   refuses('{"topics": [{"name": "a"}, {"name": "a"}]}', /^f: a is listed twice$/)
 })
+
+test('a file can have comments', async t => {
+  const text = '// Users\r\n{"users": [/* one */ {"name": "a", "passwordFile": "//host/*a*/"}]} // end'
+  t.strictSame(parseWanted(text, 'f'), { users: [{ name: 'a', passwordFile: '//host/*a*/' }] })
+})

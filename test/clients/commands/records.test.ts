@@ -99,6 +99,16 @@ test('moldau produce reads records from lines, with keys and headers, or from a 
   t.strictSame(consumer.outBytes, Buffer.concat([content, Buffer.from('\n')]))
 })
 
+test('moldau produce writes nothing of an invalid document, and skips blank lines between keyed records', async t => {
+  const { broker } = await brokerWith(t, { orders: 1 })
+  const csv = ['produce', 'orders', '--csv', '--key-field', 'id', '-H', 'h=1']
+  shows(t, await run(broker, csv, 'id;item\n1;tea\n2\n'), { code: 1, err: /^moldau: row 3: .*; 0 records ack/ })
+  shows(t, await run(broker, csv, 'id;item\n3;tea\n'), { code: 0 })
+  shows(t, await run(broker, ['produce', 'orders', '--key-separator', '\\t'], 'a\tb\n\t\n\n'), { code: 0 })
+  const { out } = await run(broker, ['consume', 'orders', '--exit', '--format', '%k|%v|%h'])
+  t.equal(out, '3|{"id":"3","item":"tea"}|h=1\na|b|\n||\n')
+})
+
 test('moldau consume selects records by offset, time, partition, number and filter', async t => {
   const { broker, remote } = await brokerWith(t, { orders: 2 })
   const writer = await RecordWriter.open(remote)
@@ -158,6 +168,7 @@ test('moldau produce and consume print one line and exit with an error code for 
     ['consume orders --exit --from 20261218', 0, /^moldau: the offset 20261218 is beyond the end, 0; a time is .*\n$/],
     ['produce orders --file nowhere', 2, /^moldau: --file nowhere: there is no such file\n$/],
     ['produce orders --file .', 2, /^moldau: --file \.: it is a directory\n$/],
+    ['produce orders --compression \u001bc', 2, /^moldau: .*'\\x1bc' is invalid.*\n$/],
     ['produce orders --compression rar', 2, /^moldau: .*rar.*Allowed choices are none, gzip.*\n$/]
   ]
   const ended = await Promise.all(cases.map(([args]) => run(broker, args.split(' '))))
@@ -166,7 +177,7 @@ test('moldau produce and consume print one line and exit with an error code for 
     ['{"value":"1"}\n{', /^moldau: line 2: no valid JSON \(.*\); 1 record acknowledged\n$/],
     ['\n{"key":"1"}', /^moldau: line 2: the field "value" is missing.*; 0 records acknowledged\n$/],
     ['{"payload":"1"}', /^moldau: line 1: unknown field "payload"; there are topic, .*\n$/],
-    ['{"value":{"a":1}}', /^moldau: line 1: "value" must be a text, null, or .*\n$/],
+    ['{"value":{"base64":1}}', /^moldau: line 1: "value" must be a text, null, or .*\n$/],
     ['{"value":{"base64":"?"}}', /^moldau: line 1: "value" is not valid base64.*\n$/]
   ]
   for (const [input, err] of lines)

@@ -40,6 +40,7 @@ export const SCENES: Readonly<Record<string, Scene>> = {
     async prepare(terminal) {
       await startBroker(terminal)
       terminal.write('orders.txt', ['customer-1:tea'])
+      terminal.write('orders.csv', ['customer,item', 'customer-1,tea'])
       terminal.write('invoice.pdf', ['%PDF'])
     },
     before: {

@@ -1,0 +1,84 @@
+// CSV and JSON as `moldau produce` reads them.
+import assert from 'node:assert/strict'
+import { Readable } from 'node:stream'
+import { test } from 'tap'
+import { type InputFlags, openInput } from '../../../clients/commands/records/produce-input.ts'
+import { parseJsonLine } from '../../../clients/records/json-line.ts'
+
+/** Each record as `KEY VALUE`. */
+async function read(text: string | Buffer, flags: Partial<InputFlags>): Promise<string[]> {
+  const input = await openInput(Readable.from([Buffer.from(text)]), flags as InputFlags, new AbortController().signal)
+  assert('entries' in input)
+  const records: string[] = []
+  for await (const entry of input.entries()) {
+    const { key, value } = entry.parse()
+    records.push(`${key} ${value}`)
+  }
+  return records
+}
+
+const csv = (text: string | Buffer, flags: Partial<InputFlags> = {}) => read(text, { csv: true, ...flags })
+const json = (text: string, flags: Partial<InputFlags> = {}) => read(text, { json: true, ...flags })
+
+test('the usual forms of CSV give the same record', async t => {
+  for (const text of [
+    'id,total\n007,"1,5"',
+    '\uFEFFid;total\r\n007;1,5\r\n;\r\n\r\n',
+    '\n"id"|"total"\r"007"|"1,5"\r',
+    'sep=;\nid;total;\n007;1,5;\n',
+    'id, total\n007, "1,5"\n',
+    Buffer.from('\uFEFFid\ttotal\n007\t1,5\n', 'utf16le')
+  ])
+    t.strictSame(await csv(text, { keyField: 'id' }), ['007 {"id":"007","total":"1,5"}'])
+})
+
+test('cells keep their text, unless their column is declared as JSON', async t => {
+  t.strictSame(await csv('a,__proto__\n"x\r\n""y""", z'), ['null {"a":"x\\r\\n\\"y\\"","__proto__":" z"}'])
+  t.strictSame(await csv('a,b;c\nx;y'), ['null {"a,b":"x","c":"y"}'])
+  t.strictSame(await csv('Sales\nid,2026\nx,y', { headerRow: 2 }), ['null {"id":"x","2026":"y"}'])
+  t.strictSame(await csv('a,b,c\n9007199254740993,TRUE,', { jsonColumns: ['a', 'b', 'c'] }), [
+    'null {"a":9007199254740993,"b":true,"c":null}'
+  ])
+})
+
+test('ambiguous CSV is refused with the cause', async t => {
+  await t.rejects(csv('a,b;c\n1,2;3'), /could be "," or ";"/)
+  await t.rejects(csv('1,tea\n2,cake'), /seems to be data/)
+  await t.rejects(csv('Sales\na;b\n1;2'), /--header-row/)
+  await t.rejects(csv('Sales;\na;b\n1;2'), /column 2 has no name/)
+  await t.rejects(csv('a,a\n1,2'), /two columns/)
+  await t.rejects(csv('a,b\n1,2\na,b'), /repeats the header/)
+  await t.rejects(csv('a,b\n1'), /cells is 1/)
+  await t.rejects(csv('a,b\n\n1,"2\n3,4'), /^row 3: a quote is not closed/)
+  await t.rejects(csv('a,b\n,2', { keyField: 'a' }), /no "a" for the key/)
+  await t.rejects(csv('a,b\n1,2', { keyField: 'c' }), /no column "c"/)
+  await t.rejects(csv('a;b\n1,5;2', { jsonColumns: ['a'] }), /not JSON/)
+  await t.rejects(csv(Buffer.from('a\nKöln', 'latin1')), /not UTF-8/)
+})
+
+test('JSON holds records or values, whose numbers keep their digits', async t => {
+  const value = '{"id":9007199254740993,"2":1.50}'
+  t.strictSame(await json(`\n[\n{"key": 7, "value": ${value}}\n]\n\n`), [`7 ${value}`])
+  t.strictSame(await json(`{\n"value": ${value}\n}\n{\n"value": "b"}`), [`null ${value}`, 'null b'])
+  t.strictSame(await json(`[${value}, "b"]`), [`null ${value}`, 'null b'])
+  t.strictSame(await json(value, { keyField: 'id' }), [`9007199254740993 ${value}`])
+  t.strictSame(await json('[{"value":1}]', { values: true }), ['null {"value":1}'])
+  t.strictSame(await json('[]'), [])
+  await t.rejects(json('[{"id":1,"value":2}]'), /--values/)
+  await t.rejects(json('[{"key":"a","vaule":2}]'), /unknown field "vaule"/)
+  await t.rejects(json('[null]'), /it is null/)
+  await t.rejects(json('[1]\n[2]'), /line 2, column 1: expected the end/)
+})
+
+test('a message of kafkajs is a record', async t => {
+  const parse = (message: object) => parseJsonLine(Buffer.from(JSON.stringify(message)))
+  const value = Buffer.from([255])
+  const record = parse({ value, timestamp: '17', headers: { a: ['x', value], b: 2 } })
+  t.strictSame([record.value, record.timestamp], [value, 17])
+  t.strictSame(record.headers, [
+    { key: 'a', value: Buffer.from('x') },
+    { key: 'a', value },
+    { key: 'b', value: Buffer.from('2') }
+  ])
+  t.throws(() => parse({ value, headers: { key: 'a', value: 'b' } }), /one header or two/)
+})
