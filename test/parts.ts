@@ -154,7 +154,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
   {
     name: 'operations',
     about: 'commands, rolling upgrades, object stores, the package and the manual',
-    tools: ['clients', 'java', 'compilers', 's3'],
+    tools: ['clients', 'java', 'compilers', 's3', 'postgres'],
     budget: 810,
     ci: ['commands', 'installed', 'upgrade'],
     full: ['alerts', 'manual', 'mirror-upgrade', 'securing', 'test-kit', 'tiering'],

@@ -29,7 +29,9 @@ ${PARTS.map(({ name, sets, about }) => `    ${name.padEnd(27)} ${sets.join(' ').
 
 const FAILURE_LINES = 150
 const TOOLS = join(cache, 'tools')
-const TOOL_PATHS = ['cluster/bin', 's3/bin', 'prometheus/usr/bin', 'hadolint/bin'].map(path => join(TOOLS, path))
+const TOOL_PATHS = ['cluster/bin', 's3/bin', 'prometheus/usr/bin', 'hadolint/bin', 'postgres/programs'].map(path =>
+  join(TOOLS, path)
+)
 
 interface Options {
   /** Null if parts were chosen by name. */

@@ -70,7 +70,7 @@ export const schemaClients = {
 /** What the guides tell their readers to install. Version 2 of Platformatic's client needs Node.js 22. */
 const GUIDE_PACKAGES =
   '@nestjs/common@12.7.2 @nestjs/core@12.7.0 @nestjs/microservices@12.6.3 kafkajs@2.2.4 reflect-metadata@0.2.2' +
-  ' rxjs@7.8.2 @platformatic/kafka@1.35.0'
+  ' rxjs@7.8.2 @platformatic/kafka@1.35.0 pg@8.23.1'
 export const guidePackages = join(
   cache,
   `guides-${createHash('sha256').update(GUIDE_PACKAGES).digest('hex').slice(0, 12)}`

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import { cache, confluentBinding, guidePackages, schemaClients, testRunners } from '../frame/cache.ts'
 import { blocksOf, CLONE } from './blocks.ts'
+import { REBUILD } from './rebuild.ts'
 import { type Scene, startBroker, withBilling } from './stage.ts'
 import type { Terminal } from './terminal.ts'
 
@@ -46,6 +47,7 @@ export const BUILDING: Readonly<Record<string, Scene>> = {
   },
   'docs/building/deploy.md': INSTALLED,
   'docs/building/replay.md': { prepare: withBilling, after: replayOtherTopics },
+  'docs/building/rebuild.md': REBUILD,
   'docs/building/queues.md': INSTALLED,
   'docs/building/schemas.md': {
     needs: schemaClients.npm,

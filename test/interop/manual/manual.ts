@@ -28,7 +28,12 @@ export const manual: Suite = {
     writeFileSync(hosts, `${HOSTS.join('\n')}\n`)
     const inside = (...words: string[]) => run('unshare', [...UNSHARE, ...INSIDE, hosts, ...words], LONG)
     if ((await inside('true')).code !== 0) return checks.skip('pages', missingTool('namespaces'))
-    for (const [page, { needs }] of Object.entries(SCENES)) {
+    for (const [page, { needs, tools = [] }] of Object.entries(SCENES)) {
+      const absent = tools.filter(each => which(each) === undefined)
+      if (absent.length > 0) {
+        checks.skip(page, missingTool(absent))
+        continue
+      }
       if (needs !== undefined && !existsSync(needs)) {
         checks.skip(page, notBuilt('guide-clients'))
         continue

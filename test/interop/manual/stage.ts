@@ -10,6 +10,8 @@ export interface Scene {
   readonly continues?: readonly Block[]
   /** A file of the suites' cache without which the page is skipped. */
   readonly needs?: string
+  /** Programs without which the page is skipped. */
+  readonly tools?: readonly string[]
   /** What the text around a command asks for, by the beginning of that command. */
   readonly before?: Readonly<Record<string, Step>>
   /** Checks the state in which the page leaves its reader. */

@@ -1,0 +1,92 @@
+// The scene of docs/building/rebuild.md: its programs against PostgreSQL, killed after each of their statements.
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { guidePackages } from '../frame/cache.ts'
+import { type Scene, startBroker } from './stage.ts'
+import type { Terminal } from './terminal.ts'
+
+/** PostgreSQL does not run as root, which is the only user of the page's namespace. */
+const AS_USER = 'unshare --map-user=1000 --map-group=1000'
+const SQL = 'psql -X -h localhost -p 5432 -U postgres -d postgres -Atc'
+const TOTAL = `${SQL} 'SELECT sum(cents) FROM totals'`
+const SHORT_SESSIONS = ['', 'min.']
+  .map(min => `--set group.consumer.${min}session.timeout.ms=3000 --set group.consumer.${min}heartbeat.interval.ms=300`)
+  .join(' ')
+const STATEMENTS = ['BEGIN', 'INSERT INTO totals_offsets', 'INSERT INTO totals ', 'UPDATE totals_offsets', 'COMMIT']
+
+const KILL = `import pg from 'pg'
+for (const { prototype } of [pg.Client, pg.Pool]) {
+  const { query } = prototype
+  prototype.query = function (text, ...rest) {
+    const result = query.call(this, text, ...rest)
+    return text.trim().startsWith(process.env.AFTER) ? result?.then(() => process.kill(process.pid, 'SIGKILL')) : result
+  }
+}`
+
+/** Aborts one payment, and keeps the next one open until Ctrl-C. */
+const TRANSACTIONS = `import { kafka } from './totals.mjs'
+const producer = kafka.producer({ transactionalId: 'payer', transactionTimeout: 600000 })
+await producer.connect()
+async function pay(value) {
+  const transaction = await producer.transaction()
+  await transaction.send({ topic: 'payments', messages: [{ partition: 0, key: 'eve', value }] })
+  return transaction
+}
+await (await pay('7000000')).abort()
+const open = await pay('100000')
+process.once('SIGINT', () => open.commit().then(() => process.exit()))
+setInterval(() => {}, 1000)
+console.log('is open')`
+
+async function killAfter(terminal: Terminal, program: string, statement: string): Promise<void> {
+  const output = await terminal.run(`AFTER='${statement}' node --import ./kill.mjs ${program} || echo "exit $?"`)
+  assert.match(output, /exit 137/, `${program} is killed after ${statement}:\n${output}`)
+}
+
+async function rebuildUnderFaults(terminal: Terminal): Promise<void> {
+  const pay = (cents: number, partition: number) =>
+    terminal.run(`echo ${cents} | moldau produce payments -k eve -p ${partition}`)
+  terminal.write('kill.mjs', [KILL])
+  terminal.write('transactions.mjs', [TRANSACTIONS])
+  await terminal.run(`${SQL} 'DROP TABLE totals, totals_offsets, totals_replay'`)
+  for (const each of ['CREATE', ...STATEMENTS]) await killAfter(terminal, 'rebuild.mjs', each)
+  await terminal.run('node rebuild.mjs')
+  assert.equal(await terminal.run(TOTAL), '2250\n')
+
+  await pay(1, 0)
+  terminal.start('payer', 'node transactions.mjs')
+  await terminal.prints('payer', /is open/)
+  await pay(10, 0)
+  await killAfter(terminal, 'rebuild.mjs', 'UPDATE totals_replay')
+  await terminal.run('moldau topic alter payments -p 4')
+  await pay(100, 3)
+  // The group's own offsets are then ahead of the table.
+  await terminal.run('moldau group seek totals --topic payments --to end')
+  for (const each of STATEMENTS) await killAfter(terminal, 'follow.mjs', each)
+  assert.equal(await terminal.run(TOTAL), '2351\n')
+
+  for (const name of ['first', 'second']) terminal.start(name, 'node follow.mjs')
+  await terminal.stop('payer')
+  await terminal.run('moldau topic alter payments -p 5')
+  await pay(10_000, 4)
+  await terminal.waitFor(`[ $(${TOTAL}) -ge 112361 ]`)
+  await terminal.run('node rebuild.mjs')
+  assert.equal(await terminal.run(TOTAL), '112361\n')
+}
+
+export const REBUILD: Scene = {
+  needs: join(guidePackages, 'installed'),
+  tools: ['initdb', 'postgres', 'psql'],
+  async prepare(terminal) {
+    terminal.link(guidePackages, 'pg')
+    await terminal.run(`${AS_USER} initdb -D database -U postgres --auth trust --no-locale --no-sync`)
+    terminal.start('database', `${AS_USER} postgres -D database -p 5432 -k '' -F -c dynamic_shared_memory_type=mmap`)
+    await terminal.prints('database', /ready to accept connections/)
+    await startBroker(terminal, SHORT_SESSIONS)
+  },
+  async after(terminal) {
+    assert.equal(await terminal.run(`${SQL} 'SELECT * FROM totals ORDER BY 1'`), 'ada|1500\nbob|750\n')
+    await rebuildUnderFaults(terminal)
+    await terminal.stop('database')
+  }
+}
