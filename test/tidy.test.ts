@@ -31,10 +31,12 @@ const ROOMS: Record<string, readonly string[]> = {
   kafkajs: ['clients/'],
   'kafkajs/src': ['clients/kafkajs/hooks/'],
   aws4: ['storage/store/s3/'],
+  'csv-parse': ['clients/records/csv-document.ts'],
   'node:fs': [
     'storage/files/direct-writes.ts',
     'storage/files/file-lock.ts',
     'storage/files/files-node.ts',
+    'storage/files/private-directory.ts',
     'storage/files/spare-descriptors.ts',
     'storage/store/directory-store.ts',
     'protocol/records/zstd-package.ts',
