@@ -2,8 +2,8 @@
 import { chmodSync, mkdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { startBroker } from '../../clients/index.ts'
 import { makePrivateDirectory } from '../../storage/files/private-directory.ts'
+import { startBroker } from '../harness/brokers.ts'
 import { temporaryDirectory } from '../harness/directories.ts'
 import { needsLinux, needsUnix } from '../systems.ts'
 
