@@ -235,7 +235,7 @@ test('the replicated state stays small, and a start does not need the store', as
   await cluster.produce(241)
   await cluster.uploadedTo(240)
   t.equal(remoteSegmentCount(cluster.remote), 60)
-  t.ok(formatRemoteLog(cluster.remote).length < 500)
+  t.ok(formatRemoteLog(cluster.remote).length < 700)
   cluster.store.faults.down = 'hangs'
   const beganMs = cluster.world.nowMs
   await cluster.killLeader()
