@@ -10,9 +10,10 @@ import type { Arguments } from './config/sources/sources.ts'
 import { loadStartSettings } from './config/start-settings.ts'
 import { Monitoring } from './http/monitoring.ts'
 import type { ParentLink } from './http/parent.ts'
-import type { AddRoutes } from './http/server.ts'
+import type { AddRoutes, HttpServer } from './http/server.ts'
 import { recordLags } from './metrics/lag-recorder.ts'
 import { hostGateway } from './net/host-gateway.ts'
+import { openLocalConsole, USUAL_PORT } from './net/local-console.ts'
 import { keepingAlive, processClock, systemClock } from './runtime/clock.ts'
 import { keepHeapHeadroom, keepQuietHeapSmall } from './runtime/heap-headroom.ts'
 import { createLogger, type Logger, setLogLevel } from './runtime/logger.ts'
@@ -119,10 +120,7 @@ async function runBroker(
     )
     for (const line of readyLines) process.stdout.write(`${line}\n`)
     const http = await monitoring.brokerStarted()
-    if (http !== null) {
-      const address = `${http.scheme}://${shownHost(http.host)}:${http.port}`
-      process.stdout.write(`${http.hasMore ? `  console ${address}\n` : ''}  http    ${address}/readyz\n`)
-    }
+    if (http !== null) await announceHttp(http, broker, config)
     const schemas = await monitoring.registryAddress()
     if (schemas !== null)
       process.stdout.write(`  schemas ${schemas.scheme}://${shownHost(schemas.host)}:${schemas.port}\n`)
@@ -140,6 +138,15 @@ async function runBroker(
     // The HTTP server is closed last, so that probes can see that the broker stops.
     await monitoring.close()
   }
+}
+
+async function announceHttp(http: HttpServer, broker: Broker, config: BrokerConfig): Promise<void> {
+  const address = `${http.scheme}://${shownHost(http.host)}:${http.port}`
+  const isDefault = !config.isGiven('moldau.http.listener') && http.scheme === 'http' && http.host === 'localhost'
+  const isUsual = http.hasMore && isDefault && broker.listeners.some(each => each.port === USUAL_PORT)
+  const local = isUsual ? await openLocalConsole(() => [http.port]) : null
+  const also = local === null ? '' : `          or ${local}\n`
+  process.stdout.write(`${http.hasMore ? `  console ${address}\n${also}` : ''}  http    ${address}/readyz\n`)
 }
 
 /** Null if the broker has stopped before it was ready, or if it takes too long for that. */

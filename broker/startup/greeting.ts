@@ -5,6 +5,8 @@ import type { BrokerConfig } from '../config/config.ts'
 import { VERSION } from '../version.ts'
 
 const DEFAULT_ADDRESS = 'localhost:9092'
+/** In a clone, npx reads the whole dependency tree at each call, which takes seconds. */
+const LAUNCHER = 'scripts/moldau.cjs'
 
 interface Ready {
   readonly listeners: readonly BoundListener[]
@@ -52,20 +54,25 @@ export function firstSteps(
   env: Environment,
   container: string | null = null
 ): string {
-  // `npm start` runs in a clone, where the command is not installed.
-  const isClone = env.npm_lifecycle_event !== undefined
+  const local = localCommand(env)
   // By default, the host name of a container is the container's id.
   const isContainer = /^[\da-f]{12}$/.test(container ?? '')
-  const moldau = isContainer ? `docker exec -i ${container} moldau` : isClone ? 'npx moldau' : 'moldau'
+  const moldau = isContainer ? `docker exec -i ${container} moldau` : (local ?? 'moldau')
   const flag = typeof target === 'string' ? ` -b ${target}` : ` --config ${target.config}`
   const at = target === DEFAULT_ADDRESS ? '' : flag
   return (
-    `  try it  in another terminal${isClone ? ', in this directory' : ''}:\n` +
+    `  try it  in another terminal${local === null ? '' : ', in this directory'}:\n` +
     `          ${moldau} topic create orders --if-not-exists${at}\n` +
     `          echo hello | ${moldau} produce orders${at}\n` +
     `          ${moldau} consume orders --from 5m --exit${at}\n` +
     `          ${moldau} replay orders --from 5m --into orders-again --create${at}\n`
   )
+}
+
+/** The command in a clone or a project. Null if `moldau` is expected on the path. */
+function localCommand(env: Environment): string | null {
+  if (env.npm_package_name === 'moldau' || process.argv[1] === resolve(LAUNCHER)) return `node ${LAUNCHER}`
+  return env.npm_lifecycle_event === undefined ? null : 'npx moldau'
 }
 
 /** In a container: the address that clients get, and the setting to change if clients cannot reach that address. Empty

@@ -16,7 +16,7 @@ import { typesAsMarkdown } from './type-tables.ts'
 const COMPATIBILITY = 'docs/reference/kafka-compatibility.md'
 const LOG_EVENTS = 'docs/reference/log-events.md'
 const METRICS = 'docs/reference/metrics.md'
-const README_LINES = 80
+const README_LINES = 90
 
 /** Returns the names in the first column of all tables. */
 function namesIn(section: string): string[] {

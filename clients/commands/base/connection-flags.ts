@@ -9,6 +9,7 @@ import { editDistance } from '../../../protocol/edit-distance.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { readInputFile } from '../../input-file.ts'
 import { addressText, BOOTSTRAP_VARIABLE, DEFAULT_BOOTSTRAP, parseAddresses } from '../../remote/addresses.ts'
+import { localPeersOf } from '../../remote/local-peers.ts'
 import { NoBrokerError, Remote, type RemoteOptions } from '../../remote/remote.ts'
 import { timeLimits } from '../../remote/time-limits.ts'
 import { hint, note } from './print.ts'
@@ -98,24 +99,37 @@ export async function withRemote<T>(
 ): Promise<T> {
   const profile = chosenProfile(flags)
   const { properties, origin } = connectionOf(flags)
-  const addresses = bootstrapOf(flags.bootstrap, properties, origin)
+  const given = bootstrapOf(flags.bootstrap, properties, origin)
+  const addresses = given ?? parseAddresses(DEFAULT_BOOTSTRAP, 'default')
   if (profile?.origin !== undefined && !isProfileShown) {
     hint(`profile ${profile.name}: ${addresses.map(addressText).join(',')} (${profile.origin})`)
     isProfileShown = true
   }
   const clientId = limits.clientId ?? properties.get('client.id') ?? 'moldau'
-  const remote = await Remote.connect({
+  const options: RemoteOptions = {
     addresses,
     network: await networkOf(new Map(properties).set('client.id', clientId), origin),
     clientId,
     onWait: reason => note(`moldau: still trying: ${reason} ('moldau doctor' looks for the cause)`),
     ...limits,
     ...timeLimits(properties, origin)
-  }).catch(error => withAdvice(error, profile))
+  }
+  const connecting = given === null ? connectToDefault(options) : Remote.connect(options)
+  const remote = await connecting.catch(error => withAdvice(error, profile))
   try {
     return await action(remote, properties)
   } finally {
     remote.close()
+  }
+}
+
+async function connectToDefault(options: RemoteOptions): Promise<Remote> {
+  try {
+    return await Remote.connect(options)
+  } catch (error) {
+    const addresses = error instanceof NoBrokerError ? await localPeersOf(options.addresses[0]!) : []
+    if (addresses.length === 0) throw error
+    return await Remote.connect({ ...options, addresses })
   }
 }
 
@@ -138,14 +152,15 @@ function withAdvice(error: unknown, profile: ChosenProfile | null): never {
 }
 
 /** A flag has priority over the file, and the file has priority over the environment. With a file, the default address
- *  is never used: the file may contain a misspelled bootstrap.servers, and the default may be the wrong cluster. */
+ *  is never used: the file may contain a misspelled bootstrap.servers, and the default may be the wrong cluster.
+ *  Returns null for the default. */
 function bootstrapOf(bootstrap: string | undefined, properties: ClientProperties, config: string | undefined) {
   if (bootstrap !== undefined) return parseAddresses(bootstrap, '--bootstrap')
   const listed = properties.get(SERVERS)
   if (listed !== undefined) return parseAddresses(listed, `${SERVERS} in ${config}`)
   const fromEnvironment = process.env[BOOTSTRAP_VARIABLE]
   if (fromEnvironment) return parseAddresses(fromEnvironment, BOOTSTRAP_VARIABLE)
-  if (config === undefined) return parseAddresses(DEFAULT_BOOTSTRAP, 'default')
+  if (config === undefined) return null
   const similar = [...properties.keys()].find(key => editDistance(key.toLowerCase(), SERVERS) <= 4)
   const found = similar === undefined ? '' : `, but ${similar}`
   throw new MoldauError('ERR_CONFIG', `${config} has no ${SERVERS}${found}; write ${SERVERS}=HOST:PORT, or use -b`)

@@ -3,19 +3,20 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
+import { openLocalConsole, USUAL_PORT } from '../../../broker/net/local-console.ts'
 import { onEndSignals } from '../../../broker/runtime/signals.ts'
-import { firstSteps } from '../../../broker/startup/greeting.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { kafkajsCode } from '../../admin/secure/client-settings.ts'
-import { pathText, printable } from '../../commands/base/print.ts'
+import { printable } from '../../commands/base/print.ts'
 import { Remote } from '../../remote/remote.ts'
 import type { LocalApply } from '../local-apply.ts'
 import { LocalCluster } from '../processes/cluster.ts'
 import { layOut, type NodeLayout } from '../processes/layout.ts'
+import { BrokerLog } from './broker-log.ts'
 import { Orders } from './command-queue.ts'
 import { parseCommand } from './commands.ts'
+import { greet } from './greeting.ts'
 import { holdDirectory } from './lock.ts'
-import { nodeName, say, sayPlainly, showLine } from './output.ts'
+import { nodeName, say } from './output.ts'
 import { type SecuredCluster, secureCluster } from './secure.ts'
 
 export interface DevOptions {
@@ -46,10 +47,12 @@ export async function dev(options: DevOptions): Promise<void> {
   const hold = async (directory: string) => {
     release = (await holdDirectory(directory)).release
   }
+  const takenPorts: number[] = []
+  const onTaken = (taken: number) => takenPorts.push(taken)
   try {
-    const nodes = await layOut({ directory: data, brokers, port, set, secure, withConsole: true, hold })
+    const nodes = await layOut({ directory: data, brokers, port, set, secure, withConsole: true, hold, onTaken })
     const secured = secure ? await secureCluster(nodes, secrets) : null
-    await run(secured?.nodes ?? nodes, secured, apply, options)
+    await run(secured?.nodes ?? nodes, secured, apply, takenPorts, options)
   } finally {
     await release()
   }
@@ -61,8 +64,10 @@ async function run(
   nodes: readonly NodeLayout[],
   secured: SecuredCluster | null,
   apply: LocalApply | null,
+  takenPorts: readonly number[],
   options: DevOptions
 ): Promise<void> {
+  const log = new BrokerLog(options.data, process.stderr)
   let isReady = false
   let fail: (reason: string) => void = () => {}
   const failed = new Promise<never>((_, reject) => {
@@ -72,12 +77,13 @@ async function run(
     nodes,
     command: options.command,
     network: secured?.network,
-    onLine: showLine,
+    onLine: (nodeId, line) => log.add(nodeId, line),
     onFailed: (nodeId, reason) => {
       if (!isReady) return fail(`node ${nodeId}: ${reason}`)
       say(`${nodeName(nodeId)} has failed: ${reason}`)
     }
   })
+  const consoleUrl = await openConsole(cluster)
   const orders = new Orders(cluster)
   const ended = endOnSignals(cluster)
   const startedAt = performance.now()
@@ -91,15 +97,18 @@ async function run(
     const outcome = await Promise.race([prepared, failed, ended.asked])
     if (outcome !== 'asked') {
       isReady = true
+      const tookMs = performance.now() - startedAt
+      greet(cluster, { ...options, secured, takenPorts, consoleUrl, logFile: log.path, tookMs })
       if (!outcome) say('has replicas that are not in sync yet; status shows more')
-      greet(cluster, secured, options, performance.now() - startedAt)
       listen(orders, ended.ask)
     }
+    log.release()
     await ended.asked
     orders.end()
     say('stopping')
     await Promise.all([cluster.stop(), started.catch(() => {})])
   } catch (error) {
+    log.release()
     await cluster.kill()
     throw error
   }
@@ -116,39 +125,10 @@ async function applyTo(nodes: readonly NodeLayout[], secured: SecuredCluster | n
   }
 }
 
-function greet(
-  cluster: LocalCluster,
-  secured: SecuredCluster | null,
-  { data, set = [] }: DevOptions,
-  tookMs: number
-): void {
-  const count = cluster.processes.length
-  say(
-    `is ready: ${count} ${count === 1 ? 'broker' : 'brokers'} on ${cluster.bootstrap} after ${(tookMs / 1000).toFixed(1)} s`
-  )
-  const servers = cluster.layout.map(each => `'${each.host}:${each.port}'`).join(', ')
-  sayPlainly(`  data    ${resolve(data)}`)
+async function openConsole(cluster: LocalCluster): Promise<string | null> {
   const [first] = cluster.layout
-  if (secured === null) {
-    sayPlainly(firstSteps(`localhost:${first?.port}`, process.env).trimEnd())
-    sayPlainly(`          new Kafka({ brokers: [${servers}] }) with kafkajs`)
-  } else {
-    showLogin(secured)
-  }
-  if (first?.consolePort) sayPlainly(`  console http://localhost:${first.consolePort}`)
-  const isOff = set.some(each => /^moldau\.(schema\.registry|console)\s*=\s*off$/i.test(each))
-  if (first?.consolePort && !isOff) sayPlainly(`  schemas http://localhost:${first.consolePort}`)
-  sayPlainly('  type    kill 2, start 2, pause 2, resume 2, status, help')
-  sayPlainly('  stop    Ctrl-C')
-}
-
-function showLogin({ administrator, login }: SecuredCluster): void {
-  const { name, passwordFile, javaFile, librdkafkaFile } = administrator
-  sayPlainly(firstSteps({ config: pathText(javaFile) }, process.env).trimEnd())
-  sayPlainly(`  Java    ${pathText(javaFile)}`)
-  sayPlainly(`  kcat    -F ${pathText(librdkafkaFile)}`)
-  sayPlainly(`  kafkajs ${kafkajsCode(login, passwordFile).trimEnd().replaceAll('\n', '\n          ')}`)
-  sayPlainly(`  login   ${name}, with the password in ${pathText(passwordFile)}`)
+  if (first?.port !== USUAL_PORT || !first.consolePort) return null
+  return await openLocalConsole(() => cluster.places().flatMap(each => each.consolePort ?? []))
 }
 
 interface Ending {

@@ -6,7 +6,7 @@ import { pause } from '../../pause.ts'
 import type { LocalCluster } from '../processes/cluster.ts'
 import type { NodeProcess } from '../processes/node-process.ts'
 import type { ClusterView, Watch } from '../processes/watch.ts'
-import { nodeName, say } from './output.ts'
+import { missingMajority, nodeName, say, servingIds } from './output.ts'
 
 const POLL_MS = 10
 const POLL_LIMIT_MS = 200
@@ -40,8 +40,13 @@ export class Story {
     const startedAt = performance.now()
     doIt()
     this.#say(` ${what}; it led ${led === 0 ? 'no partition' : `${led} of ${before?.partitions.length} partitions`}`)
+    const outage = missingMajority(this.#cluster)
+    if (outage !== null && !this.#isOver) say(`has ${outage}`)
     if (led === 0) return this.end()
-    const isSo = (view: ClusterView) => view.partitions.every(each => each.leaderId >= 0 && each.leaderId !== nodeId)
+    const isSo = ({ partitions }: ClusterView) => {
+      const others = servingIds(this.#cluster).filter(each => each !== nodeId)
+      return partitions.every(each => others.includes(each.leaderId))
+    }
     void this.#becomes(isSo, startedAt, 'all partitions have a leader again')
   }
 

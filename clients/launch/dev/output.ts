@@ -1,10 +1,7 @@
-// Output of `moldau dev`. Its own lines go to standard output. The log lines of the brokers go to standard error, with
-// a coloured prefix for each node. There are no colours if the output is not a terminal.
+// The lines that `moldau dev` prints to standard output. There are no colours if that is not a terminal.
 import pc from 'picocolors'
-import { readableLine } from '../../../broker/runtime/logger.ts'
-import type { LocalCluster } from '../processes/cluster.ts'
 import type { NodeState } from '../processes/node-process.ts'
-import type { ClusterView } from '../processes/watch.ts'
+import type { ClusterView, Place } from '../processes/watch.ts'
 
 const inColour = pc.createColors(process.stdout.isTTY === true && process.env.NO_COLOR === undefined)
 const NODE_COLOURS = [inColour.cyan, inColour.yellow, inColour.magenta, inColour.green, inColour.blue] as const
@@ -23,47 +20,58 @@ export function sayPlainly(text: string): void {
   process.stdout.write(`${text}\n`)
 }
 
-/** Prints a log line of a broker in readable form. */
-export function showLine(nodeId: number, line: string): void {
-  process.stderr.write(`${inNodeColour(nodeId, `node ${nodeId} |`)} ${readable(line)}\n`)
-}
-
 export function nodeName(nodeId: number): string {
-  return inNodeColour(nodeId, `node ${nodeId}`)
+  return (NODE_COLOURS[(nodeId - 1) % NODE_COLOURS.length] ?? inColour.white)(`node ${nodeId}`)
 }
 
-function inNodeColour(nodeId: number, text: string): string {
-  return (NODE_COLOURS[(nodeId - 1) % NODE_COLOURS.length] ?? inColour.white)(text)
+interface Nodes {
+  readonly layout: readonly Place[]
+  process(nodeId: number): { readonly state: NodeState; readonly pid: number | null }
 }
 
-function readable(line: string): string {
-  if (!line.startsWith('{')) return line
-  try {
-    return readableLine(line).trimEnd()
-  } catch {
-    return line
-  }
+/** The metadata cannot tell this: it changes late, and not at all without a controller. */
+export function servingIds(cluster: Nodes): number[] {
+  return idsIn(cluster, ['running', 'stopping'])
+}
+
+function idsIn(cluster: Nodes, states: readonly NodeState[]): number[] {
+  return cluster.layout.map(each => each.nodeId).filter(nodeId => states.includes(cluster.process(nodeId).state))
+}
+
+/** Null while enough nodes run to elect a controller. */
+export function missingMajority(cluster: Nodes): string | null {
+  const count = cluster.layout.length
+  const needed = Math.floor(count / 2) + 1
+  if (idsIn(cluster, ['starting', 'running']).length >= needed) return null
+  return `no majority: electing leaders needs ${needed} of ${count} nodes; start or resume one`
 }
 
 /** One line for each node, with the controller and the leaderships. */
-export function statusLines(cluster: LocalCluster, view: ClusterView | null, controller: number | null): string[] {
+export function statusLines(cluster: Nodes, view: ClusterView | null, controller: number | null): string[] {
+  const serving = servingIds(cluster)
+  const outage = missingMajority(cluster)
   const lines = cluster.layout.map(({ nodeId, host, port }) => {
     const { state, pid } = cluster.process(nodeId)
     const shown = (STATE_COLOURS[state] ?? inColour.dim)(state.padEnd(8))
+    const isServing = serving.includes(nodeId)
     const led = view?.partitions.filter(each => each.leaderId === nodeId).length
     const facts = [
       `${host}:${port}`,
       pid === null ? '' : `pid ${pid}`,
-      led === undefined || !view?.brokers.includes(nodeId) ? '' : `leads ${led}`,
-      controller === nodeId ? 'controller' : ''
+      isServing && view?.brokers.includes(nodeId) ? `leads ${led}` : '',
+      isServing && outage === null && controller === nodeId ? 'controller' : ''
     ]
     return `  ${nodeName(nodeId)}  ${shown} ${facts.filter(each => each !== '').join(', ')}`
   })
-  if (view === null) return [...lines, '  no node responds']
-  const behind = view.partitions.filter(each => each.isr.length < each.replicas.length).length
-  const leaderless = view.partitions.filter(each => each.leaderId < 0).length
-  return [
-    ...lines,
-    `  ${view.partitions.length} partitions, ${behind} with a replica out of sync, ${leaderless} without a leader`
-  ]
+  lines.push(view === null ? '  no node responds' : partitionsLine(view, serving))
+  if (outage !== null) lines.push(`  ${outage}`)
+  return lines
+}
+
+function partitionsLine({ partitions }: ClusterView, serving: readonly number[]): string {
+  const behind = partitions.filter(({ replicas, isr }) =>
+    replicas.some(id => !isr.includes(id) || !serving.includes(id))
+  )
+  const leaderless = partitions.filter(each => !serving.includes(each.leaderId))
+  return `  ${partitions.length} partitions, ${behind.length} with a replica out of sync, ${leaderless.length} without a leader`
 }

@@ -67,7 +67,7 @@ export class LocalCluster {
   }
 
   /** Returns the addresses of the nodes that are running and not paused. */
-  places(): Place[] {
+  places(): NodeLayout[] {
     return this.layout.filter(({ nodeId }) => this.process(nodeId).state === 'running')
   }
 

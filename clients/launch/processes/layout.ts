@@ -4,6 +4,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { loadConfig } from '../../../broker/config/config.ts'
+import { USUAL_PORT } from '../../../broker/net/local-console.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { META_PROPERTIES } from '../../../storage/catalog/directory/checkpoints.ts'
 import { BROKER_STEP } from '../../admin/secure/node-settings.ts'
@@ -42,11 +43,12 @@ export interface LayoutOptions {
   /** Called before ports are checked and files are written, to lock the directory. Rejects if another cluster runs in
    *  it. */
   readonly hold?: (directory: string) => Promise<void>
+  /** Called with a port that is in use, each time that a range of ports is skipped. */
+  readonly onTaken?: (port: number) => void
 }
 
 export const MOST_BROKERS = 9
 const HOST = '127.0.0.1'
-const USUAL_PORT = 9092
 /** Distance from a broker's port to its controller's port. */
 export const CONTROLLER_STEP = 100
 /** Distance from a broker's port to the port of its console. */
@@ -66,7 +68,7 @@ export async function layOut(options: LayoutOptions): Promise<NodeLayout[]> {
   if (options.port !== null) checkPort(options.port, brokers, steps)
   checkSettings(nodesOf(directory, brokers, options.port ?? USUAL_PORT, set, withConsole))
   await options.hold?.(directory)
-  const port = options.port === null ? await freeRange(brokers, steps) : await given(options.port, brokers, steps)
+  const port = options.port === null ? await freeRange(options, steps) : await given(options.port, brokers, steps)
   const nodes = nodesOf(directory, brokers, port, set, withConsole)
   try {
     mkdirSync(directory, { recursive: true })
@@ -242,9 +244,11 @@ async function given(port: number, brokers: number, steps: readonly number[]): P
   throw new MoldauError('ERR_CONFIG', `--port ${port}: another process listens on port ${taken}`)
 }
 
-async function freeRange(brokers: number, steps: readonly number[]): Promise<number> {
+async function freeRange({ brokers, onTaken }: LayoutOptions, steps: readonly number[]): Promise<number> {
   for (let port = USUAL_PORT; port < 65000; port += NEXT_RANGE) {
-    if ((await firstTaken(port, brokers, steps)) === null) return port
+    const taken = await firstTaken(port, brokers, steps)
+    if (taken === null) return port
+    onTaken?.(taken)
   }
   throw new MoldauError('ERR_CONFIG', 'no free ports were found; give --port')
 }

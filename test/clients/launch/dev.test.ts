@@ -15,6 +15,7 @@ import {
   nodesOf,
   reserveRange
 } from '../../../clients/launch/processes/layout.ts'
+import { localPeersOf } from '../../../clients/remote/local-peers.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { longOnly } from '../../form.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
@@ -169,6 +170,7 @@ test('moldau dev starts, kills and restarts nodes by command, stops cleanly, and
   await first.outputs(/node 1 {2}running +127\.0\.0\.1:\d+, pid \d+, leads 2, controller/)
   first.child.stdin.end('quit\n')
   t.equal((await first.ended).code, 0)
+  t.match(readFileSync(`${directory}/moldau-cluster/brokers.log`, 'utf8'), /^node 1 \| .*broker-stopped/m)
   t.match(first.output, /moldau stopping[\s\S]*broker-stopped[\s\S]*moldau has stopped\n$/)
   t.match(readFileSync(`${directory}/moldau-cluster/node-1.properties`, 'utf8'), /^num\.partitions=2$/m)
 
@@ -195,6 +197,10 @@ test('a command of moldau dev does not wait for the effects of earlier commands'
   const topics = [{ name: 'orders', numPartitions: 6, replicationFactor: 3 }]
   t.equal((await client.send(createTopics, 7, { topics, timeoutMs: 10_000 })).topics[0]?.errorCode, 0)
   client.destroy()
+
+  const at = (step: number) => ({ host: 'localhost', port: port + step })
+  t.strictSame(await localPeersOf(at(0)), [at(1), at(2)])
+  t.strictSame(await localPeersOf(at(-1)), [], 'a command does not use an unrelated cluster on the next ports')
 
   // While brokers 1 and 2 are paused, no leader responds for their partitions.
   const held = typed(dev, 'pause 1', 'pause 2', 'resume 1', 'status')

@@ -11,7 +11,7 @@ import { Terminal } from './terminal.ts'
 /** CI itself runs the set-up, project.ts the installation, and the suite container what the image does.
  *  Accounts and /etc belong to the machine. */
 const NOT_HERE = /^(npm ci|npm install|docker|useradd) |\/etc\/moldau|\.tgz /
-const STARTS_BROKER = /^(\w+=\S+ )*(npx )?moldau (start|dev)\b/
+const STARTS_BROKER = /^(\w+=\S+ )*(npx )?moldau (start|dev)\b|^npm run cluster /
 const FOLLOWS_TOPIC = /^moldau consume (?!.*--(exit|to)\b)/
 const HAS_EXACT_OUTPUT = /^(README|docs\/building\/(?!queues))/
 const HEADINGS = /^[A-Z]+( +[A-Z]+){2,}$/
@@ -20,6 +20,7 @@ const [page = '', directory = ''] = process.argv.slice(2)
 const scene = SCENES[page]!
 const terminal = new Terminal(directory)
 const words = (text: string): string => text.trim().replace(/ +/g, ' ')
+const withoutTimes = (text: string): string => text.replace(/\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-][\d:]+)/g, 'TIME')
 
 async function play({ line: printed, output }: ShownCommand): Promise<void> {
   const line = withLocalPaths(printed)
@@ -42,10 +43,11 @@ async function play({ line: printed, output }: ShownCommand): Promise<void> {
 
 async function playProgram(line: string, output: readonly string[]): Promise<void> {
   const shown = `${output.join('\n')}\n`
-  if (!line.endsWith('# until Ctrl-C')) return assert.equal(await terminal.run(line), shown)
+  if (!line.endsWith(' until Ctrl-C')) return assert.equal(withoutTimes(await terminal.run(line)), withoutTimes(shown))
   terminal.start('program', line)
-  await terminal.prints('program', new RegExp(output.at(-1)!.replace(/[^\w ]/g, '\\$&')))
-  assert.equal(await terminal.stop('program'), shown)
+  const printed = await terminal.prints('program', new RegExp(output.at(-1)!.replace(/[^\w ]/g, '\\$&')))
+  // A program in a terminal of its own continues during the next commands.
+  assert.equal(line.includes('# terminal') ? printed.slice(0, shown.length) : await terminal.stop('program'), shown)
 }
 
 try {

@@ -1,5 +1,6 @@
 // The scene of each page that has commands. Those of the README and the reference are here.
 import { BUILDING } from './building.ts'
+import { README } from './readme.ts'
 import { RUNNING } from './running.ts'
 import {
   BILLING,
@@ -25,7 +26,7 @@ export const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
 }
 
 export const SCENES: Readonly<Record<string, Scene>> = {
-  'README.md': { prepare: startBroker },
+  'README.md': README,
   ...BUILDING,
   ...RUNNING,
   ...TROUBLESHOOTING,

@@ -70,6 +70,11 @@ export class Terminal {
     this.#running.set(name, { child, output })
   }
 
+  /** Types a line into a running program. */
+  type(name: string, line: string): void {
+    this.#running.get(name)!.child.stdin!.write(`${line}\n`)
+  }
+
   /** Resolves with the output of a program when that matches. Rejects if the program ends before. */
   async prints(name: string, wanted: RegExp): Promise<string> {
     const { child, output } = this.#running.get(name)!
