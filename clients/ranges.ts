@@ -1,5 +1,7 @@
-// Converts a requested range into the offsets to read in each partition. `kafka.replay()` and the commands use different
-// Kafka clients, so the caller provides the lookups.
+// The rules that turn offsets and times into ranges, for `kafka.replay()`, the commands and the HTTP API. These differ in
+// their retries and errors, so the caller provides the lookups.
+import { MoldauError } from '../protocol/failure.ts'
+import { listed } from '../protocol/listing.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../protocol/types.ts'
 
 export type Place =
@@ -14,8 +16,30 @@ export interface Bounds extends TopicPartition {
   readonly end: Offset
 }
 
-/** For each partition, in order: the offset of the first record with this timestamp or a later one, or -1. */
-export type TimeLookup = (partitions: readonly TopicPartition[], timestamp: TimestampMs) => Promise<readonly Offset[]>
+export interface Gap {
+  readonly from: Offset
+  /** Exclusive. */
+  readonly to: Offset
+}
+
+/** What a leader knows of the records with given timestamps (protocol/messages/list-offsets.ts). */
+export interface TimeFacts {
+  readonly mayBeDeleted: boolean
+  readonly isDeletionKnown?: boolean
+  readonly skipped: readonly Gap[]
+}
+
+/** The results are in the order of the partitions. */
+export interface Lookups {
+  /** The offset of the first record with this timestamp or a later one, or -1. Open transactions count. */
+  offsetsAt(partitions: readonly TopicPartition[], timestamp: TimestampMs): Promise<readonly Offset[]>
+  stableEnds(partitions: readonly TopicPartition[]): Promise<readonly Offset[]>
+  /** Undefined for a leader that is Apache Kafka, or a release before 0.6.0. The times are finite. */
+  timeFacts(partitions: readonly TopicPartition[], times: Times): Promise<readonly (TimeFacts | undefined)[]>
+}
+
+/** Whether a range includes the records from the first one of an open transaction on, or ends before it. */
+export type OpenTransactions = 'wait' | 'stop'
 
 /** The timestamps to select. Either limit can be infinite. */
 export interface Times {
@@ -26,20 +50,84 @@ export interface Times {
 export interface RangeRequest {
   from(partition: TopicPartition): Place
   to(partition: TopicPartition): Place
-  /** Timestamps need not increase with offsets. If `to` is a time, the range ends at the first record that is this much
-   *  later. If this is infinite, the range includes every earlier record, and so reaches to the end. */
-  readonly maxLatenessMs: number
+  readonly times: Times
+  /** Whether the reader selects records by `times`. If undefined, it does where every leader has TimeFacts. */
+  readonly exact: boolean | undefined
+  /** Ends an exact range at the first record that is this many milliseconds later than `to`. */
+  readonly maxLateness?: number | undefined
+  readonly openTransactions?: OpenTransactions | undefined
 }
 
-export interface OffsetRange extends TopicPartition {
-  readonly from: Offset
-  /** Exclusive. */
-  readonly to: Offset
+export interface OffsetRange extends TopicPartition, Gap {}
+
+export interface ResolvedRange extends OffsetRange {
+  /** The part that no open transaction hides ends here. */
+  readonly stableTo: Offset
+  /** No record before this offset is too late for the requested times. */
+  readonly laterFrom: Offset
+  /** Ascending. These parts have no record of the requested times. */
+  readonly skipped: readonly Gap[]
+}
+
+export interface Resolved {
+  readonly ranges: ResolvedRange[]
+  /** The requested offsets that precede the bounds. */
+  readonly deleted: DeletedRange[]
+  /** Names the ranges that end before an open transaction. */
+  readonly shortening: string | null
+  readonly isExact: boolean
 }
 
 export interface DeletedRange extends OffsetRange {
-  /** False if a time was requested: no broker reports the timestamps of deleted records. */
+  /** False if a time was requested: no broker keeps the timestamp of each deleted record. */
   readonly certain: boolean
+}
+
+const ISO_TIME =
+  /^(?<date>\d{4}-\d\d-\d\d)(?:[T ](?<clock>\d\d:\d\d(?::\d\d(?:[.,]\d{1,9})?)?)(?<zone>Z|[+-]\d\d:?\d\d)?)?$/i
+/** Round numbers that stand for "no limit", such as 1e9 and 2 ** 31 - 1, lie outside these times. */
+const UNIX_TIMES = { sinceMs: Date.UTC(2002, 0), aheadMs: 5 * 365 * 86_400_000 }
+
+/** Local unless the text has a zone. Null for another format, and NaN for a time that does not exist. */
+export function parseIsoTime(text: string): TimestampMs | null {
+  const { date, clock = '00:00', zone = '' } = ISO_TIME.exec(text)?.groups ?? {}
+  if (date === undefined) return null
+  // Date.parse accepts 2026-02-31 and returns a day in March.
+  const isDay = new Date(`${date}T00:00Z`).toJSON()?.startsWith(date)
+  return isDay ? Date.parse(`${date}T${clock.replace(',', '.')}${zone.toUpperCase()}`) : Number.NaN
+}
+
+/** The time that a number may mean in seconds, milliseconds or microseconds since 1970. */
+function asUnixTime(number: number): Date | null {
+  const isPlausible = (ms: number): boolean => ms >= UNIX_TIMES.sinceMs && ms < Date.now() + UNIX_TIMES.aheadMs
+  const ms = [number * 1000, number, number / 1000].find(isPlausible)
+  return ms === undefined ? null : new Date(ms)
+}
+
+/** Throws ERR_USAGE. An offset that one of the partitions has reached is what it says. */
+export function refuseUnixTimes(places: readonly Place[], bounds: readonly Bounds[]): void {
+  const end = highestEnd(bounds)
+  for (const place of places) {
+    if (place.kind !== 'offset' || place.offset <= end) continue
+    const time = asUnixTime(place.offset)?.toISOString()
+    if (time === undefined) continue
+    const message = `${place.offset} is beyond the last offset, and looks like a Unix time; for that time, write ${time}`
+    throw new MoldauError('ERR_USAGE', message)
+  }
+}
+
+/** The user may have meant a date without separators, such as 20261218. */
+export function beyondEndWarning(place: Place, bounds: readonly Bounds[]): string[] {
+  const end = highestEnd(bounds)
+  if (place.kind !== 'offset' || place.offset <= end) return []
+  return [`the offset ${place.offset} is beyond the end, ${end}; a time is written as 2026-12-18T09:00`]
+}
+
+const highestEnd = (bounds: readonly Bounds[]): Offset => bounds.reduce((max, each) => Math.max(max, each.end), 0)
+
+/** The first offset from `offset` on that is in none of the gaps. */
+export function afterGap(gaps: readonly Gap[], offset: Offset): Offset {
+  return gaps.find(each => each.from <= offset && offset < each.to)?.to ?? offset
 }
 
 export function timesOf(from: Place | undefined, to: Place | undefined): Times {
@@ -55,17 +143,18 @@ export const isWithin = ({ since, before }: Times, timestamp: TimestampMs): bool
 /** Returns an offset within each of the bounds, in their order. */
 export async function resolvePlaces(
   bounds: readonly Bounds[],
-  placeOf: (partition: TopicPartition) => Place,
-  lookUp: TimeLookup
+  placeOf: (partition: TopicPartition, index: number) => Place,
+  lookups: Lookups
 ): Promise<Offset[]> {
-  const places = bounds.map(each => placeOf(each))
+  const places = bounds.map(placeOf)
+  refuseUnixTimes(places, bounds)
   const times = places.map(each => (each.kind === 'time' ? each.timestamp : undefined))
   const found = new Map<Bounds, Offset>()
   for (const timestamp of new Set(times)) {
     if (timestamp === undefined || timestamp > Number.MAX_SAFE_INTEGER) continue
     const asked = bounds.filter((_, index) => times[index] === timestamp)
     // Negative timestamps have special meanings in ListOffsets.
-    const offsets = await lookUp(asked, Math.max(0, Math.ceil(timestamp)))
+    const offsets = await lookups.offsetsAt(asked, Math.max(0, Math.ceil(timestamp)))
     for (const [index, offset] of offsets.entries()) if (offset >= 0) found.set(asked[index]!, offset)
   }
   return bounds.map((each, index) => {
@@ -89,33 +178,80 @@ function offsetOf(place: Place, { start, end }: Bounds, atTime: Offset | undefin
   }
 }
 
-/** Returns a range within each of the bounds, in their order, and the requested offsets that precede the bounds. */
+/** Undefined for all partitions if no time is given. */
+export async function timeFactsOf(partitions: readonly TopicPartition[], { since, before }: Times, lookups: Lookups) {
+  if (!Number.isFinite(since) && !Number.isFinite(before)) return partitions.map(() => undefined)
+  const finite = (ms: number): number =>
+    Math.min(Number.MAX_SAFE_INTEGER, Math.max(Number.MIN_SAFE_INTEGER, Math.ceil(ms)))
+  return await lookups.timeFacts(partitions, { since: finite(since), before: finite(before) })
+}
+
+/** Returns a range within each of the bounds, in their order. The bounds end at the high watermarks. */
 export async function resolveRanges(
   bounds: readonly Bounds[],
   request: RangeRequest,
-  lookUp: TimeLookup
-): Promise<{ ranges: OffsetRange[]; deleted: DeletedRange[] }> {
+  lookups: Lookups
+): Promise<Resolved> {
+  const stops = request.openTransactions === 'stop'
+  const stableEnds = await lookups.stableEnds(bounds)
+  const firstPlaceOf = (partition: TopicPartition, index: number): Place => {
+    const place = request.from(partition)
+    if (!stops || (place.kind !== 'end' && place.kind !== 'last')) return place
+    const hidden = Math.max(0, bounds[index]!.end - stableEnds[index]!)
+    return { kind: 'last', count: hidden + (place.kind === 'last' ? place.count : 0) }
+  }
+  const starts = await resolvePlaces(bounds, firstPlaceOf, lookups)
+  const facts = await timeFactsOf(bounds, request.times, lookups)
+  const isExact = request.exact ?? facts.every(each => each !== undefined)
+  const latenessMs = isExact ? (request.maxLateness ?? Number.POSITIVE_INFINITY) : 0
   const lastPlaceOf = (partition: TopicPartition): Place => {
     const place = request.to(partition)
-    return place.kind === 'time' ? { kind: 'time', timestamp: place.timestamp + request.maxLatenessMs } : place
+    return place.kind === 'time' ? { kind: 'time', timestamp: place.timestamp + latenessMs } : place
   }
-  const starts = await resolvePlaces(bounds, request.from, lookUp)
-  const ends = await resolvePlaces(bounds, lastPlaceOf, lookUp)
+  const ends = await resolvePlaces(bounds, lastPlaceOf, lookups)
+  const laterStarts = await resolvePlaces(bounds, () => ({ kind: 'time', timestamp: request.times.before }), lookups)
+  const whole = bounds.map(({ topic, partition }, index): ResolvedRange => {
+    const from = starts[index]!
+    const end = ends[index]!
+    const laterFrom = laterStarts[index]!
+    const gaps = (isExact && facts[index]?.skipped) || []
+    // A gap without later records stays in the range, so that a position moves past it.
+    const lastGap = gaps.find(each => each.from < end && end <= each.to)
+    const to = Math.max(from, Math.min(end, Math.max(laterFrom, lastGap?.from ?? end)))
+    const stableTo = Math.max(from, Math.min(to, stableEnds[index]!))
+    return {
+      topic,
+      partition,
+      from,
+      to,
+      stableTo,
+      laterFrom,
+      skipped: gaps.filter(each => each.to > from && each.from < to)
+    }
+  })
+  const shortened = stops ? whole.filter(each => each.stableTo < each.to) : []
+  const list = listed(shortened, undefined, each => `offset ${each.stableTo} of ${each.topic}:${each.partition}`)
   return {
-    ranges: bounds.map(({ topic, partition }, index) => {
-      const from = starts[index]!
-      return { topic, partition, from, to: Math.max(from, ends[index]!) }
-    }),
-    deleted: bounds.flatMap((each, index) => (starts[index]! > each.start ? [] : deletedBefore(each, request)))
+    ranges: stops ? whole.map(each => ({ ...each, to: each.stableTo })) : whole,
+    deleted: bounds.flatMap((each, index) => deletedBefore(each, request, starts[index]!, facts[index])),
+    shortening: shortened.length === 0 ? null : `the range ends before an open transaction, at ${list}`,
+    isExact
   }
 }
 
-function deletedBefore(bounds: Bounds, request: RangeRequest): DeletedRange[] {
+function deletedBefore(
+  bounds: Bounds,
+  request: RangeRequest,
+  firstOffset: Offset,
+  facts: TimeFacts | undefined
+): DeletedRange[] {
   const { topic, partition, start } = bounds
   const first = request.from(bounds)
   const last = request.to(bounds)
-  if (first.kind !== 'offset' && first.kind !== 'time') return []
   const certain = first.kind === 'offset'
+  // Without the leader's knowledge, a remaining record from before the time suggests that the deleted ones were older.
+  const mayHaveTime = facts?.mayBeDeleted !== false && (facts?.isDeletionKnown === true || firstOffset === start)
+  if (last.kind === 'start' || !(certain || (first.kind === 'time' && mayHaveTime))) return []
   const from = certain ? first.offset : 0
   const to = last.kind === 'offset' ? Math.min(start, last.offset) : start
   return from < to ? [{ topic, partition, from, to, certain }] : []

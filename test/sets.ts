@@ -162,6 +162,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'cluster/schemas',
     'cluster/undo-runbooks',
     'broker/undelete/mistakes',
+    'clients/kafkajs/replay/complete-or-error',
     'process/memory',
     'process/small-heap',
     'releases/',

@@ -9,10 +9,11 @@ import type { Bounds, Place } from '../ranges.ts'
 import { storeOffsets } from '../remote/group-offsets.ts'
 import type { GroupInfo } from '../remote/group-types.ts'
 import { positionsOf } from '../remote/groups.ts'
-import { boundsOf, offsetsOf } from '../remote/places.ts'
+import { boundsOf } from '../remote/places.ts'
 import { readSpans } from '../remote/reader.ts'
 import { hasErrorCode, type Remote } from '../remote/remote.ts'
 import { setShareOffsets } from '../remote/share-offsets.ts'
+import { spansOf } from '../remote/spans.ts'
 import { keyOf, offsetsAt } from '../remote/topics.ts'
 import { ledPartitions, partitionsOf, timesAt } from './group-positions.ts'
 import { partitionsIn, type TopicChoice } from './partitions/choice.ts'
@@ -28,6 +29,8 @@ export interface SeekTarget {
   readonly to?: Place | undefined
   readonly by?: Shift | undefined
   readonly topic?: readonly TopicChoice[] | undefined
+  /** Called if `to` lies before the start or after the end of the logs. */
+  readonly onWarnings?: (warnings: readonly string[]) => void
 }
 
 export interface Move extends TopicPartition {
@@ -67,7 +70,9 @@ export async function planSeek(remote: Remote, info: GroupInfo, target: SeekTarg
   }
   const bounds = await boundsOf(remote, partitions)
   const positions = bounds.map(each => ({ ...each, offset: offsets.get(keyOf(each)) ?? each.start }))
-  const targets = by === undefined ? await offsetsOf(remote, to as Place, bounds) : await shifted(remote, positions, by)
+  const placed = by === undefined ? await spansOf(remote, partitions, { from: to as Place, exact: false }) : null
+  if (placed?.warnings.length) target.onWarnings?.(placed.warnings)
+  const targets = placed?.spans.map(each => each.from) ?? (await shifted(remote, positions, by as Shift))
   return bounds.map((each, index) => ({
     topic: each.topic,
     partition: each.partition,

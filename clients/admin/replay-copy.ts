@@ -1,6 +1,8 @@
 // Copies ranges of records. Remembers for each partition where the copy has to continue after an interruption.
+
 import type { LogRecord, RecordHeader } from '../../protocol/records/records.ts'
 import type { Offset } from '../../protocol/types.ts'
+import type { DeletedRange, OffsetRange } from '../ranges.ts'
 import type { Filter } from '../records/filter/filter.ts'
 import { type Rate, RateLimit } from '../records/rate.ts'
 import { readSpans, type Span } from '../remote/reader.ts'
@@ -42,6 +44,8 @@ export class Copy {
   readonly #next: Map<number, Offset>
   /** Copies that are not acknowledged yet, keyed by a running number. */
   readonly #open = new Map<number, { readonly partition: number; readonly offset: Offset; readonly bytes: number }>()
+  /** What was deleted between the lookup and the read. */
+  readonly deleted: DeletedRange[] = []
   written = 0
 
   constructor(remote: Remote, ranges: readonly (Span & { readonly to: Offset })[], options: CopyOptions) {
@@ -66,9 +70,10 @@ export class Copy {
         }
       }
     })
+    const onGap = (gap: OffsetRange) => this.deleted.push({ ...gap, certain: true })
     let number = 0
     try {
-      for await (const read of readSpans(this.#remote, this.#ranges, { signal })) {
+      for await (const read of readSpans(this.#remote, this.#ranges, { signal, onGap })) {
         const { topic, partition, records, nextOffset } = read
         const matches = await matcherFor(this.#o, read)
         for (const record of records) {
@@ -84,6 +89,7 @@ export class Copy {
         }
         this.#next.set(partition, nextOffset)
       }
+      if (!signal.aborted) for (const { partition, to } of this.#ranges) this.#next.set(partition, to)
     } finally {
       await writer.flush()
     }

@@ -1,17 +1,16 @@
 // What a replay will copy: the range of each partition, the number of its records, and their times.
 import type { Codec } from '../../protocol/records/batch.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
-import type { Offset, TimestampMs } from '../../protocol/types.ts'
-import { isWithin } from '../ranges.ts'
+import type { TimestampMs } from '../../protocol/types.ts'
+import { isWithin, type OffsetRange } from '../ranges.ts'
 import type { Filter } from '../records/filter/filter.ts'
-import { boundsOf, type RangeOptions, rangesWithin } from '../remote/places.ts'
 import { type ReadRecords, readSpans, type Span } from '../remote/reader.ts'
 import type { Remote } from '../remote/remote.ts'
+import { type BoundedSpan, type RangeOptions, type Spans, spansOf } from '../remote/spans.ts'
 import { partitionOf, type TopicInfo } from '../remote/topics.ts'
 import type { RecordDecoder } from '../schemas/decoder.ts'
 
-export interface Part extends Omit<Span, 'times'> {
-  readonly to: Offset
+export interface Part extends OffsetRange {
   /** Null if the records were not counted. */
   readonly records: number | null
   /** The timestamps of the first and the last record. Null if there is none, or if it was not looked up. */
@@ -19,7 +18,6 @@ export interface Part extends Omit<Span, 'times'> {
   readonly last: TimestampMs | null
 }
 
-const ISOLATION = 'read_committed'
 /** `lastRead` searches backwards for the last record of a range. The last offsets may have no record because of
  *  transaction markers or compaction, so each retry reads a window that is larger by this factor. */
 const STEP_FACTOR = 16
@@ -30,34 +28,40 @@ export async function rangesOf(
   remote: Remote,
   topic: TopicInfo,
   range: RangeOptions & { readonly partition?: readonly number[] }
-): Promise<readonly (Span & { readonly to: Offset })[]> {
+): Promise<Pick<Spans, 'spans' | 'warnings'>> {
   const numbers = range.partition ?? topic.partitions.map(each => each.partition)
   const partitions = [...new Set(numbers)].map(number => {
     return { topic: topic.name, partition: partitionOf(topic, number).partition }
   })
-  return await rangesWithin(remote, await boundsOf(remote, partitions, ISOLATION), range, ISOLATION)
+  const { spans, warnings, shortening } = await spansOf(remote, partitions, range)
+  return { spans, warnings: shortening === null ? warnings : [...warnings, shortening] }
 }
 
 /** Finds the times of the first and the last record in each range, without reading the records between them.
  *  `compression` is the codec of the last batch that was read. */
 export async function preview(
   remote: Remote,
-  ranges: readonly (Span & { readonly to: Offset })[]
+  ranges: readonly BoundedSpan[]
 ): Promise<{ readonly parts: readonly Part[]; readonly compression: Codec }> {
   let compression: Codec = 'none'
   const parts = await Promise.all(
-    ranges.map(async ({ times, ...range }) => {
-      // With `times`, the search for a selected record could read the whole range, so only its two ends are examined.
+    ranges.map(async ({ topic, partition, from, to, times, skipped, stableTo = to, laterFrom = to }) => {
+      const range = { topic, partition, from, to: Math.min(stableTo, laterFrom), skipped }
+      // With `times`, the search for a selected record could read the whole range, so only the two ends of its part
+      // before the first later record are examined.
       const selected = (record: LogRecord | undefined): TimestampMs | null =>
         record !== undefined && (times === undefined || isWithin(times, record.timestamp)) ? record.timestamp : null
       const first = await firstRead(remote, range)
       const last = first === null ? null : await lastRead(remote, range)
       compression = last?.compression ?? compression
       return {
-        ...range,
+        topic,
+        partition,
+        from,
+        to,
         records: null,
         first: selected(first?.records[0]),
-        last: selected(last?.records.at(-1))
+        last: stableTo < to ? null : selected(last?.records.at(-1))
       }
     })
   )
@@ -69,7 +73,7 @@ async function firstRead(remote: Remote, span: Span): Promise<ReadRecords | null
   return null
 }
 
-async function lastRead(remote: Remote, span: Span & { readonly to: Offset }): Promise<ReadRecords | null> {
+async function lastRead(remote: Remote, span: BoundedSpan): Promise<ReadRecords | null> {
   for (let step = 1; ; step *= STEP_FACTOR) {
     const from = Math.max(span.from, span.to - step)
     let last: ReadRecords | null = null
@@ -114,7 +118,7 @@ export async function tryFilter(
  *  transaction markers, compacted records and aborted transactions have offsets too. */
 export async function countMatches(
   remote: Remote,
-  ranges: readonly (Span & { readonly to: Offset })[],
+  ranges: readonly BoundedSpan[],
   search: Search,
   signal: AbortSignal
 ): Promise<readonly Part[]> {

@@ -3,12 +3,20 @@ import type * as kafkajs from 'kafkajs'
 
 export type ReplayOffset = number | string | bigint
 
-/** A time, one offset for all partitions, or offsets by partition. An entry without `topic` applies to every topic. */
+/** A time as a `Date` or in ISO 8601, one offset for all partitions, or offsets by partition. An entry without `topic` applies to every topic. */
 export type ReplayLimit =
   | Date
   | ReplayOffset
   | Readonly<Record<number, ReplayOffset>>
   | readonly { readonly topic?: string; readonly partition: number; readonly offset: ReplayOffset }[]
+  | GroupOffsets
+  | readonly GroupOffsets[]
+
+/** One topic in the result of `admin.fetchOffsets()`. */
+interface GroupOffsets {
+  readonly topic: string
+  readonly partitions: readonly { readonly partition: number; readonly offset: ReplayOffset }[]
+}
 
 export interface ReplayOptions {
   /** Either this or `topics` is required. */
@@ -20,9 +28,11 @@ export interface ReplayOptions {
   from?: ReplayLimit | ReplayPosition | null | undefined
   /** Exclusive. Default: the end at the time of the call. */
   to?: ReplayLimit | null | undefined
-  /** With a `Date` in `to`, a partition ends at its first record that is this much later. By default it is read to its
-   *  end, because timestamps can be out of order. */
+  /** With a `Date` in `to`, a partition ends at its first record that is this much later. Later records of the range are
+   *  then left out. For Apache Kafka, on which a partition is otherwise read to its end. */
   maxLateness?: number | undefined
+  /** With 'stop', a partition ends before its first open transaction. Default: 'wait', within `stallTimeout`. */
+  openTransactions?: 'wait' | 'stop' | undefined
   /** With 'timestamp', the partitions are merged by timestamp. Each keeps its own order. Default: 'partition'. */
   order?: 'partition' | 'timestamp' | undefined
   /** Waits for new records and partitions instead of ending. */
@@ -56,6 +66,8 @@ export interface ReplayPartitionPosition {
   partition: number
   /** No record before this offset remains to be delivered. */
   offset: string
+  /** Reveals a log that was truncated since. */
+  leaderEpoch?: number
   /** Before each of these offsets, only records with the timestamp `before` or a later one remain. */
   scanned?: { offset: string; before: number }[]
 }
@@ -66,6 +78,8 @@ export interface ReplayPosition {
   since?: number
   /** By name. They reveal a topic that was deleted and created again. */
   topicIds?: Record<string, string>
+  /** By name, at the first call. Partitions that were added later are replayed from offset 0. */
+  partitionCounts?: Record<string, number>
 }
 
 export interface ReplayProgress {

@@ -3,23 +3,11 @@
 import { parseAge } from '../../broker/config/units.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
-import {
-  type Bounds,
-  type OffsetRange,
-  type Place,
-  resolvePlaces,
-  resolveRanges,
-  type TimeLookup,
-  type Times,
-  timesOf
-} from '../ranges.ts'
+import { type Bounds, type Lookups, type Place, parseIsoTime, resolvePlaces } from '../ranges.ts'
 import type { Remote } from './remote.ts'
-import { END, type FoundOffset, type Isolation, keyOf, offsetsAt, START } from './topics.ts'
+import { END, type FoundOffset, type Isolation, keyOf, listedOffsets, offsetsAt, START } from './topics.ts'
 
 export const PLACES = 'an offset (4), the last records (-10), a time (2026-12-18T09:00), an age (2h), start or end'
-
-const TIME =
-  /^(?<date>\d{4}-\d\d-\d\d)(?:[T ](?<clock>\d\d:\d\d(?::\d\d(?:[.,]\d{1,3})?)?)(?<zone>Z|[+-]\d\d:?\d\d)?)?$/i
 
 /** Parses a place. Throws ERR_USAGE with an example if the text is invalid. Times without a zone are local. */
 export function parsePlace(text: string, nowMs: TimestampMs = Date.now()): Place {
@@ -37,8 +25,8 @@ function parseTime(text: string, nowMs: TimestampMs): TimestampMs {
   const refuse = (why: string): never => {
     throw new MoldauError('ERR_USAGE', `'${text}' ${why}`)
   }
-  const { date, clock = '00:00', zone = '' } = TIME.exec(text)?.groups ?? {}
-  if (date === undefined) {
+  const timestamp = parseIsoTime(text)
+  if (timestamp === null) {
     const other = /^(\d{1,2})[./](\d{1,2})[./](\d{4})(?:[T ]+(\d\d:\d\d))?/.exec(text)
     if (other === null) return refuse(suggestionFor(text.toLowerCase(), nowMs))
     const [, first = '', second = '', year, time] = other
@@ -50,10 +38,7 @@ function parseTime(text: string, nowMs: TimestampMs): TimestampMs {
     const written = `${year}-${month.padStart(2, '0')}-${day.padStart(2, '0')}${time === undefined ? '' : `T${time}`}`
     return refuse(`is not a date; write the year first: ${written}`)
   }
-  const timestamp = Date.parse(`${date}T${clock.replace(',', '.')}${zone.toUpperCase()}`)
-  // Date.parse accepts 2026-02-31 and returns a day in March. So the day is checked separately.
-  const isDay = new Date(`${date}T00:00Z`).toISOString().startsWith(date)
-  return Number.isNaN(timestamp) || !isDay ? refuse('is a time that does not exist') : timestamp
+  return Number.isNaN(timestamp) ? refuse('is a time that does not exist') : timestamp
 }
 
 /** Returns the end of the error message for an invalid place, which suggests what the user probably meant. */
@@ -107,39 +92,22 @@ function byPartition(found: readonly FoundOffset[] = []): ReadonlyMap<string, Of
 
 /** Returns the offset of a place in each partition, in the order of `bounds`. A place before the start or after the end
  *  of a partition becomes its start or end offset. */
-export async function offsetsOf(
-  remote: Remote,
-  place: Place,
-  bounds: readonly Bounds[],
-  isolation?: Isolation
-): Promise<readonly Offset[]> {
-  return await resolvePlaces(bounds, () => place, timeLookup(remote, isolation))
+export async function offsetsOf(remote: Remote, place: Place, bounds: readonly Bounds[]): Promise<readonly Offset[]> {
+  return await resolvePlaces(bounds, () => place, lookupsOf(remote))
 }
 
-export interface RangeOptions {
-  readonly from: Place
-  readonly to?: Place
-  /** Times select records by their timestamps. Otherwise a time stands for the first offset that has reached it. */
-  readonly exact?: boolean
-  /** In milliseconds; only with `exact`. */
-  readonly maxLateness?: number
-}
-
-export async function rangesWithin(
-  remote: Remote,
-  bounds: readonly Bounds[],
-  { from, to = { kind: 'end' }, exact, maxLateness = Number.POSITIVE_INFINITY }: RangeOptions,
-  isolation: Isolation
-): Promise<readonly (OffsetRange & { readonly times?: Times })[]> {
-  const request = { from: () => from, to: () => to, maxLatenessMs: exact ? maxLateness : 0 }
-  const { ranges } = await resolveRanges(bounds, request, timeLookup(remote, isolation))
-  return exact ? ranges.map(each => ({ ...each, times: timesOf(from, to) })) : ranges
-}
-
-function timeLookup(remote: Remote, isolation: Isolation | undefined): TimeLookup {
-  return async (partitions, timestamp) => {
+/** `isolation` is that of the reader. */
+export function lookupsOf(remote: Remote, isolation: Isolation = 'read_committed'): Lookups {
+  const ask = async (partitions: readonly TopicPartition[], timestamp: number, fields = {}) => {
     const queries = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp }))
-    const found = byPartition(await offsetsAt(remote, queries, isolation))
-    return partitions.map(each => found.get(keyOf(each)) ?? -1)
+    const found = new Map((await listedOffsets(remote, queries, fields)).map(each => [keyOf(each), each]))
+    return partitions.map(each => found.get(keyOf(each)))
+  }
+  const isolationLevel = isolation === 'read_committed' ? 1 : 0
+  return {
+    offsetsAt: async (partitions, timestamp) => (await ask(partitions, timestamp)).map(each => each?.offset ?? -1),
+    stableEnds: async partitions => (await ask(partitions, END, { isolationLevel })).map(each => each?.offset ?? 0),
+    timeFacts: async (partitions, times) =>
+      (await ask(partitions, END, { timeRange: [times] })).map(each => each?.timeRanges[0])
   }
 }

@@ -21,7 +21,8 @@ import { decodeRecords, type LogRecord } from '../../protocol/records/records.ts
 import type { ResponseOf } from '../../protocol/schema.ts'
 import { type BrokerId, type Offset, type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { pause } from '../pause.ts'
-import { isWithin, type Times } from '../ranges.ts'
+import { afterGap, type Gap, isWithin, type Times } from '../ranges.ts'
+import { continuedLog, type LogIdentity } from './log-identity.ts'
 import { hasErrorCode, mayPass, type Remote, ResponseError } from './remote.ts'
 import { type Isolation, leaderOf, offsetsAt, START, topicsOf } from './topics.ts'
 
@@ -30,7 +31,11 @@ export interface Span extends TopicPartition {
   /** The offset after the last one to read. If null, the reader waits for new records at the end of the partition. */
   readonly to: Offset | null
   /** Only the records with these timestamps are returned. */
-  readonly times?: Times
+  readonly times?: Times | undefined
+  /** Parts that need not be read. */
+  readonly skipped?: readonly Gap[] | undefined
+  /** The reader fails if the partition has another log by then, or has lost offsets below `to`. */
+  readonly log?: LogIdentity | undefined
 }
 
 export interface ReadOptions {
@@ -61,7 +66,11 @@ interface Progress extends TopicPartition {
   readonly to: Offset | null
   readonly key: Uint8Array | undefined
   readonly times: Times | undefined
+  readonly skipped: readonly Gap[]
+  log: LogIdentity | undefined
   isAsked: boolean
+  /** Since when an open transaction hides `offset`. */
+  hiddenSinceMs?: number | undefined
   /** When the broker first failed to read `offset`. */
   unreadableSinceMs?: number | undefined
 }
@@ -72,9 +81,19 @@ const RESPONSE_BYTES = 16 * 1024 * 1024
 const PAUSE_MS = 100
 /** A disk that fails is replaced by another replica sooner. */
 const STORAGE_NOTED_MS = 1000
+/** A transaction whose producer has died is aborted after 60 s by default, in a check that runs every 10 s. */
+const TRANSACTION_WAIT_MS = 75_000
+const TRANSACTION_NOTED_MS = 1000
+const CHANGES_OF_LOG = [
+  ErrorCode.FENCED_LEADER_EPOCH,
+  ErrorCode.UNKNOWN_LEADER_EPOCH,
+  ErrorCode.UNKNOWN_TOPIC_ID,
+  ErrorCode.INCONSISTENT_TOPIC_ID
+]
 const UNREADABLE = 'the broker cannot read the records from its disk or object store'
 /** The newest version of Fetch that contains topic names. Later versions contain topic ids. */
 export const FETCH_BY_NAME = 12
+const FETCH_BY_ID = 13
 
 export async function* readSpans(
   remote: Remote,
@@ -84,8 +103,9 @@ export async function* readSpans(
   const { signal, key } = options
   const isAborted = (): boolean => signal?.aborted === true
   const left = new Set<Progress>()
-  for (const { topic, partition, from, to, times } of spans) {
-    if (to === null || from < to) left.add({ topic, partition, offset: from, to, key, times, isAsked: false })
+  for (const { topic, partition, from, to, times, skipped = [], log } of spans) {
+    const offset = afterGap(skipped, from)
+    if (to === null || offset < to) left.add({ topic, partition, offset, to, key, times, skipped, log, isAsked: false })
   }
   const fetches = new Fetches(remote, options)
   const stop = (): void => fetches.wake()
@@ -95,12 +115,14 @@ export async function* readSpans(
       await fetches.send(left)
       const answered = await fetches.next()
       const read: ReadRecords[] = []
-      for (const { progress, result, error } of answered) {
+      for (const { progress, result, error, isHidden } of answered) {
         if (error !== null) {
           await recover(remote, progress, error, options)
+          advance(left, progress, progress.offset)
           fetches.forgetLeaders()
         } else if (result !== null) {
-          advance(left, progress, result.nextOffset)
+          if (isHidden) awaitTransaction(remote, progress)
+          advance(left, progress, afterGap(progress.skipped, result.nextOffset))
           if (result.records.length > 0) read.push(result)
         }
       }
@@ -130,11 +152,23 @@ export async function hasRecords(remote: Remote, span: Span): Promise<boolean> {
 function advance(left: Set<Progress>, progress: Progress, offset: Offset): void {
   if (offset > progress.offset) {
     progress.unreadableSinceMs = undefined
+    progress.hiddenSinceMs = undefined
     left.delete(progress)
     left.add(progress)
   }
   progress.offset = offset
   if (progress.to !== null && offset >= progress.to) left.delete(progress)
+}
+
+function awaitTransaction(remote: Remote, progress: Progress): void {
+  const { topic, partition, offset, to } = progress
+  if (to === null) return
+  progress.hiddenSinceMs ??= performance.now()
+  const waitedMs = performance.now() - progress.hiddenSinceMs
+  const what = `topic ${topic}, partition ${partition}: an open transaction hides the records from offset ${offset} on`
+  if (waitedMs >= TRANSACTION_WAIT_MS)
+    throw new MoldauError('ERR_REQUEST_FAILED', `${what}; to end before it, add --open-transactions stop`)
+  if (waitedMs >= TRANSACTION_NOTED_MS) remote.noteWait(what)
 }
 
 interface Answer {
@@ -223,6 +257,8 @@ interface ReadPartition {
   readonly progress: Progress
   readonly result: ReadRecords | null
   readonly error: Error | null
+  /** Whether an open transaction has kept the records back. */
+  readonly isHidden?: boolean
 }
 
 async function fetchFrom(
@@ -236,24 +272,33 @@ async function fetchFrom(
     minBytes: 1,
     maxBytes: RESPONSE_BYTES,
     isolationLevel: isolation === 'read_committed' ? 1 : 0,
-    topics: asked.map(({ topic, partition, offset }) => {
-      return { topic, partitions: [{ partition, fetchOffset: offset, partitionMaxBytes: PARTITION_BYTES }] }
+    topics: asked.map(({ topic, partition, offset: fetchOffset, log }) => {
+      const wanted = {
+        partition,
+        fetchOffset,
+        partitionMaxBytes: PARTITION_BYTES,
+        currentLeaderEpoch: log?.leaderEpoch ?? -1
+      }
+      return { topic, topicId: log?.topicId ?? ZERO_UUID, partitions: [wanted] }
     })
   }
+  const upTo = asked.every(each => each.log !== undefined) ? FETCH_BY_ID : FETCH_BY_NAME
   let response: ResponseOf<typeof fetch>
   let topicIds: ReadonlyMap<string | null, Uuid>
   try {
-    response = await remote.to(leader, fetch, request, { upTo: FETCH_BY_NAME, partitions: asked, waitMs: MAX_WAIT_MS })
+    response = await remote.to(leader, fetch, request, { upTo, partitions: asked, waitMs: MAX_WAIT_MS })
     if (response.errorCode !== ErrorCode.NONE) throw new ResponseError(response.errorCode, `broker ${leader}`)
     topicIds = await idsOfDamaged(remote, response)
   } catch (error) {
     if (!isFailure(error)) throw error
     return asked.map(progress => ({ progress, result: null, error }))
   }
-  return response.responses.flatMap(({ topic, partitions }) =>
+  return response.responses.flatMap(({ topic, topicId, partitions }) =>
     partitions.flatMap(fetched => {
-      const progress = asked.find(each => each.topic === topic && each.partition === fetched.partitionIndex)
-      return progress === undefined ? [] : [partitionOf(progress, fetched, leader, topicIds.get(topic) ?? ZERO_UUID)]
+      const progress = asked.find(
+        each => each.partition === fetched.partitionIndex && (each.topic === topic || each.log?.topicId === topicId)
+      )
+      return progress === undefined ? [] : [partitionOf(progress, fetched, leader, topicIds.get(topic) ?? topicId)]
     })
   )
 }
@@ -263,7 +308,9 @@ async function idsOfDamaged(
   remote: Remote,
   { responses }: ResponseOf<typeof fetch>
 ): Promise<Map<string | null, Uuid>> {
-  const damaged = responses.filter(({ partitions }) => partitions.some(each => each.damageEndOffset >= 0))
+  const damaged = responses.filter(
+    ({ topic, partitions }) => topic && partitions.some(each => each.damageEndOffset >= 0)
+  )
   if (damaged.length === 0) return new Map()
   const { topics } = await remote.metadata(damaged.map(each => each.topic))
   return new Map(topics.map(({ name, topicId }) => [name, topicId]))
@@ -279,7 +326,9 @@ function partitionOf(progress: Progress, fetched: Fetched, leader: BrokerId, top
     const error = new ResponseError(fetched.errorCode, `topic ${topic}, partition ${partition}`, why, 'READ')
     return { progress, result: null, error }
   }
-  return { progress, result: { topic, partition, ...recordsOf(progress, fetched, sound) }, error: null }
+  const isHidden =
+    sound.length === 0 && fetched.lastStableOffset <= progress.offset && progress.offset < fetched.highWatermark
+  return { progress, result: { topic, partition, ...recordsOf(progress, fetched, sound) }, error: null, isHidden }
 }
 
 /** The failure if the records at the fetch offset are damaged: the broker has found no good copy, or has sent a batch with
@@ -346,11 +395,14 @@ async function recover(remote: Remote, progress: Progress, error: Error, options
     const { topic, partition, offset } = progress
     const [start] = await offsetsAt(remote, [{ topic, partition, timestamp: START }])
     if (start === undefined || start.offset <= offset) throw error
-    onGap?.({ topic, partition, from: offset, to: start.offset })
+    onGap?.({ topic, partition, from: offset, to: Math.min(start.offset, progress.to ?? start.offset) })
     progress.offset = start.offset
     return
   }
   if (!mayPass(error)) throw error
+  const { log, to, offset } = progress
+  if (log !== undefined && CHANGES_OF_LOG.some(code => hasErrorCode(error, code)))
+    progress.log = await remote.persist(() => continuedLog(remote, progress, log, to ?? offset))
   // The reader retries without a time limit, and this error need not end by itself.
   if (hasErrorCode(error, ErrorCode.UNKNOWN_SERVER_ERROR)) remote.noteWait(error.message)
 }

@@ -36,6 +36,7 @@ export async function planTrim(remote: Remote, choices: readonly TopicChoice[], 
   const compacted = topics.find((_, index) => policies[index]?.[0]?.value === 'compact')
   if (compacted !== undefined) throw onlyCompacted(compacted)
   const bounds = await boundsOf(remote, partitions)
+  const offsets = await offsetsOf(remote, before, bounds)
   // A reader starts at the end for such an offset. Here a mistyped digit would delete everything.
   const shorter = bounds.find(each => before.kind === 'offset' && before.offset > each.end)
   if (shorter !== undefined) {
@@ -43,7 +44,6 @@ export async function planTrim(remote: Remote, choices: readonly TopicChoice[], 
     const advice = 'name partitions as in orders:0, or delete all records with --before end'
     throw new MoldauError('ERR_REQUEST_FAILED', `partition ${topic}:${partition} ends at offset ${end}; ${advice}`)
   }
-  const offsets = await offsetsOf(remote, before, bounds)
   return bounds.map(({ topic, partition, start, end }, index) => {
     return { topic, partition, from: start, to: offsets[index]!, end }
   })

@@ -4,6 +4,7 @@ import { parseAge } from '../../../broker/config/units.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Place } from '../../ranges.ts'
 import { parsePlace } from '../../remote/places.ts'
+import { note } from './print.ts'
 
 /** Wraps `parse` as a parser for a commander option, so that its error messages name the flag. */
 export function parsed<T>(flag: string, parse: (text: string) => T): (text: string) => T {
@@ -38,7 +39,16 @@ export function parsePlaceOf(flag: string): (text: string) => Place {
 }
 
 export function exactOption(): Option {
-  return new Option('--exact', 'select records by their timestamps, even if those are out of order; reads to the end')
+  return new Option('--exact', 'on Apache Kafka too, select records by their timestamps; reads to the end there')
+}
+
+export function openTransactionsOption(): Option {
+  const description = 'wait for the outcome of open transactions (default), or stop before their first record'
+  return new Option('--open-transactions <MODE>', description).choices(['wait', 'stop'])
+}
+
+export function noteWarnings(warnings: readonly string[]): void {
+  for (const each of warnings) note(`moldau: ${each}`)
 }
 
 export function latenessOption(): Option {

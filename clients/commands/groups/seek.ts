@@ -16,7 +16,7 @@ import {
   withRemote
 } from '../base/connection-flags.ts'
 import { note, printJson, printLine, printTable } from '../base/print.ts'
-import { PLACES_HELP, parsed, parsedList, parsePlaceOf } from '../base/record-flags.ts'
+import { noteWarnings, PLACES_HELP, parsed, parsedList, parsePlaceOf } from '../base/record-flags.ts'
 
 interface Flags extends ConnectionFlags, OutputFlags {
   readonly to?: Place
@@ -71,7 +71,7 @@ async function seek(name: string, flags: Flags, command: Command): Promise<void>
   if (flags.queue && !flags.create) command.error('error: --queue is only for a new group; add --create')
   await withRemote(flags, async remote => {
     const info = await groupToMove(remote, name, flags)
-    const moves = await planSeek(remote, info, flags)
+    const moves = await planSeek(remote, info, { ...flags, onWarnings: noteWarnings })
     if (output === 'table') printMoves(moves)
     if (!dryRun) await applySeek(remote, info, moves)
     if (output === 'json') return printJson({ group: name, isChanged: !dryRun, partitions: moves })

@@ -5,7 +5,6 @@ import pc from 'picocolors'
 import type { LogRecord } from '../../../protocol/records/records.ts'
 import type { Offset, TopicPartition } from '../../../protocol/types.ts'
 import { type Search, tryFilter } from '../../admin/replay-plan.ts'
-import type { Bounds, Place } from '../../ranges.ts'
 import { FILTERS_HELP, Filter } from '../../records/filter/filter.ts'
 import { FORMS, type Forms, inForms, sidesWithoutForm } from '../../records/forms.ts'
 import {
@@ -17,9 +16,10 @@ import {
   valueFormat
 } from '../../records/record-format.ts'
 import { GroupMember } from '../../remote/group-member.ts'
-import { boundsOf, parsePartitions, type RangeOptions, rangesWithin } from '../../remote/places.ts'
+import { parsePartitions } from '../../remote/places.ts'
 import { type ReadOptions, type ReadRecords, readSpans, type Span } from '../../remote/reader.ts'
 import type { Remote } from '../../remote/remote.ts'
+import { type RangeOptions, spansOf } from '../../remote/spans.ts'
 import { type Isolation, partitionOf, topicsOf } from '../../remote/topics.ts'
 import { DECODE_NOTHING, type Decodings, RecordDecoder } from '../../schemas/decoder.ts'
 import { withConnection, withRemote } from '../base/connection-flags.ts'
@@ -29,6 +29,8 @@ import { hint, note, printableJson } from '../base/print.ts'
 import {
   exactOption,
   latenessOption,
+  noteWarnings,
+  openTransactionsOption,
   PLACES_HELP,
   parseCount,
   parsed,
@@ -90,6 +92,7 @@ export function define(command: Command): void {
     .option('--to <PLACE>', 'stop before this offset or time', parsePlaceOf('--to'))
     .addOption(exactOption().conflicts('group'))
     .addOption(latenessOption())
+    .addOption(openTransactionsOption())
     .option('--exit', 'exit after the last record that exists when the command starts')
     .option('-p, --partition <N>', 'only this partition; 0,2 for several', parsedList('--partition', parsePartitions))
     .option('-n, --number <N>', 'exit after this number of records', parsed('--number', parseCount))
@@ -134,7 +137,7 @@ async function consume(topics: readonly string[], flags: Flags): Promise<void> {
     const search = { filter, decoder: new RecordDecoder(await registryFor(remote, flags)) }
     const selection = { ...flags, ...search, decode: flags.decode ?? process.stdout.isTTY === true, afterRead }
     const printer = new Printer(output, formatOf(flags, topics), selection, signal)
-    const spans = await spansOf(remote, topics, flags)
+    const spans = await chosenSpans(remote, topics, flags)
     if (isEndless) {
       const older = flags.from === undefined && flags.group === undefined ? '; --from start prints old records' : ''
       hint(`waiting for new records${older} (Ctrl-C ends)`)
@@ -180,7 +183,7 @@ function formatOf({ format, output }: Flags, topics: readonly string[]): RecordF
   return process.stdout.isTTY ? terminalFormat(pc, topics.length > 1) : valueFormat
 }
 
-async function spansOf(remote: Remote, topics: readonly string[], flags: Flags): Promise<readonly Span[]> {
+async function chosenSpans(remote: Remote, topics: readonly string[], flags: Flags): Promise<readonly Span[]> {
   const found = await topicsOf(remote, topics)
   const partitions = found.flatMap(topic => {
     const numbers = flags.partition ?? topic.partitions.map(each => each.partition)
@@ -189,19 +192,16 @@ async function spansOf(remote: Remote, topics: readonly string[], flags: Flags):
     })
   })
   const isBounded = flags.exit === true || flags.to !== undefined
-  const bounds = await boundsOf(remote, partitions, flags.isolation)
-  noteBeyondEnd(flags.from, bounds)
-  const from = flags.from ?? { kind: isBounded ? 'start' : 'end' }
-  const ranges = await rangesWithin(remote, bounds, { ...flags, from }, flags.isolation)
-  return isBounded ? ranges : ranges.map(each => ({ ...each, to: null }))
-}
-
-/** Prints a note if the offset in --from is beyond the end of the topic. The user may have meant a time, because a date
- *  without separators (20261218) is parsed as an offset, and so is a time in milliseconds. */
-function noteBeyondEnd(from: Place | undefined, bounds: readonly Bounds[]): void {
-  const end = Math.max(...bounds.map(each => each.end))
-  if (from?.kind !== 'offset' || from.offset <= end) return
-  note(`moldau: the offset ${from.offset} is beyond the end, ${end}; a time is written as 2026-12-18T09:00`)
+  const { spans, warnings, shortening } = await spansOf(remote, partitions, {
+    ...flags,
+    from: flags.from ?? { kind: isBounded ? 'start' : 'end' },
+    // A group would commit the records that a time leaves out.
+    exact: flags.group === undefined ? flags.exact : false,
+    // The records of open transactions count as new ones.
+    openTransactions: isBounded ? flags.openTransactions : 'stop'
+  })
+  noteWarnings(isBounded && shortening !== null ? [...warnings, shortening] : warnings)
+  return isBounded ? spans : spans.map(each => ({ ...each, to: null, log: undefined }))
 }
 
 function noteGap({

@@ -10,8 +10,9 @@ import type { Times } from '../../ranges.ts'
 import { FILTERS_HELP, Filter } from '../../records/filter/filter.ts'
 import { parseRate, type Rate } from '../../records/rate.ts'
 import { timeText } from '../../records/record-format.ts'
-import { parsePartitions, type RangeOptions } from '../../remote/places.ts'
+import { parsePartitions } from '../../remote/places.ts'
 import type { Remote } from '../../remote/remote.ts'
+import { deletionWarnings, type RangeOptions } from '../../remote/spans.ts'
 import { checkWritable, type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { RecordDecoder } from '../../schemas/decoder.ts'
 import type { Translation } from '../../schemas/translation.ts'
@@ -19,7 +20,16 @@ import { type OutputFlags, withConnection, withOutput } from '../base/connection
 import { type Interrupt, interrupts } from '../base/interrupt.ts'
 import { note, printJson, shellWord, tableText } from '../base/print.ts'
 import { Progress, progressText, recordsText } from '../base/progress.ts'
-import { exactOption, latenessOption, PLACES_HELP, parsed, parsedList, parsePlaceOf } from '../base/record-flags.ts'
+import {
+  exactOption,
+  latenessOption,
+  noteWarnings,
+  openTransactionsOption,
+  PLACES_HELP,
+  parsed,
+  parsedList,
+  parsePlaceOf
+} from '../base/record-flags.ts'
 import { registryFor, withRegistryFlag } from '../base/registry-flags.ts'
 import { addFilter, FilterReport } from './filter-flags.ts'
 import {
@@ -70,6 +80,7 @@ export function define(command: Command): void {
     .option('--to <PLACE>', 'stop before this offset or time (default: the current end)', parsePlaceOf('--to'))
     .addOption(exactOption())
     .addOption(latenessOption())
+    .addOption(openTransactionsOption())
     .requiredOption('--into <TOPIC>', 'where to write the copies; may be the same topic')
   withTargetFlags(command)
     .option('-p, --partition <N>', 'only this partition; 0,2 for several', parsedList('--partition', parsePartitions))
@@ -94,7 +105,8 @@ async function replay(name: string, flags: Flags): Promise<void> {
       const message = `there is no topic '${flags.into}'${where}; add --create to create it with the settings of ${name}`
       throw new MoldauError('ERR_UNKNOWN_NAME', message)
     }
-    const ranges = await rangesOf(remote, topic, flags)
+    const { spans: ranges, warnings } = await rangesOf(remote, topic, flags)
+    noteWarnings(warnings)
     const filter = new Filter(flags.filter ?? [])
     const report = new FilterReport(filter)
     const search = { filter, decoder: new RecordDecoder(await registryFor(remote, flags)) }
@@ -157,10 +169,12 @@ async function runCopy(
     await copy.run()
   } catch (error) {
     progress.stop()
+    noteWarnings(deletionWarnings(copy.deleted))
     noteRest(copy)
     throw error
   }
   progress.stop()
+  noteWarnings(deletionWarnings(copy.deleted))
   note(`${recordsText(copy.written)} copied`)
   if (interrupt.signal.aborted) noteRest(copy)
 }

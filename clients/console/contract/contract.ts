@@ -246,7 +246,14 @@ export const RecordView = Type.Object({
   )
 })
 
+const rangeWarnings = Type.Optional(
+  Type.Array(Type.String(), {
+    description: 'What the requested range lacks: deleted records, or those behind an open transaction'
+  })
+)
+
 export const ExportPart = Type.Object({
+  warnings: rangeWarnings,
   heading: Type.String({ description: 'The first line of a CSV file; empty for JSON lines' }),
   text: Type.String({ description: 'One line for each record' }),
   records: count(),
@@ -257,6 +264,7 @@ export const ExportPart = Type.Object({
 })
 
 export const RecordPage = Type.Object({
+  warnings: rangeWarnings,
   records: Type.Array(RecordView),
   cursor: nullable(Type.String({ description: 'The cursor for the next page; null if there are no more records' })),
   searched: count('Offsets that this request has read'),
@@ -320,6 +328,9 @@ export const ReplayRequest = Type.Object(
     partitions: Type.Optional(Type.Array(Type.Integer({ minimum: 0 }))),
     filters: Type.Optional(Type.Array(Type.String())),
     rate: Type.Optional(Type.String({ description: '1000/s or 5MB/s' })),
+    openTransactions: Type.Optional(
+      Type.Enum(['wait', 'stop'], { description: 'By default, waits for their outcome' })
+    ),
     keepTimestamps: Type.Optional(Type.Boolean()),
     create: Type.Optional(Type.Boolean({ description: 'Creates a missing target with the settings of the source' })),
     dryRun: Type.Optional(Type.Boolean())
@@ -328,6 +339,7 @@ export const ReplayRequest = Type.Object(
 )
 
 export const Replay = Type.Object({
+  warnings: rangeWarnings,
   id: nullable(Type.String({ description: 'Null for a preview' })),
   state: Type.Union([
     Type.Literal('preview'),

@@ -182,6 +182,7 @@ export const SeekRequest = Type.Object(
 )
 
 export const SeekResult = Type.Object({
+  warnings: Type.Optional(Type.Array(Type.String(), { description: 'Set if `to` lies outside the logs' })),
   isChanged: Type.Boolean(),
   members: count('Running members, which continue at the new position'),
   partitions: Type.Array(

@@ -30,7 +30,8 @@ import { checkTruncation, leaderEpochOf } from './truncation.ts'
 type Response = ResponseOf<typeof fetch>
 
 /** The newest version with topic names. */
-const FETCH_VERSION = 12
+const FETCH_BY_NAME = 12
+const FETCH_BY_ID = 13
 /** Waiting this long for an open request is cheaper than reconnecting. */
 const TOLERATED_WAIT_MS = 50
 const FENCED_RESPONSES = 4
@@ -41,6 +42,8 @@ export interface FetchOptions extends FetchSizes {
   readonly logger: Logger
   readonly emitter: Emitter
   readonly isolationLevel: number
+  /** By name. With these, no records of a later topic with the same name are fetched. */
+  readonly topicIds?: ReadonlyMap<string, string> | undefined
   /** The buffer has got records or a failure. */
   onFetched(buffer: PartitionBuffer): void
   /** A whole request has failed, and a retry cannot help. */
@@ -62,6 +65,8 @@ export class BrokerLoop {
   readonly #options: FetchOptions
   readonly #owner: LoopOwner
   readonly #targets = new Map<string, Target>()
+  /** By topic id. */
+  readonly #names: ReadonlyMap<string, string>
   readonly #session = new FetchSession()
   #open: { plan?: Plan; connection: Connection } | undefined
   /** When the broker should have responded. */
@@ -75,6 +80,7 @@ export class BrokerLoop {
     this.#nodeId = nodeId
     this.#options = options
     this.#owner = owner
+    this.#names = new Map(Array.from(options.topicIds ?? [], ([name, topicId]) => [topicId, name]))
   }
 
   add(buffer: PartitionBuffer): void {
@@ -158,7 +164,7 @@ export class BrokerLoop {
   }
 
   async #fetch(): Promise<void> {
-    const { cluster, emitter, isolationLevel } = this.#options
+    const { cluster, emitter, isolationLevel, topicIds } = this.#options
     const nodeId = String(this.#nodeId)
     const startMs = Date.now()
     this.#dueMs = performance.now()
@@ -173,11 +179,14 @@ export class BrokerLoop {
       isolationLevel,
       rackId: this.#owner.replicas.rackId
     }
+    if (topicIds !== undefined)
+      for (const each of [...request.topics, ...request.forgottenTopicsData])
+        Object.assign(each, { topicId: topicIds.get(each.topic) })
     this.#open = { plan, connection }
     this.#dueMs = performance.now() + plan.maxWaitMs
     emitter.emit('consumer.fetch_start', { nodeId })
     const timeoutMs = plan.maxWaitMs + cluster.transport.requestTimeoutMs
-    const response = await connection.send(fetch, request, { upTo: FETCH_VERSION, timeoutMs })
+    const response = await connection.send(fetch, request, { upTo: topicIds ? FETCH_BY_ID : FETCH_BY_NAME, timeoutMs })
     this.#open = undefined
     // kafkajs always reports 0 batches.
     emitter.emit('consumer.fetch', { numberOfBatches: 0, duration: Date.now() - startMs, nodeId })
@@ -216,7 +225,8 @@ export class BrokerLoop {
       this.#fencedResponses++
     const failed: Target[] = []
     let isRedirected = false
-    for (const { topic, partitions } of responses) {
+    for (const { topic: name, topicId, partitions } of responses) {
+      const topic = this.#names.get(topicId) ?? name
       for (const fetched of partitions) {
         const key = keyOf({ topic, partition: fetched.partitionIndex })
         const target = this.#targets.get(key)

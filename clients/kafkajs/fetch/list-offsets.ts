@@ -3,11 +3,15 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { listOffsets as api } from '../../../protocol/messages/list-offsets.ts'
+import type { RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import { withBigint } from '../../cluster/bigints.ts'
 import { decisiveCode, mayPass, ResponseError } from '../../cluster/errors.ts'
 import { type ByKey, byTopic, keyOf, type Place } from '../by-topic.ts'
 import type { Cluster } from '../cluster.ts'
 import { kafkajsErrorOf } from '../errors.ts'
+
+export type Fields = Pick<RequestDraft<typeof api>, 'isolationLevel' | 'timeRange'>
+export type Listed = Pick<ResponseOf<typeof api>['topics'][number]['partitions'][number], 'offset' | 'timeRanges'>
 
 const LIST_OFFSETS = withBigint(api, 'timestamp')
 
@@ -18,7 +22,20 @@ export async function listOffsets(
   timestamp: number,
   isolationLevel: number
 ): Promise<ByKey<number>> {
-  const offsets = new Map<string, number>()
+  const results = await askLeaders(cluster, places, timestamp, { isolationLevel })
+  return new Map(Array.from(results, ([key, { offset }]) => [key, offset]))
+}
+
+/** Like `listOffsets`, with whole results. */
+export async function askLeaders(
+  cluster: Cluster,
+  places: Place[],
+  timestamp: number,
+  fields: Fields
+): Promise<ByKey<Listed>> {
+  const offsets = new Map<string, Listed>()
+  // Tagged fields need version 6.
+  const upTo = fields.timeRange ? 6 : 5
   const byLeader = groupedBy(places, each => cluster.leaderOf(each) ?? -1)
   const queryOf = (place: Place) => ({
     partitionIndex: place.partition,
@@ -28,12 +45,12 @@ export async function listOffsets(
   const requests = Array.from(byLeader, async ([nodeId, led]) => {
     const topics = byTopic(led).map(({ topic, partitions }) => ({ name: topic, partitions: partitions.map(queryOf) }))
     try {
-      const request = { replicaId: -1, isolationLevel, topics }
-      const response = await cluster.send(nodeId, LIST_OFFSETS, request, { upTo: 5, partitions: led })
+      const request = { replicaId: -1, ...fields, topics }
+      const response = await cluster.send(nodeId, LIST_OFFSETS, request, { upTo, partitions: led })
       const results = response.topics.flatMap(({ name: topic, partitions }) =>
         partitions.map(each => ({ ...each, topic, partition: each.partitionIndex }))
       )
-      for (const each of results) if (each.errorCode === ErrorCode.NONE) offsets.set(keyOf(each), each.offset)
+      for (const each of results) if (each.errorCode === ErrorCode.NONE) offsets.set(keyOf(each), each)
       const code = decisiveCode(results.map(each => each.errorCode))
       if (code !== ErrorCode.NONE) throw new ResponseError(code, `broker ${nodeId}`)
     } catch (error) {

@@ -11,7 +11,9 @@ import {
   sizeInBytes
 } from '../../../protocol/records/batch.ts'
 import type { AbortedTransaction } from '../../../protocol/records/committed-batches.ts'
+import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
 import { isBadBatch } from '../../../protocol/records/records.ts'
+import { afterGap, type Gap } from '../../ranges.ts'
 import { keyOf, type Place } from '../by-topic.ts'
 import type { Failure } from '../errors.ts'
 import { kafkajs } from '../hooks/stock.ts'
@@ -19,6 +21,8 @@ import { EpochHistory } from './epoch-history.ts'
 
 /** Records are copied out of a response that is this many times larger, so that they do not keep it in memory. */
 const COPY_RATIO = 8
+/** An empty batch spans at most this many offsets. */
+export const EMPTY_BATCH_OFFSETS = 2 ** 31
 
 /** The complete batches of one response, with verified checksums. */
 export interface Chunk {
@@ -50,6 +54,10 @@ export class PartitionBuffer implements Place {
   isInUse = false
   /** Set by the reader. No fetch starts at this offset or a later one. */
   fetchEnd = Number.POSITIVE_INFINITY
+  /** Set by the reader. A response that ends in one of these parts is extended to its end, by an empty batch. */
+  skipped: readonly Gap[] = []
+  /** Set by the reader. The leader of this epoch had the records below this offset, and later ones must have them too. */
+  required: { readonly offset: number; readonly leaderEpoch: number } | undefined
   #position: number | undefined
 
   constructor(place: Place) {
@@ -85,6 +93,11 @@ export class PartitionBuffer implements Place {
     const fromOffset = this.fetchOffset!
     const { length, lastAt, isCorrupt } = scan(fetched)
     const endOffset = length === 0 ? -1 : endOffsetOf(fetched, lastAt)
+    const skippedTo = Math.min(afterGap(this.skipped, endOffset), endOffset + EMPTY_BATCH_OFFSETS)
+    if (skippedTo > endOffset) {
+      this.append(Buffer.concat([fetched.subarray(0, length), emptyBatch(endOffset, skippedTo, -1)]), aborted)
+      return
+    }
     if (endOffset > fromOffset) {
       const view = fetched.subarray(0, length)
       const records = length * COPY_RATIO < fetched.buffer.byteLength ? Buffer.from(view) : view

@@ -27,11 +27,12 @@ export async function checkTruncation(
 ): Promise<PartitionBuffer[]> {
   const isSupported = commonVersion(offsetForLeaderEpoch, VERSIONS.from, VERSIONS.upTo, connection.offers) !== null
   const queries = buffers.flatMap(buffer => {
-    const { topic, partition, fetchOffset } = buffer
+    const { topic, partition, fetchOffset, required } = buffer
     const currentLeaderEpoch = leaderEpochOf(cluster, buffer)
-    const leaderEpoch = buffer.epochs.before(fetchOffset!)
+    const read = { offset: fetchOffset!, leaderEpoch: buffer.epochs.before(fetchOffset!) }
+    const { offset, leaderEpoch } = required !== undefined && required.offset >= read.offset ? required : read
     if (isSupported && leaderEpoch >= 0 && leaderEpoch < currentLeaderEpoch)
-      return { topic, partition, currentLeaderEpoch, leaderEpoch, buffer, offset: fetchOffset! }
+      return { topic, partition, currentLeaderEpoch, leaderEpoch, buffer, offset, fetchOffset }
     buffer.checkedEpoch = currentLeaderEpoch
     return []
   })
@@ -39,9 +40,9 @@ export async function checkTruncation(
   const { topics } = await connection.send(offsetForLeaderEpoch, { replicaId: -1, topics: byTopic(queries) }, VERSIONS)
   const results = new Map(flatten(topics).map(each => [keyOf(each), each]))
   const unanswered: PartitionBuffer[] = []
-  for (const { buffer, offset, currentLeaderEpoch } of queries) {
+  for (const { buffer, offset, fetchOffset, currentLeaderEpoch } of queries) {
     const result = results.get(buffer.key)
-    if (buffer.fetchOffset !== offset) continue
+    if (buffer.fetchOffset !== fetchOffset) continue
     if (result === undefined || isTransient(result.errorCode)) unanswered.push(buffer)
     else if (result.errorCode === ErrorCode.NONE && result.endOffset >= 0 && result.endOffset < offset)
       buffer.failure = Object.assign(errorOf(ErrorCode.OFFSET_OUT_OF_RANGE), { truncatedAt: result.endOffset })

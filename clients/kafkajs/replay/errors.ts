@@ -31,7 +31,7 @@ export function missingError(ranges: readonly DeletedRange[]): Error {
   const list = listOf(ranges.map(each => `${nameOf(each)}, offsets ${each.from} to ${each.to - 1}`))
   const message = ranges.some(each => each.certain)
     ? `Records of the requested range have been deleted: ${list}. To skip them, set allowMissing: true`
-    : `No record from before the requested time is left, so deleted records may belong to the range: ${list}. ` +
+    : `Deleted records may belong to the range: ${list}. ` +
       "To start at the oldest record, set allowMissing: 'uncertain'"
   return Object.assign(replayError('ERR_REPLAY_MISSING', message), { missing: ranges.map(missingOf) })
 }
@@ -41,7 +41,7 @@ export function beyondEndError(place: Place, offset: number, end: number): Error
   return replayError('ERR_REPLAY_LOG_CHANGED', `${message}. The log may have been truncated or replaced`)
 }
 
-export function truncatedError(place: Place, offset: number, truncatedAt: number): Error {
-  const message = `The log of ${nameOf(place)} was truncated at offset ${truncatedAt}, after it was read up to ${offset}`
+export function truncatedError(place: Place, truncatedAt: number): Error {
+  const message = `The log of ${nameOf(place)} was truncated at offset ${truncatedAt}, and has lost records of the replay`
   return replayError('ERR_REPLAY_LOG_CHANGED', message)
 }

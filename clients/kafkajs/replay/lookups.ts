@@ -1,22 +1,24 @@
 // The requests of a replay other than fetches. They need only the Describe permission, which Read implies.
 import type { RetryOptions } from 'kafkajs'
-import { READ_COMMITTED } from '../../../protocol/constants.ts'
+import { LATEST, READ_COMMITTED } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { ZERO_UUID } from '../../../protocol/types.ts'
-import { askForMetadata } from '../../cluster/cluster.ts'
+import { groupedBy } from '../../../protocol/grouped.ts'
 import { mayPass } from '../../cluster/errors.ts'
+import type { Lookups as RangeLookups, TimeFacts, Times } from '../../ranges.ts'
 import { keyOf, type Place } from '../by-topic.ts'
 import type { Cluster } from '../cluster.ts'
 import { errorOf } from '../errors.ts'
-import { listOffsets } from '../fetch/list-offsets.ts'
+import { askLeaders, type Fields, type Listed } from '../fetch/list-offsets.ts'
+import { PartitionBuffer } from '../fetch/partition-buffer.ts'
+import { checkTruncation } from '../fetch/truncation.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import { Patience } from '../patience.ts'
-import { listOf, nameOf } from './errors.ts'
+import { listOf, nameOf, truncatedError } from './errors.ts'
 
 /** About a second, for a topic that the responding broker has not learned of yet. */
 const NEW_TOPIC_ATTEMPTS = 10
 
-export class Lookups {
+export class Lookups implements RangeLookups {
   readonly #cluster: Cluster
   readonly #patience: Patience
 
@@ -25,8 +27,8 @@ export class Lookups {
     this.#patience = new Patience(retry)
   }
 
-  /** Loads the metadata of the topics, and returns their ids. */
-  learn(topics: string[]): Promise<Map<string, string>> {
+  /** Loads the metadata of the topics. */
+  learn(topics: string[]): Promise<void> {
     let failures = 0
     return this.#patience.repeat(async () => {
       try {
@@ -36,7 +38,6 @@ export class Lookups {
         const isFinal = refusal !== undefined && (!mayPass(error) || ++failures >= NEW_TOPIC_ATTEMPTS)
         throw isFinal ? refusal : error
       }
-      return await this.topicIds(topics)
     })
   }
 
@@ -52,25 +53,51 @@ export class Lookups {
     return undefined
   }
 
-  /** One attempt. Brokers before Apache Kafka 2.8 have no ids. */
-  topicIds(names: string[]): Promise<Map<string, string>> {
-    return this.#cluster.brokers.askAny(async connection => {
-      const { topics } = await askForMetadata(connection, names)
-      return new Map(topics.filter(each => each.topicId !== ZERO_UUID).map(each => [each.name!, each.topicId]))
+  /** `timestamp` may also be LATEST or EARLIEST. */
+  async offsetsAt(places: readonly Place[], timestamp: number): Promise<number[]> {
+    return (await this.#ask(places, timestamp, {})).map(each => each.offset)
+  }
+
+  async stableEnds(places: readonly Place[]): Promise<number[]> {
+    return (await this.#ask(places, LATEST, { isolationLevel: READ_COMMITTED })).map(each => each.offset)
+  }
+
+  async timeFacts(places: readonly Place[], times: Times): Promise<(TimeFacts | undefined)[]> {
+    return (await this.#ask(places, LATEST, { timeRange: [times] })).map(each => each.timeRanges[0])
+  }
+
+  /** Throws if a leader lacks records that the leader of the given epoch had. */
+  checkLogs(marks: readonly (Place & { offset: number; leaderEpoch: number })[]): Promise<void> {
+    const cluster = this.#cluster
+    const buffers = marks.map(each => Object.assign(new PartitionBuffer(each), { fetchOffset: 0, required: each }))
+    return this.#patience.repeat(async () => {
+      if (cluster.isOlder()) await cluster.refresh()
+      for (const [nodeId, led] of groupedBy(buffers, each => cluster.leaderOf(each) ?? -1)) {
+        const checking = cluster.connectionTo(nodeId).then(connection => checkTruncation(cluster, connection, led))
+        const unanswered = await cluster.watch(nodeId, { partitions: led }, checking).catch(() => led)
+        const cut = led.find(each => each.failure !== undefined)
+        if (cut !== undefined) throw truncatedError(cut, cut.failure!.truncatedAt!)
+        if (unanswered.length === 0) continue
+        cluster.expireMetadata()
+        throw withoutLeaderError(unanswered)
+      }
     })
   }
 
-  /** In the order of `places`. `timestamp` may be LATEST or EARLIEST. */
-  readonly offsets = (places: readonly Place[], timestamp: number, isolation = READ_COMMITTED): Promise<number[]> => {
-    const found = new Map<string, number>()
+  #ask(places: readonly Place[], timestamp: number, fields: Fields): Promise<Listed[]> {
+    const found = new Map<string, Listed>()
     let left = [...places]
     return this.#patience.repeat(async () => {
       if (this.#cluster.isOlder()) await this.#cluster.refresh()
-      for (const [key, offset] of await listOffsets(this.#cluster, left, timestamp, isolation)) found.set(key, offset)
+      for (const [key, listed] of await askLeaders(this.#cluster, left, timestamp, fields)) found.set(key, listed)
       left = left.filter(each => !found.has(keyOf(each)))
       if (left.length === 0) return places.map(each => found.get(keyOf(each))!)
-      const message = `No leader reports the offsets of ${listOf(left.map(nameOf))}`
-      throw Object.assign(errorOf(ErrorCode.LEADER_NOT_AVAILABLE), { message })
+      throw withoutLeaderError(left)
     })
   }
+}
+
+function withoutLeaderError(places: readonly Place[]): Error {
+  const message = `No leader reports the offsets of ${listOf(places.map(nameOf))}`
+  return Object.assign(errorOf(ErrorCode.LEADER_NOT_AVAILABLE), { message })
 }

@@ -1,8 +1,8 @@
 // One partition of a replay: selects the messages of the range, and tracks how far the application has taken them.
 import type { KafkaMessage } from 'kafkajs'
-import { isWithin, type OffsetRange, type Times } from '../../ranges.ts'
+import { isWithin, type ResolvedRange, type Times } from '../../ranges.ts'
 import { PartitionBuffer } from '../fetch/partition-buffer.ts'
-import { type Coverage, isCovered, withScan } from './coverage.ts'
+import { type Coverage, isCovered, startFor, withScan } from './coverage.ts'
 
 export class PartitionReader {
   readonly buffer: PartitionBuffer
@@ -16,9 +16,14 @@ export class PartitionReader {
   readonly #covered: Coverage
   #messages: KafkaMessage[] = []
   #index = 0
-  #firstLater = Number.POSITIVE_INFINITY
+  #firstLater: number
 
-  constructor(range: OffsetRange, times: Times, covered: Coverage | undefined, follows: boolean) {
+  constructor(
+    range: ResolvedRange & { readonly leaderEpoch: number },
+    times: Times,
+    covered: Coverage | undefined,
+    follows: boolean
+  ) {
     this.from = range.from
     this.to = follows ? Number.POSITIVE_INFINITY : range.to
     this.decodedTo = range.from
@@ -28,6 +33,17 @@ export class PartitionReader {
     this.buffer = new PartitionBuffer(range)
     this.buffer.moveTo(range.from)
     this.buffer.fetchEnd = this.to
+    this.buffer.skipped = range.skipped
+    const offset = Math.max(range.to, startFor(this.#covered, Number.NEGATIVE_INFINITY))
+    this.buffer.required = { offset, leaderEpoch: range.leaderEpoch }
+    // The skipped records may be later ones.
+    const gap = range.laterFrom < range.to ? range.skipped.find(each => each.to > range.laterFrom) : undefined
+    this.#firstLater = Math.max(range.from, range.laterFrom, gap?.from ?? Number.POSITIVE_INFINITY)
+  }
+
+  /** The epoch of a leader whose log had everything that is covered. */
+  get leaderEpoch(): number {
+    return Math.max(this.buffer.required!.leaderEpoch, this.buffer.checkedEpoch)
   }
 
   /** The end of what is known to be readable. */

@@ -5,9 +5,10 @@ import type { ReplayPosition } from '../replay-types.ts'
 import type { Coverage } from './coverage.ts'
 
 export interface Position {
-  readonly partitions: ByKey<Place & Coverage>
+  readonly partitions: ByKey<Place & Coverage & { readonly leaderEpoch: number }>
   readonly since: number
   readonly topicIds: ReadonlyMap<string, string>
+  readonly partitionCounts: ReadonlyMap<string, number>
 }
 
 export function parseOffset(option: string, value: unknown): number {
@@ -27,22 +28,32 @@ export function parsePosition(given: ReplayPosition): Position {
       check(Number.isFinite(scan?.before))
       return { offset: parseOffset('from', scan.offset), before: scan.before }
     })
-    return { topic: each.topic, partition: each.partition, offset: parseOffset('from', each.offset), scans }
+    const { topic, partition, leaderEpoch = -1 } = each
+    check(Number.isInteger(leaderEpoch))
+    return { topic, partition, offset: parseOffset('from', each.offset), scans, leaderEpoch }
   })
   return {
     partitions: new Map(partitions.map(each => [keyOf(each), each])),
     since: given.since ?? Number.NEGATIVE_INFINITY,
-    topicIds: new Map(Object.entries(given.topicIds ?? {}))
+    topicIds: new Map(Object.entries(given.topicIds ?? {})),
+    partitionCounts: new Map(Object.entries(given.partitionCounts ?? {}))
   }
 }
 
-export function formatPosition({ partitions, since, topicIds }: Position): ReplayPosition {
+export function formatPosition({ partitions, since, topicIds, partitionCounts }: Position): ReplayPosition {
   return {
-    partitions: Array.from(partitions.values(), ({ topic, partition, offset, scans }) => {
+    partitions: Array.from(partitions.values(), ({ topic, partition, offset, scans, leaderEpoch }) => {
       const scanned = scans.map(each => ({ offset: String(each.offset), before: each.before }))
-      return { topic, partition, offset: String(offset), ...(scanned.length > 0 && { scanned }) }
+      return {
+        topic,
+        partition,
+        offset: String(offset),
+        ...(leaderEpoch >= 0 && { leaderEpoch }),
+        ...(scanned.length > 0 && { scanned })
+      }
     }),
     ...(Number.isFinite(since) && { since }),
-    topicIds: Object.fromEntries(topicIds)
+    topicIds: Object.fromEntries(topicIds),
+    partitionCounts: Object.fromEntries(partitionCounts)
   }
 }

@@ -51,12 +51,12 @@ export class ReplayIterator implements Replay<ReplayMessage | ReplayBatch> {
 
   get position(): ReplayPosition | undefined {
     const { resumed, times } = this.#settings
-    const { hasRange, readers, topicIds } = this.#source
+    const { hasRange, readers, topicIds, partitionCounts } = this.#source
     if (!hasRange && resumed === undefined) return undefined
     const partitions = new Map(resumed?.partitions)
-    for (const [key, { buffer, coverage }] of readers)
-      partitions.set(key, { ...coverage, topic: buffer.topic, partition: buffer.partition })
-    return formatPosition({ partitions, since: times.since, topicIds })
+    for (const [key, { buffer, coverage, leaderEpoch }] of readers)
+      partitions.set(key, { ...coverage, leaderEpoch, topic: buffer.topic, partition: buffer.partition })
+    return formatPosition({ partitions, since: times.since, topicIds, partitionCounts })
   }
 
   get progress(): ReplayProgress {

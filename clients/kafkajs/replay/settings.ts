@@ -1,12 +1,12 @@
 // Validates the options of a replay, and applies their defaults.
-import { types } from 'node:util'
-import { type Place as Limit, type RangeRequest, type Times, timesOf } from '../../ranges.ts'
-import { keyOf, type Place } from '../by-topic.ts'
+import { type Place as Limit, type RangeRequest, timesOf } from '../../ranges.ts'
+import type { Place } from '../by-topic.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import { checkPositive, invalidOption } from '../option-checks.ts'
 import type { ReplayOptions, ReplayPosition } from '../replay-types.ts'
 import { startFor } from './coverage.ts'
-import { type Position, parseOffset, parsePosition } from './position.ts'
+import { byPartition, isObject, isPartition, limitsOf, type NamedLimit } from './limits.ts'
+import { type Position, parsePosition } from './position.ts'
 
 const STALL_TIMEOUT_MS = 60_000
 const BUFFERED_BYTES = 32 * 1024 * 1024
@@ -18,6 +18,7 @@ const CHOICES: Record<keyof ReplayOptions, readonly unknown[] | null> = {
   from: null,
   to: null,
   maxLateness: null,
+  openTransactions: ['wait', 'stop'],
   order: ['partition', 'timestamp'],
   follow: [true, false],
   batches: [true, false],
@@ -34,51 +35,46 @@ export interface Settings
   /** By topic. A topic without an entry is read whole. */
   readonly chosen: ReadonlyMap<string, readonly number[]>
   /** The partitions for which `from` or `to` has an offset. Without `topic`, any of the topics may have the partition. */
-  readonly named: readonly NamedOffset[]
-  readonly times: Times
+  readonly named: readonly NamedLimit[]
+  /** `from` for the other partitions. */
+  readonly commonFrom: Limit
   readonly resumed: Position | undefined
   readonly stallTimeout: number
   readonly maxBufferedBytes: number
 }
-
-interface NamedOffset {
-  readonly topic: string | undefined
-  readonly partition: number
-  readonly offset: number
-}
-
-interface Limits {
-  readonly common: Limit
-  readonly named: readonly NamedOffset[]
-}
-
-const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
-const isPartition = (value: unknown): value is number => Number.isInteger(value) && (value as number) >= 0
 
 export function settingsOf(given: ReplayOptions): Settings {
   checkOptions(given)
   const topics = topicsOf(given)
   const resumed = resumedOf(given.from, topics)
   const since = resumed && Number.isFinite(resumed.since) ? new Date(resumed.since) : undefined
-  const from = limitsOf('from', resumed ? since : given.from, { kind: 'start' })
-  const to = limitsOf('to', given.to, { kind: 'end' })
+  const from = limitsOf('from', resumed ? since : given.from, topics)
+  const to = limitsOf('to', given.to, topics)
   const times = timesOf(from.common, to.common)
   const isReversed =
     from.common.kind === 'offset' && to.common.kind === 'offset' && to.common.offset < from.common.offset
   if (isReversed || times.before < times.since) throw invalidOption('to', 'at or after from', given.to)
-  const covered = Array.from(resumed?.partitions.values() ?? [], each => {
-    return { ...each, offset: startFor(each, times.before) }
+  const covered = Array.from(resumed?.partitions.values() ?? [], (each): NamedLimit => {
+    return { ...each, limit: { kind: 'offset', offset: startFor(each, times.before) } }
   })
+  const namedFrom = byPartition(resumed ? covered : from.named)
+  const namedTo = byPartition(to.named)
+  // All records of a partition that was added after the position belong to the replay.
+  const isAdded = ({ topic, partition }: Place): boolean =>
+    since === undefined && partition >= (resumed?.partitionCounts.get(topic) ?? Number.POSITIVE_INFINITY)
   return {
     ...given,
     topics,
     chosen: chosenOf(given.partitions, topics),
     named: [...from.named, ...to.named],
-    from: byPartition(resumed ? { ...from, named: covered } : from),
-    to: byPartition(to),
+    commonFrom: from.common,
+    from: place => namedFrom(place) ?? (isAdded(place) ? { kind: 'offset', offset: 0 } : from.common),
+    to: place => namedTo(place) ?? to.common,
     times,
     resumed,
-    maxLatenessMs: given.maxLateness ?? Number.POSITIVE_INFINITY,
+    exact: true,
+    // The records behind an open transaction count as new ones.
+    openTransactions: given.follow ? 'stop' : given.openTransactions,
     stallTimeout: given.stallTimeout ?? (given.follow ? Number.POSITIVE_INFINITY : STALL_TIMEOUT_MS),
     maxBufferedBytes: given.maxBufferedBytes ?? BUFFERED_BYTES
   }
@@ -131,36 +127,10 @@ function chosenOf(partitions: ReplayOptions['partitions'], topics: string[]): Se
 
 function resumedOf(from: unknown, topics: string[]): Position | undefined {
   if (!isObject(from) || !('partitions' in from)) return undefined
+  // One topic of the result of `admin.fetchOffsets()`.
+  if ('topic' in from && (from as ReplayPosition).partitions?.[0]?.topic === undefined) return undefined
   const position = parsePosition(from as ReplayPosition)
   const stored = [...new Set(Array.from(position.partitions.values(), each => each.topic))]
   if (stored.length === 0 || stored.some(each => topics.includes(each))) return position
   throw new kafkajs.KafkaJSNonRetriableError(`The position belongs to a replay of other topics: ${stored.join(', ')}`)
-}
-
-function limitsOf(option: string, value: unknown, otherwise: Limit): Limits {
-  if (value === undefined || value === null) return { common: otherwise, named: [] }
-  if (!isObject(value)) return { common: { kind: 'offset', offset: parseOffset(option, value) }, named: [] }
-  if (types.isDate(value)) {
-    if (Number.isNaN(value.getTime())) throw invalidOption(option, 'a valid Date', value)
-    return { common: { kind: 'time', timestamp: value.getTime() }, named: [] }
-  }
-  const invalid = () => invalidOption(option, 'a Date, an offset, or offsets by partition', value)
-  // A promise or a Map has no entries of its own, and would mean no limit.
-  if (Symbol.toStringTag in value) throw invalid()
-  const entries: Partial<NamedOffset>[] = Array.isArray(value)
-    ? value
-    : Object.entries(value).map(([partition, offset]) => ({ partition: Number(partition), offset }))
-  const named = entries.map(each => {
-    if (!isPartition(each?.partition)) throw invalid()
-    return { topic: each.topic, partition: each.partition, offset: parseOffset(option, each.offset) }
-  })
-  return { common: otherwise, named }
-}
-
-function byPartition({ common, named }: Limits): (place: Place) => Limit {
-  const offsets = new Map(named.map(({ topic = '', partition, offset }) => [keyOf({ topic, partition }), offset]))
-  return place => {
-    const offset = offsets.get(keyOf(place)) ?? offsets.get(keyOf({ topic: '', partition: place.partition }))
-    return offset === undefined ? common : { kind: 'offset', offset }
-  }
 }

@@ -1,15 +1,17 @@
 // The connection of a replay to the cluster: looks up the range, keeps the partitions fetched, and handles their errors.
 import type { Logger, RetryOptions } from 'kafkajs'
-import { EARLIEST, LATEST, READ_COMMITTED, READ_UNCOMMITTED } from '../../../protocol/constants.ts'
+import { EARLIEST, LATEST, READ_COMMITTED } from '../../../protocol/constants.ts'
 import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
+import { ZERO_UUID } from '../../../protocol/types.ts'
 import { afterIo, ignore, Latch, pauseMsAfter } from '../../cluster/waiting.ts'
 import { pause } from '../../pause.ts'
-import type { DeletedRange, OffsetRange } from '../../ranges.ts'
+import type { DeletedRange, ResolvedRange } from '../../ranges.ts'
 import { keyOf } from '../by-topic.ts'
 import type { Cluster } from '../cluster.ts'
 import { Fetcher } from '../fetch/fetcher.ts'
-import type { PartitionBuffer } from '../fetch/partition-buffer.ts'
+import { EMPTY_BATCH_OFFSETS, type PartitionBuffer } from '../fetch/partition-buffer.ts'
 import { LONGEST_WAIT_MS } from '../fetch/plan.ts'
+import { leaderEpochOf } from '../fetch/truncation.ts'
 import type { Emitter } from '../hooks/internals.ts'
 import type { MissingRange } from '../replay-types.ts'
 import { ArrivalOrder } from './arrival-order.ts'
@@ -29,8 +31,6 @@ const TICK_MS = 250
 const TICKS_PER_METADATA = 20
 /** About 5 s, in which a broker can repair a corrupt batch from a replica. */
 const FETCH_ATTEMPTS = 25
-/** An empty batch spans at most this many offsets. */
-const GAP_MAX = 2 ** 31
 
 export interface ClientParts {
   readonly cluster: Cluster
@@ -43,6 +43,7 @@ export class Source implements OrderOwner {
   readonly readers = new Map<string, PartitionReader>()
   readonly missing: MissingRange[] = []
   readonly topicIds: Map<string, string>
+  readonly partitionCounts: Map<string, number>
   hasRange = false
   readonly #parts: ClientParts
   readonly #settings: Settings
@@ -68,6 +69,7 @@ export class Source implements OrderOwner {
     this.#settings = settings
     this.#fail = fail
     this.topicIds = new Map(settings.resumed?.topicIds)
+    this.partitionCounts = new Map(settings.resumed?.partitionCounts)
     this.#lookups = new Lookups(parts.cluster, parts.retry)
     this.#order =
       settings.order === 'timestamp' ? new TimestampOrder(this, settings.maxBufferedBytes) : new ArrivalOrder(this)
@@ -75,7 +77,7 @@ export class Source implements OrderOwner {
   }
 
   async #prepare(): Promise<void> {
-    this.#compareIds(await this.#lookups.learn(this.#settings.topics))
+    await this.#learn()
     const { ranges, deleted } = await lookUpRanges(this.#parts, this.#lookups, this.#settings)
     this.#skip(deleted)
     for (const range of ranges) this.#add(range)
@@ -84,9 +86,17 @@ export class Source implements OrderOwner {
     if (!this.#isWanted) await this.#parts.cluster.disconnect()
   }
 
-  #add(range: OffsetRange): void {
+  #add(range: ResolvedRange): void {
     const { times, resumed, follow = false } = this.#settings
-    const reader = new PartitionReader(range, times, resumed?.partitions.get(keyOf(range)), follow)
+    const { cluster } = this.#parts
+    if (!this.partitionCounts.has(range.topic))
+      this.partitionCounts.set(range.topic, cluster.partitionsOf(range.topic).length)
+    const reader = new PartitionReader(
+      { ...range, leaderEpoch: leaderEpochOf(cluster, range) },
+      times,
+      resumed?.partitions.get(keyOf(range)),
+      follow
+    )
     this.readers.set(keyOf(range), reader)
     this.#order.add(reader)
   }
@@ -96,7 +106,7 @@ export class Source implements OrderOwner {
     await this.#prepared
     const { cluster, logger, instrumentationEmitter: emitter } = this.#parts
     const { topics, maxBufferedBytes } = this.#settings
-    if (!topics.every(each => cluster.knows(each))) this.#compareIds(await this.#lookups.learn(topics))
+    if (!topics.every(each => cluster.knows(each))) await this.#learn()
     if (this.#isClosed) return
     const order = this.#order
     this.#fetcher = new Fetcher({
@@ -104,6 +114,7 @@ export class Source implements OrderOwner {
       logger: logger.namespace('Replay'),
       emitter,
       isolationLevel: READ_COMMITTED,
+      topicIds: topics.every(each => cluster.topics.get(each)?.topicId !== ZERO_UUID) ? this.topicIds : undefined,
       rackId: '',
       minBytes: 1,
       maxBytes: RESPONSE_BYTES,
@@ -160,40 +171,46 @@ export class Source implements OrderOwner {
   }
 
   #tick(): void {
-    if (++this.#ticks % TICKS_PER_METADATA === 0) this.#checkTopics()
+    if (++this.#ticks % TICKS_PER_METADATA === 0 && this.#settings.follow) this.#parts.cluster.refresh().catch(ignore)
     const awaited = this.#isWaiting ? this.#awaited() : []
     if (awaited.length > 0) this.#stalledMs += TICK_MS
     if (this.#stalledMs < this.#settings.stallTimeout + TICK_MS) return
     const list = listOf(awaited.map(each => `${nameOf(each.buffer)}, offset ${each.decodedTo}`))
     const message = `No broker has delivered these records within ${this.#settings.stallTimeout} ms (stallTimeout): ${list}`
-    this.#fail(replayError('ERR_REPLAY_STALLED', message))
+    const isHidden = ({ buffer, decodedTo }: PartitionReader) =>
+      buffer.lastStableOffset <= decodedTo && decodedTo < buffer.highWatermark
+    const advice = awaited.some(isHidden)
+      ? ". A transaction is open; to end before it, set openTransactions: 'stop'"
+      : ''
+    this.#fail(replayError('ERR_REPLAY_STALLED', message + advice))
   }
 
-  #checkTopics(): void {
-    const { topics, follow } = this.#settings
-    if (follow) this.#parts.cluster.refresh().catch(ignore)
-    this.#lookups
-      .topicIds(topics)
-      .then(ids => this.#compareIds(ids), ignore)
-      .catch(this.#fail)
+  async #learn(): Promise<void> {
+    await this.#lookups.learn(this.#settings.topics)
+    const change = this.#changeOfIds()
+    if (change !== undefined) throw change
   }
 
-  #compareIds(ids: ReadonlyMap<string, string>): void {
-    for (const [topic, id] of ids) {
+  /** Notes the ids that are new. Brokers before Apache Kafka 2.8 have none. */
+  #changeOfIds(): Error | undefined {
+    for (const topic of this.#settings.topics) {
+      const id = this.#parts.cluster.topics.get(topic)?.topicId ?? ZERO_UUID
+      if (id === ZERO_UUID) continue
       const known = this.topicIds.get(topic) ?? id
       this.topicIds.set(topic, known)
       if (known === id) continue
       const message = `The offsets belong to another topic named ${topic}: its id was ${known}, and is ${id}`
-      throw replayError('ERR_REPLAY_LOG_CHANGED', message)
+      return replayError('ERR_REPLAY_LOG_CHANGED', message)
     }
+    return undefined
   }
 
   #onMetadata(): void {
-    const refusal = this.#lookups.refusalOf(this.#settings.topics)
+    const refusal = this.#lookups.refusalOf(this.#settings.topics) ?? this.#changeOfIds()
     if (refusal !== undefined) this.#fail(refusal)
     if (this.#isClosed || !this.#settings.follow) return
     const added = selectedPartitions(this.#parts.cluster, this.#settings).filter(each => !this.readers.has(keyOf(each)))
-    for (const each of added) this.#add({ ...each, from: 0, to: 0 })
+    for (const each of added) this.#add({ ...each, from: 0, to: 0, stableTo: 0, laterFrom: 0, skipped: [] })
     if (added.length > 0) this.#assign()
   }
 
@@ -205,11 +222,11 @@ export class Source implements OrderOwner {
     const { buffer } = reader
     const failure = buffer.failure!
     const offset = buffer.fetchOffset!
-    if (failure.truncatedAt !== undefined) throw truncatedError(buffer, offset, failure.truncatedAt)
+    if (failure.truncatedAt !== undefined) throw truncatedError(buffer, failure.truncatedAt)
     const isOutOfRange = failure.type === 'OFFSET_OUT_OF_RANGE'
     const start = isOutOfRange ? await this.#startOf(buffer, offset) : offset
     if (start > offset) {
-      const to = Math.min(start, reader.to, offset + GAP_MAX)
+      const to = Math.min(start, reader.to, offset + EMPTY_BATCH_OFFSETS)
       this.#skip([{ topic: buffer.topic, partition: buffer.partition, from: offset, to, certain: true }])
       buffer.append(emptyBatch(offset, to, -1), null)
     } else {
@@ -226,9 +243,9 @@ export class Source implements OrderOwner {
 
   /** Throws if `offset` is beyond the other end of the log. */
   async #startOf(buffer: PartitionBuffer, offset: number): Promise<number> {
-    const [end] = await this.#lookups.offsets([buffer], LATEST, READ_UNCOMMITTED)
+    const [end] = await this.#lookups.offsetsAt([buffer], LATEST)
     if (end! < offset) throw beyondEndError(buffer, offset, end!)
-    const [start] = await this.#lookups.offsets([buffer], EARLIEST)
+    const [start] = await this.#lookups.offsetsAt([buffer], EARLIEST)
     return start!
   }
 

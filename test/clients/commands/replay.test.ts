@@ -134,7 +134,7 @@ test('replay stops at a record that the target topic refuses, and prints the com
   t.equal((await read(t, broker, 'small')).length, 10)
 })
 
-test('--exact selects records whose timestamps are out of order, also when a copy is resumed', async t => {
+test('times select records whose timestamps are out of order, also when a copy is resumed', async t => {
   const { broker, remote } = await brokerWith(t, { orders: 1, copy: 1 }, { settings })
   const writer = await RecordWriter.open(remote)
   for (const second of [10, 5, 25, 15, 90, 12])
@@ -142,7 +142,7 @@ test('--exact selects records whose timestamps are out of order, also when a cop
   await writer.flush()
   const range = ['orders', '--from', '1970-01-01T00:00:10Z', '--to', '1970-01-01T00:00:20Z']
   const consumed = async (...words: string[]) => String((await run(broker, ['consume', ...words])).out)
-  t.equal(await consumed(...range), '10\n5\n')
+  t.equal(await consumed(...range), '10\n15\n12\n')
   t.equal(await consumed(...range, '--max-lateness', '10s'), '10\n15\n')
   broker.faults.fail('Produce', 'INVALID_RECORD', { times: 100 })
   const { err } = await run(broker, ['replay', ...range, '--exact', '--into', 'copy'])
@@ -152,8 +152,8 @@ test('--exact selects records whose timestamps are out of order, also when a cop
 
   const [topic] = await topicsOf(remote, ['orders'])
   const to = { kind: 'time', timestamp: 11_000 } as const
-  const { parts } = await preview(remote, await rangesOf(remote, topic!, { from: { kind: 'start' }, to, exact: true }))
-  const part = { topic: 'orders', partition: 0, from: 0, to: 6, records: null, first: 10_000, last: null }
+  const { parts } = await preview(remote, (await rangesOf(remote, topic!, { from: { kind: 'start' }, to })).spans)
+  const part = { topic: 'orders', partition: 0, from: 0, to: 6, records: null, first: 10_000, last: 5000 }
   t.strictSame(parts, [part], 'the preview does not search the topic for the last selected record')
 })
 

@@ -1,5 +1,5 @@
 // The cursor with which a page asks for more records. It encodes the order, the block size and the offset ranges that
-// remain to be searched: `newest:256:0@10-20,3@0-7`.
+// remain to be searched: `newest:256:0@10-20,3@0-7`. A range with times ends in `~SINCE~BEFORE`.
 import { MoldauError } from '../../../../protocol/failure.ts'
 import type { Order, Range } from './search.ts'
 
@@ -10,7 +10,7 @@ export interface Position {
   readonly ranges: readonly Range[]
 }
 
-const RANGE = /^(\d{1,9})@(\d{1,15})-(\d{1,15})$/
+const RANGE = /^(\d{1,9})@(\d{1,15})-(\d{1,15})(?:~(-?\d{1,16}|-Infinity)~(-?\d{1,16}|Infinity))?$/
 
 export function cursorText({ order, block, ranges }: Position): string {
   return `${order}:${block}:${ranges.map(rangeText).join(',')}`
@@ -26,14 +26,15 @@ export function parseCursor(text: string): Position {
   return { order: order as Order, block: Number(block), ranges }
 }
 
-export function rangeText({ partition, from, to }: Range): string {
-  return `${partition}@${from}-${to}`
+export function rangeText({ partition, from, to, times }: Range): string {
+  return `${partition}@${from}-${to}${times ? `~${times.since}~${times.before}` : ''}`
 }
 
 /** Throws ERR_USAGE. */
 export function parseRange(text: string): Range {
-  const [, partition, from, to] = RANGE.exec(text) ?? []
+  const [, partition, from, to, since, before] = RANGE.exec(text) ?? []
   if (partition === undefined)
     throw new MoldauError('ERR_USAGE', 'invalid range; write PARTITION@FROM-TO, as in 0@10-20')
-  return { partition: Number(partition), from: Number(from), to: Number(to) }
+  const range = { partition: Number(partition), from: Number(from), to: Number(to) }
+  return since === undefined ? range : { ...range, times: { since: Number(since), before: Number(before) } }
 }

@@ -11,7 +11,16 @@ import type { RecordDecoder } from '../../../schemas/decoder.ts'
 import type { ExportPart } from '../../contract/contract.ts'
 import { csvHeading, csvLine } from './csv.ts'
 import { parseRange, rangeText } from './cursor.ts'
-import { boundsFor, firstRanges, READING, type RecordQuery, SEARCH_MS, type Wanted, wantedBy } from './records.ts'
+import {
+  boundsFor,
+  firstRanges,
+  READING,
+  type RecordQuery,
+  SEARCH_MS,
+  timeSelection,
+  type Wanted,
+  wantedBy
+} from './records.ts'
 import type { Range } from './search.ts'
 
 interface ExportQuery extends RecordQuery {
@@ -32,10 +41,10 @@ export async function exportPart(
   query: ExportQuery
 ): Promise<ExportPart> {
   const wanted = await wantedBy(remote, decoder, topic, query)
-  const { ranges, withoutLeader, deleted } = await rangesOf(remote, topic, query)
+  const { ranges, withoutLeader, deleted, warnings } = await rangesOf(remote, topic, query)
   const lines = new Lines(topic, wanted, query.format === 'csv')
   const rest: string[] = []
-  for (const range of ranges) {
+  for (const range of ranges.map(await timeSelection(remote, topic, ranges))) {
     let { from } = range
     while (from < range.to && !lines.isFull) {
       from = await lines.read(remote, { ...range, from, to: Math.min(range.to, from + STEP) })
@@ -52,7 +61,8 @@ export async function exportPart(
     rest,
     tooLarge,
     withoutLeader,
-    deleted
+    deleted,
+    ...(warnings.length > 0 && { warnings })
   }
 }
 
@@ -62,16 +72,17 @@ async function rangesOf(remote: Remote, topic: string, query: ExportQuery) {
   const [info] = await topicsOf(remote, [topic])
   const bounds = new Map((await boundsFor(remote, topic, partitions)).map(each => [each.partition, each]))
   const asked = partitions ?? info?.partitions.map(each => each.partition) ?? []
+  const first = given ? { ranges: given, warnings: [] } : await firstRanges(remote, topic, query)
   // A read beyond the end would wait for new records.
-  const ranges = (given ?? (await firstRanges(remote, topic, query)).ranges).flatMap(({ partition, from, to }) => {
+  const ranges = first.ranges.flatMap(({ partition, from, to, times }) => {
     const found = bounds.get(partition)
-    return found ? [{ partition, from: Math.max(from, found.start), to: Math.min(to, found.end) }] : []
+    return found ? [{ partition, from: Math.max(from, found.start), to: Math.min(to, found.end), times }] : []
   })
   const deleted = (given ?? []).flatMap(range => {
     const to = Math.min(range.to, bounds.get(range.partition)?.start ?? 0)
-    return range.from < to ? [rangeText({ ...range, to })] : []
+    return range.from < to ? [rangeText({ ...range, to, times: undefined })] : []
   })
-  return { ranges, deleted, withoutLeader: asked.filter(each => !bounds.has(each)) }
+  return { ranges, deleted, warnings: first.warnings, withoutLeader: asked.filter(each => !bounds.has(each)) }
 }
 
 class Lines {

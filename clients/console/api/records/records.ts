@@ -2,14 +2,15 @@
 
 import { MoldauError } from '../../../../protocol/failure.ts'
 import type { LogRecord } from '../../../../protocol/records/records.ts'
-import type { Offset } from '../../../../protocol/types.ts'
+import type { Offset, TopicPartition } from '../../../../protocol/types.ts'
 import type { Search } from '../../../admin/replay-plan.ts'
-import type { Bounds } from '../../../ranges.ts'
+import { type Bounds, timeFactsOf } from '../../../ranges.ts'
 import type { Filter } from '../../../records/filter/filter.ts'
 import { type Forms, inForms, sidesWithoutForm } from '../../../records/forms.ts'
-import { boundsOf, offsetsOf, parsePlace } from '../../../remote/places.ts'
-import { readSpans } from '../../../remote/reader.ts'
+import { boundsOf, lookupsOf, parsePlace } from '../../../remote/places.ts'
+import { readSpans, type Span } from '../../../remote/reader.ts'
 import type { Remote } from '../../../remote/remote.ts'
+import { spansOf } from '../../../remote/spans.ts'
 import { partitionOf, topicsOf } from '../../../remote/topics.ts'
 import type { RecordDecoder } from '../../../schemas/decoder.ts'
 import { type FieldColumn, parseColumns } from '../../contract/columns.ts'
@@ -57,8 +58,12 @@ export async function findRecords(
   const { limit = LIMIT } = query
   const wanted = await wantedBy(remote, decoder, topic, query)
   const { filter } = wanted
-  const known = query.cursor === undefined ? await firstRanges(remote, topic, query) : parseCursor(query.cursor)
-  const { order, block, ranges } = known
+  const known =
+    query.cursor === undefined
+      ? await firstRanges(remote, topic, query)
+      : { ...parseCursor(query.cursor), warnings: [] }
+  const { order, block, ranges, warnings } = known
+  const withTimes = await timeSelection(remote, topic, ranges)
   const endMs = performance.now() + SEARCH_MS
   const isTimeUp = (): boolean => performance.now() > endMs
   // The match after the limit tells where the next request continues. Further ones would be prepared in vain.
@@ -68,17 +73,19 @@ export async function findRecords(
     limit,
     isTimeUp,
     block,
-    read: asked => readRanges(remote, topic, asked, wanted, order === 'oldest' ? isTimeUp : () => false, keep)
+    read: asked =>
+      readRanges(remote, topic, asked.map(withTimes), wanted, order === 'oldest' ? isTimeUp : () => false, keep)
   })
   const { found, rest } = result
   // With a cursor, an earlier request may have found the record that makes the filter right.
   if (rest.length === 0 && query.cursor === undefined && filter.pendingRefusal !== null) throw filter.pendingRefusal
   return {
     records: [...found],
-    cursor: rest.length === 0 ? null : cursorText({ order, block: result.block, ranges: rest }),
+    cursor: rest.length === 0 ? null : cursorText({ order, block: result.block, ranges: rest.map(withTimes) }),
     searched: result.searched,
     left: sizeOf(rest),
     skipped: 0,
+    ...(warnings.length > 0 && { warnings }),
     ...notesOf(filter)
   }
 }
@@ -94,27 +101,48 @@ export function notesOf(filter: Filter): Pick<RecordPage, 'notes' | 'refusal'> {
 export async function firstRanges(remote: Remote, topic: string, query: RecordQuery) {
   const { from, to } = query
   const order = query.order ?? (from === undefined ? 'newest' : 'oldest')
-  const bounds = await boundsFor(remote, topic, query.partitions)
-  const starts = from === undefined ? bounds.map(each => each.start) : await placed(remote, bounds, from)
-  const ends = to === undefined ? bounds.map(each => each.end) : await placed(remote, bounds, to)
-  const ranges = bounds
-    .map(({ partition, start, end }, index) => ({ partition, from: starts[index] ?? start, to: ends[index] ?? end }))
-    .filter(each => each.from < each.to)
-  // A filtered search reads larger blocks, because few records are expected to match.
-  return { order, block: isNarrowed(query) ? FILTERED_BLOCK : PAGE_BLOCK, ranges }
+  const { spans, warnings, shortening } = await spansOf(remote, await ledPartitions(remote, topic, query.partitions), {
+    from: parsePlace(from ?? 'start'),
+    to: parsePlace(to ?? 'end'),
+    // A request is short, so it reports an open transaction instead of waiting for it.
+    openTransactions: 'stop'
+  })
+  return {
+    order,
+    // A filtered search reads larger blocks, because few records are expected to match.
+    block: isNarrowed(query) ? FILTERED_BLOCK : PAGE_BLOCK,
+    ranges: spans
+      .filter(each => each.from < each.to)
+      .map(({ partition, from, to, times }): Range => ({ partition, from, to, times })),
+    warnings: shortening === null ? [...warnings] : [...warnings, shortening]
+  }
+}
+
+/** Gives a part of the ranges their times, and the offsets that need not be read. A cursor has no room for those. */
+export async function timeSelection(remote: Remote, topic: string, ranges: readonly Range[]) {
+  const times = ranges[0]?.times
+  const partitions = [...new Set(ranges.map(each => each.partition))].map(partition => ({ topic, partition }))
+  const facts = times ? await timeFactsOf(partitions, times, lookupsOf(remote)) : []
+  const skipped = new Map(partitions.map(({ partition }, index) => [partition, facts[index]?.skipped]))
+  return (part: Range): Range & Pick<Span, 'skipped'> => ({ ...part, times, skipped: skipped.get(part.partition) })
 }
 
 export const isNarrowed = ({ filters = [], key }: Selection): boolean => filters.length > 0 || key !== undefined
 
-const placed = (remote: Remote, bounds: readonly Bounds[], text: string): Promise<readonly Offset[]> =>
-  offsetsOf(remote, parsePlace(text), bounds, ISOLATION)
-
-/** Partitions without a leader are left out, so that the remaining partitions can still be read. */
 export async function boundsFor(
   remote: Remote,
   topic: string,
   partitions: readonly number[] | undefined
 ): Promise<readonly Bounds[]> {
+  return await boundsOf(remote, await ledPartitions(remote, topic, partitions), ISOLATION)
+}
+
+/** Partitions without a leader are left out, so that the remaining partitions can still be read. */
+async function ledPartitions(
+  remote: Remote,
+  topic: string,
+  partitions: readonly number[] | undefined
+): Promise<TopicPartition[]> {
   const [info] = await topicsOf(remote, [topic])
   if (info === undefined) return []
   const chosen = partitions?.map(number => partitionOf(info, number)) ?? info.partitions
@@ -122,11 +150,7 @@ export async function boundsFor(
   if (led.length === 0) {
     throw new MoldauError('ERR_REQUEST_FAILED', `topic ${topic}: no partition has a leader; start the missing brokers`)
   }
-  return await boundsOf(
-    remote,
-    led.map(({ partition }) => ({ topic, partition })),
-    ISOLATION
-  )
+  return led.map(({ partition }) => ({ topic, partition }))
 }
 
 /** Which records are wanted, and in which forms. */

@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { Copy } from '../../../admin/replay-copy.ts'
 import type { Part } from '../../../admin/replay-plan.ts'
+import { deletionWarnings } from '../../../remote/spans.ts'
 import type { Replay } from '../../contract/contract.ts'
 
 export interface RunningReplay {
@@ -16,6 +17,7 @@ interface Job {
   about: RunningReplay
   readonly copy: Copy
   readonly parts: readonly Part[]
+  readonly warnings: readonly string[]
   readonly stop: AbortController
   state: 'running' | 'done' | 'stopped' | 'failed'
   error: string | null
@@ -36,9 +38,15 @@ export class Replays {
   }
 
   /** `release` is called when the copy has ended. */
-  start(about: RunningReplay, copy: Copy, parts: readonly Part[], stop: AbortController, release: () => void): string {
+  start(
+    about: RunningReplay,
+    copy: Copy,
+    range: Pick<Job, 'parts' | 'warnings'>,
+    stop: AbortController,
+    release: () => void
+  ): string {
     const id = randomUUID()
-    const job: Job = { about, copy, parts, stop, state: 'running', error: null }
+    const job: Job = { about, copy, ...range, stop, state: 'running', error: null }
     this.#jobs.set(id, job)
     copy
       .run()
@@ -90,6 +98,7 @@ export class Replays {
       done: copy.done,
       copied: copy.written,
       notes: state === 'running' ? [] : copy.filter.notes().map(each => each.text),
+      warnings: [...job.warnings, ...deletionWarnings(copy.deleted)],
       rest: rest.map(({ partition, from, to }) => ({ partition, from, to }))
     }
   }

@@ -2,6 +2,7 @@
 // its record limit or time limit, and can be continued from the positions that it returns. So each request stays short
 // even with millions of records, and the caller can show the progress.
 import type { Offset, TimestampMs } from '../../../../protocol/types.ts'
+import type { Times } from '../../../ranges.ts'
 
 export type Order = 'newest' | 'oldest'
 
@@ -10,6 +11,8 @@ export interface Range {
   readonly from: Offset
   /** The end of the range, exclusive. */
   readonly to: Offset
+  /** Only the records with these timestamps belong to it. */
+  readonly times?: Times | undefined
 }
 
 export interface Found {

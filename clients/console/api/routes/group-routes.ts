@@ -98,13 +98,20 @@ export const groupRoutes: readonly Route[] = [
       }
       const remote = await cluster.remote()
       const info = await knownGroup(remote, group)
+      const warnings: string[] = []
       const moves = await planSeek(remote, info, {
+        onWarnings: each => warnings.push(...each),
         to: to === undefined ? undefined : parsePlace(to),
         by: by === undefined ? undefined : parseShift(by),
         topic: topics?.map(parseTopicChoice)
       })
       if (!dryRun) await applySeek(remote, info, moves)
-      return { isChanged: !dryRun, members: info.members.length, partitions: [...moves] }
+      return {
+        isChanged: !dryRun,
+        members: info.members.length,
+        partitions: [...moves],
+        ...(warnings.length > 0 && { warnings })
+      }
     }
   }),
   route({

@@ -107,7 +107,8 @@ async function start(
     if (known === undefined && !request.create && !request.dryRun) {
       throw new MoldauError('ERR_UNKNOWN_NAME', `there is no topic '${into}'; create it, or let the replay create it`)
     }
-    const ranges = await rangesOf(remote, topic, {
+    const { spans: ranges, warnings } = await rangesOf(remote, topic, {
+      openTransactions: request.openTransactions,
       from: parsePlace(request.from),
       ...(to !== undefined && { to: parsePlace(to) }),
       ...(partitions !== undefined && { partition: partitions })
@@ -117,7 +118,16 @@ async function start(
     if (filter.pendingRefusal !== null) throw filter.pendingRefusal
     const { parts, compression } = await preview(remote, ranges)
     if (request.dryRun) {
-      return { ...rangeOf(parts), id: null, state: 'preview', error: null, done: 0, copied: 0, rest: [] }
+      return {
+        ...rangeOf(parts),
+        id: null,
+        state: 'preview',
+        error: null,
+        done: 0,
+        copied: 0,
+        rest: [],
+        warnings: [...warnings]
+      }
     }
     if (known === undefined) await createLike(await cluster.remote(), topic, into)
     const target = known ?? (await whenKnown(remote, into))
@@ -139,7 +149,7 @@ async function start(
     })
     isHandedOver = true
     return replays.view(
-      replays.start({ requestId, topic: name, into }, copy, parts, stop, () => remote.close())
+      replays.start({ requestId, topic: name, into }, copy, { parts, warnings }, stop, () => remote.close())
     ) as Replay
   } finally {
     if (!isHandedOver) remote.close()

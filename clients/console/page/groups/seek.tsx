@@ -1,6 +1,7 @@
 // The dialog that moves the position of a group, with a preview of the records that the group will read again or skip
 // in each partition.
 
+import { NoteList } from '../records/filter-notices.tsx'
 import { useState } from 'preact/hooks'
 import type { SeekRequest, SeekResult } from '../../contract/groups.ts'
 import { pathOf } from '../../contract/paths.ts'
@@ -96,6 +97,7 @@ export function SeekDialog({
           <input spellcheck={false} value={topics} onInput={inputOf(change(setTopics))} />
         </Field>
         {error !== null && <Problem text={error} />}
+        <NoteList texts={result?.warnings ?? []} />
         {result !== null && <Result result={result} isQueue={isQueue} />}
         <Terminal command={command} />
         <footer>

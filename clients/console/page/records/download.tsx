@@ -1,10 +1,12 @@
 // The dialog that saves the results of a search as a file.
+
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { RecordView } from '../../contract/contract.ts'
 import { Choice } from '../components/forms.tsx'
 import { Dialog, Problem, Terminal, useAction } from '../components/ui.tsx'
 import { bytes, plural } from '../text/format.ts'
 import { ExportFile, FILE_BYTES_MAX } from './export-file.ts'
+import { NoteList } from './filter-notices.tsx'
 import { exportCommandFor, type RecordsProps } from './question.ts'
 
 const FORMATS = { jsonl: 'JSON lines', csv: 'CSV' }
@@ -116,6 +118,7 @@ function Outcome({ file, isBusy }: { file: ExportFile; isBusy: boolean }) {
           The file lacks records that were deleted meanwhile: {deleted.slice(0, NAMED_MAX).join(', ')}.
         </p>
       )}
+      <NoteList texts={file.warnings} />
       {withoutLeader.size > 0 && (
         <p class="notice warning">
           The file lacks records of {plural(withoutLeader.size, 'partition')} without a leader:{' '}

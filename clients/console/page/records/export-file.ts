@@ -17,6 +17,7 @@ export class ExportFile {
   readonly tooLarge: string[] = []
   readonly deleted: string[] = []
   readonly withoutLeader = new Set<number>()
+  readonly warnings: string[] = []
   readonly #topic: string
   readonly #question: Question
   readonly #format: string
@@ -37,7 +38,8 @@ export class ExportFile {
   }
 
   get name(): string {
-    const isComplete = this.isAtEnd && this.tooLarge.length + this.deleted.length + this.withoutLeader.size === 0
+    const isComplete =
+      this.isAtEnd && this.tooLarge.length + this.deleted.length + this.warnings.length + this.withoutLeader.size === 0
     return `${this.#topic}${isComplete ? '' : '-incomplete'}.${this.#format}`
   }
 
@@ -55,6 +57,7 @@ export class ExportFile {
     this.records += part.records
     this.bytes += blob.size
     this.tooLarge.push(...part.tooLarge)
+    this.warnings.push(...(part.warnings ?? []))
     this.deleted.push(...part.deleted)
     for (const each of part.withoutLeader) this.withoutLeader.add(each)
   }

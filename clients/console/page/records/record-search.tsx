@@ -10,7 +10,7 @@ import { anywhere, filtersOf } from '../text/conditions.ts'
 import { count, plural } from '../text/format.ts'
 import { ColumnsButton } from './columns.tsx'
 import { DownloadButton } from './download.tsx'
-import { FilterNotes, notesAfter, ReadAsText, SearchProblem } from './filter-notices.tsx'
+import { FilterNotes, NoteList, notesAfter, ReadAsText, SearchProblem } from './filter-notices.tsx'
 import { HistoryNotice } from './key-history.tsx'
 import { apiQuery, isNarrowed, type RecordsProps } from './question.ts'
 import { RecordList } from './record-list.tsx'
@@ -23,7 +23,7 @@ interface Search {
   readonly left: number
   readonly isRunning: boolean
   readonly error: { readonly text: string; readonly mistake: FilterMistake | null } | null
-  readonly about: Pick<RecordPage, 'notes' | 'refusal'>
+  readonly about: Pick<RecordPage, 'notes' | 'refusal' | 'warnings'>
   /** Continues the search. Null if there is nothing more to search. */
   readonly more: (() => void) | null
   readonly stop: () => void
@@ -55,7 +55,11 @@ function useSearch({ topic, question }: RecordsProps): Search {
         setProgress(before => ({ searched: before.searched + page.searched, left: page.left }))
         setAbout(before => {
           const notes = notesAfter(before.notes, page.notes)
-          return { ...(notes && { notes }), ...(page.refusal && { refusal: page.refusal }) }
+          return {
+            warnings: page.warnings ?? before.warnings ?? [],
+            ...(notes && { notes }),
+            ...(page.refusal && { refusal: page.refusal })
+          }
         })
         setCursor(next)
       } while (next !== null && found < PAGE && !aborter.signal.aborted)
@@ -91,6 +95,7 @@ export function RecordSearch(props: RecordsProps) {
       <HistoryNotice {...props} example={records[0]} />
       {error !== null && <SearchProblem {...error} />}
       {records.length === 0 && error === null && <ReadAsText search={props.question.search} pending={about.refusal} />}
+      <NoteList texts={about.warnings ?? []} />
       {!isRunning && <FilterNotes notes={about.notes} hasRecords={records.length > 0} />}
       <div class="result-bar">
         <Progress {...search} hasFilter={isNarrowed(props.question)} />

@@ -130,20 +130,20 @@ function Fields({ form, set }: { form: Form; set: (changes: Partial<Form>) => vo
 }
 
 function Preview({ replay, into, hasFilter }: { replay: Replay; into: string; hasFilter: boolean }) {
-  if (replay.first === null)
-    return (
-      <p class="notice warning" role="status">
-        There are no records in this range.
-      </p>
-    )
+  const { first, last, warnings = [] } = replay
+  if (replay.offsets === 0) return <NoteList texts={[...warnings, 'there are no records in this range']} />
+  const times = first !== null && last !== null ? ` from ${time(first)} to ${time(last)}` : ''
   const amount = hasFilter
     ? `the matching ones of up to ${plural(replay.offsets, 'record')}`
     : `up to ${plural(replay.offsets, 'record')}`
   return (
-    <p class="notice" role="status">
-      This copies {amount} from {time(replay.first)} to {time(replay.last)} into {into}. The copies get the current
-      time, and headers that identify the original.
-    </p>
+    <>
+      <NoteList texts={warnings} />
+      <p class="notice" role="status">
+        This copies {amount}
+        {times} into {into}. The copies get the current time, and headers that identify the original.
+      </p>
+    </>
   )
 }
 
@@ -179,7 +179,7 @@ function Progress({ first, into }: { first: Replay; into: string }) {
           </button>
         )}
       </p>
-      <NoteList texts={replay.notes ?? []} />
+      <NoteList texts={[...(replay.warnings ?? []), ...(replay.notes ?? [])]} />
       {replay.rest.length > 0 && (
         <p class="muted">
           Not copied yet:{' '}

@@ -164,10 +164,20 @@ function assertOrder(actual: Stored[], expected: Stored[], order: Reading['order
   else assert.deepEqual(byPartition(actual), byPartition(expected))
 }
 
+/** An offset beyond the end of its partition is an error. */
+function withinLog(limit: Reading['from'], log: Stored[]): Reading['from'] {
+  if (limit === undefined || limit instanceof Date) return limit
+  const endOf = (partition: string) => (log.findLast(each => each.partition === Number(partition))?.offset ?? -1) + 1
+  return Object.fromEntries(
+    Object.entries(limit).map(([partition, each]) => [partition, Math.min(each, endOf(partition))])
+  )
+}
+
 async function check(world: World, topic: string, log: Stored[], { stops, fault, ...given }: Reading): Promise<void> {
   const isReversed = given.from instanceof Date && given.to instanceof Date && given.to < given.from
   const options = { ...given, topic, ...(isReversed && { from: given.to, to: given.from }) }
-  const { from, to, order, partitions = PARTITIONS } = options
+  const { to, order, partitions = PARTITIONS } = options
+  const from = withinLog(options.from, log)
   const selected = log.filter(each => partitions.includes(each.partition) && hasReached(each, from) !== false)
   const actual: Stored[] = []
   let position: ReplayOptions['from'] = from

@@ -61,7 +61,27 @@ test('limits are offsets in any form, or times that select records wherever they
   t.strictSame(await values({ from: await stage.admin.fetchTopicOffsets(topic) }), [])
   t.strictSame(await values({ from: at(10), to: at(20) }), ['10', '15', '12'])
   t.strictSame(await values({ from: at(10), to: at(20), maxLateness: 10 }), ['10', '15'])
+  t.strictSame(await values({ from: at(25).toISOString(), to: 2 ** 31 - 1 }), ['25', '90'])
   t.strictSame((await stage.admin.listGroups()).groups, [])
+})
+
+test("a group's offsets divide a topic into what it has read and what it has not", async t => {
+  const { stage, topic, put, values } = await topicWith(t, [1, 2], 2)
+  await put(3, 1)
+  await stage.admin.setOffsets({ groupId: topic, topic, partitions: [{ partition: 0, offset: '1' }] })
+  const named = await stage.admin.fetchOffsets({ groupId: topic, topics: [topic] })
+  for (const limit of [named, named[0], named[0]!.partitions, await stage.admin.fetchOffsets({ groupId: topic })])
+    t.strictSame([await values({ to: limit }), sorted(await values({ from: limit }))], [['1'], ['2', '3']])
+})
+
+test('records that a partition has got and lost since a position are missing', async t => {
+  const { stage, topic, replay, values } = await topicWith(t, [1])
+  const first = replay()
+  await valuesOf(first)
+  await stage.admin.createPartitions({ topicPartitions: [{ topic, count: 2 }] })
+  await (await stage.producer()).put(['1'], 2)
+  await stage.admin.deleteTopicRecords({ topic, partitions: [{ partition: 1, offset: '1' }] })
+  await t.rejects(values({ from: first.position }), { code: 'ERR_REPLAY_MISSING', missing: [{ partition: 1, from: '0', to: '1' }] })
 })
 
 test('several topics are merged by timestamp', async t => {
@@ -74,17 +94,19 @@ test('several topics are merged by timestamp', async t => {
   t.strictSame(await values({ ...both, partitions: { other: [1] } }), ['1', '3', '4'])
 })
 
-test('a replay ends before an open transaction, and its position continues there', async t => {
+test('a replay waits for an open transaction, or on request ends before it and continues there', async t => {
   const { stage, topic, put, replay, values } = await topicWith(t, [1])
   const transaction = await (await stage.producer({ transactionalId: topic, idempotent: true })).transaction()
   await transaction.send({ topic, messages: [{ value: '2' }] })
   await put(3)
-  const whole = replay()
-  const behind = replay({ from: 2 })
+  const waiting = values()
+  await t.rejects(values({ stallTimeout: 1 }), { code: 'ERR_REPLAY_STALLED' })
+  const whole = replay({ openTransactions: 'stop' })
+  const behind = replay({ from: 2, openTransactions: 'stop' })
   t.strictSame(await Promise.all([whole, behind].map(valuesOf)), [['1'], []])
-  t.match(stage.logs.at(-1)?.message, /ends before an open transaction: .*partition 0, offset 1/)
+  t.match(stage.logs.map(each => each.message).join(), /ends before an open transaction, at offset 1 of/)
   await transaction.commit()
-  await until(async () => (await broker.records(topic)).length === 3)
+  t.strictSame(await waiting, ['1', '2', '3'])
   t.strictSame(await values({ from: whole.position }), ['2', '3'])
   t.strictSame(await values({ from: behind.position }), ['3'])
 })
@@ -95,7 +117,7 @@ test('deleted offsets at the start of the range are an error unless they are all
   const missing = [{ topic, partition: 0, from: '1', to: '2', certain: true }]
   await t.rejects(values({ from: 1, allowMissing: 'uncertain' }), { code: 'ERR_REPLAY_MISSING', missing })
   await t.rejects(values({ from: at(5) }), { message: /may belong.*offsets 0 to 1/, code: 'ERR_REPLAY_MISSING' })
-  t.strictSame(await values({ from: at(25) }), ['30'])
+  t.strictSame(await values({ from: at(15) }), ['20', '30'], 'the leader knows that the deleted records were older')
   for (const options of [{}, { from: 1, allowMissing: true }, { from: at(5), allowMissing: 'uncertain' }] as const)
     t.strictSame(await values(options), ['20', '30'])
 })
@@ -179,7 +201,9 @@ test('invalid options are rejected', async t => {
   const { stage, replay, values } = await topicWith(t, [])
   const invalid: [object, RegExp][] = [
     [{ until: at(0) }, /no option until/],
-    [{ from: '2026-12-18' }, /from must be a Date or an offset/],
+    [{ from: '18.12.2026' }, /from must be a Date or an offset/],
+    [{ from: '2026-02-31' }, /a valid Date/],
+    [{ topic: undefined, topics: ['a', 'b'], from: [1, 2].map(offset => ({ partition: 0, offset })) }, /occurs twice/],
     [{ from: -1 }, /at least 0/],
     [{ from: Promise.resolve(1) }, /offsets by partition/],
     [{ to: new Date(Number.NaN) }, /a valid Date/],
@@ -191,7 +215,8 @@ test('invalid options are rejected', async t => {
     [{ from: { partitions: [{ topic: 'a', partition: 0, offset: '0' }] } }, /other topics: a/]
   ]
   for (const [options, message] of invalid) t.throws(() => replay(options), message)
-  await t.rejects(values({ from: NOW_MS }), /a Date to mean a time/)
+  for (const from of [NOW_MS, Math.floor(NOW_MS / 1000)]) await t.rejects(values({ from }), /a Date to mean a time/)
+  await t.rejects(values({ from: { 0: 5 } }), { code: 'ERR_REPLAY_LOG_CHANGED' })
   await t.rejects(values({ to: { 1: 5 } }), /no partition 1/)
   await t.rejects(values({ topic: 'misspelt' }), /topic misspelt: it does not exist/)
   t.notOk((await stage.admin.listTopics()).includes('misspelt'))

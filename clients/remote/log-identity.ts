@@ -1,0 +1,68 @@
+// Tells whether a partition still has the log in which a range was looked up. The topic id reveals a topic that was created
+// again, and the leader epoch a truncation (KIP-320).
+import { isDeepStrictEqual } from 'node:util'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { MoldauError } from '../../protocol/failure.ts'
+import { offsetForLeaderEpoch } from '../../protocol/messages/offset-for-leader-epoch.ts'
+import {
+  type BrokerId,
+  type LeaderEpoch,
+  type Offset,
+  type TopicPartition,
+  type Uuid,
+  ZERO_UUID
+} from '../../protocol/types.ts'
+import { type Remote, ResponseError } from './remote.ts'
+import { keyOf } from './topics.ts'
+
+export interface LogIdentity {
+  readonly topicId: Uuid
+  readonly leaderId: BrokerId
+  readonly leaderEpoch: LeaderEpoch
+}
+
+/** By `keyOf`. Empty for brokers before Apache Kafka 2.8, which have no topic ids. */
+async function currentLogs(remote: Remote, partitions: readonly TopicPartition[]): Promise<Map<string, LogIdentity>> {
+  const { topics } = await remote.metadata([...new Set(partitions.map(each => each.topic))])
+  const logs = new Map<string, LogIdentity>()
+  for (const { name, topicId, partitions: states } of topics.filter(each => each.topicId !== ZERO_UUID)) {
+    for (const { partitionIndex: partition, leaderId, leaderEpoch } of states)
+      logs.set(keyOf({ topic: name ?? '', partition }), { topicId, leaderId, leaderEpoch })
+  }
+  return logs
+}
+
+/** Repeats `lookUp` until no leader has changed meanwhile. */
+export function logsOf<T>(remote: Remote, partitions: readonly TopicPartition[], lookUp: () => Promise<T>) {
+  return remote.persist(async () => {
+    const logs = await currentLogs(remote, partitions)
+    const result = await lookUp()
+    if (isDeepStrictEqual(logs, await currentLogs(remote, partitions))) return { logs, result }
+    throw new ResponseError(ErrorCode.FENCED_LEADER_EPOCH, `topic ${partitions[0]?.topic}`)
+  })
+}
+
+/** One attempt. Rejects with ERR_REQUEST_FAILED unless the present leader has the records of `known` below `end`. */
+export async function continuedLog(
+  remote: Remote,
+  place: TopicPartition,
+  known: LogIdentity,
+  end: Offset
+): Promise<LogIdentity> {
+  const { topic, partition } = place
+  const where = `topic ${topic}, partition ${partition}`
+  const current = (await currentLogs(remote, [place])).get(keyOf(place)) ?? known
+  if (current.topicId !== known.topicId)
+    throw new MoldauError('ERR_REQUEST_FAILED', `topic ${topic} was deleted or replaced while it was read`)
+  if (current.leaderEpoch <= known.leaderEpoch || current.leaderId < 0) return known
+  const partitions = [{ partition, currentLeaderEpoch: current.leaderEpoch, leaderEpoch: known.leaderEpoch }]
+  const request = { replicaId: -1, topics: [{ topic, partitions }] }
+  const response = await remote.to(current.leaderId, offsetForLeaderEpoch, request, { partitions: [place] })
+  const { errorCode = ErrorCode.NETWORK_EXCEPTION, endOffset = -1 } = response.topics[0]?.partitions[0] ?? {}
+  if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, where)
+  if (endOffset < 0 || endOffset >= end) return current
+  throw new MoldauError(
+    'ERR_REQUEST_FAILED',
+    `${where}: the log was truncated at offset ${endOffset} while it was read`
+  )
+}

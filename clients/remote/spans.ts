@@ -1,0 +1,77 @@
+// Turns the range of a command or an HTTP request into spans for reader.ts, by the rules of ../ranges.ts.
+import { groupedBy } from '../../protocol/grouped.ts'
+import { listed } from '../../protocol/listing.ts'
+import type { Offset, TopicPartition } from '../../protocol/types.ts'
+import {
+  beyondEndWarning,
+  type DeletedRange,
+  type OpenTransactions,
+  type Place,
+  type ResolvedRange,
+  resolveRanges,
+  timesOf
+} from '../ranges.ts'
+import { logsOf } from './log-identity.ts'
+import { boundsOf, lookupsOf } from './places.ts'
+import type { Span } from './reader.ts'
+import type { Remote } from './remote.ts'
+import { type Isolation, keyOf } from './topics.ts'
+
+export interface RangeOptions {
+  readonly from: Place
+  readonly to?: Place | undefined
+  /** Times select records by their timestamps. Otherwise a time stands for the first offset that has reached it. By
+   *  default, they do if the brokers can tell where the records of a time are. */
+  readonly exact?: boolean | undefined
+  /** In milliseconds; only with `exact`. */
+  readonly maxLateness?: number | undefined
+  readonly openTransactions?: OpenTransactions | undefined
+  readonly isolation?: Isolation | undefined
+}
+
+export interface BoundedSpan extends Span, Partial<Pick<ResolvedRange, 'stableTo' | 'laterFrom'>> {
+  readonly to: Offset
+}
+
+export interface Spans {
+  readonly spans: readonly BoundedSpan[]
+  readonly deleted: readonly DeletedRange[]
+  /** What was asked for before the start or after the end of the logs. */
+  readonly warnings: readonly string[]
+  /** Set if `openTransactions` has shortened a span. */
+  readonly shortening: string | null
+}
+
+export async function spansOf(
+  remote: Remote,
+  partitions: readonly TopicPartition[],
+  options: RangeOptions
+): Promise<Spans> {
+  const { from, to = { kind: 'end' }, exact, maxLateness, openTransactions, isolation = 'read_committed' } = options
+  const times = timesOf(from, to)
+  const { logs, result } = await logsOf(remote, partitions, async () => {
+    const bounds = await boundsOf(remote, partitions)
+    const request = { from: () => from, to: () => to, times, exact, maxLateness, openTransactions }
+    return { bounds, ...(await resolveRanges(bounds, request, lookupsOf(remote, isolation))) }
+  })
+  const { bounds, ranges, deleted, shortening, isExact } = result
+  const hasTimes = isExact && (from.kind === 'time' || to.kind === 'time')
+  return {
+    spans: ranges.map(each => ({ ...each, log: logs.get(keyOf(each)), ...(hasTimes && { times }) })),
+    deleted,
+    warnings: [...deletionWarnings(deleted), ...beyondEndWarning(from, bounds)],
+    shortening
+  }
+}
+
+export function deletionWarnings(deleted: readonly DeletedRange[]): string[] {
+  const textOf = ({ topic, partition, from, to }: DeletedRange) =>
+    `offsets ${from} to ${to - 1} of ${topic}:${partition}`
+  return Array.from(
+    groupedBy(deleted, each => each.certain),
+    ([certain, ranges]) => {
+      const what = certain ? 'requested records have been deleted' : 'deleted records may have had the requested time'
+      return `${what}: ${listed(ranges, undefined, textOf)}`
+    }
+  )
+}
