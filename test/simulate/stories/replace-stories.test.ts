@@ -11,7 +11,7 @@ const BUGS = [
   [/reads wait/, 'broker/fetch/read.js', 'partition.clientRules.pausesReads', 'false', false],
   [/nothing is written/, 'broker/partitions/partition/partition.js', 'pausesWrites &&', 'false &&', false],
   [/the pause of a killed command ends/, 'broker/undelete/pauses.js', 'isExpired ||', 'false ||', false],
-  [/an idempotent producer continues/, 'storage/log/append.js', '< takeoverEpoch', '< -1', false]
+  [/an idempotent producer continues/, 'storage/log/append.js', '< (o.takeoverEpoch ?? -1)', '< -1', false]
 ] as const
 
 test('a replacement pauses writes and reads, and removes the members', async t => {

@@ -1,11 +1,11 @@
 // The dialog that moves the position of a group, with a preview of the records that the group will read again or skip
 // in each partition.
 
-import { NoteList } from '../records/filter-notices.tsx'
 import { useState } from 'preact/hooks'
 import type { SeekRequest, SeekResult } from '../../contract/groups.ts'
 import { pathOf } from '../../contract/paths.ts'
 import { type Column, Dialog, Field, inputOf, Problem, Table, Terminal, useAction } from '../components/ui.tsx'
+import { NoteList } from '../records/filter-notices.tsx'
 import { request } from '../state/api.ts'
 import { count, localInput, plural, utcOf } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'

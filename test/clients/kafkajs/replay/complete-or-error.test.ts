@@ -35,7 +35,9 @@ class Log {
   async create(): Promise<void> {
     const { admin, topic } = this.stage
     const configEntries = Object.entries(TOPIC_SETTINGS).map(([name, value]) => ({ name, value }))
-    await admin.createTopics({ topics: [{ topic, configEntries, replicaAssignment: [{ partition: 0, replicas: [2, 3] }] }] })
+    await admin.createTopics({
+      topics: [{ topic, configEntries, replicaAssignment: [{ partition: 0, replicas: [2, 3] }] }]
+    })
   }
 
   async write(batches: number, transaction?: Transaction): Promise<void> {
@@ -45,7 +47,11 @@ class Log {
       const records = [0, 1, 2].map(index => {
         const number = this.written.length + index
         const errorMs = [YEAR_MS, -YEAR_MS, -below(90)][below(20)] ?? 0
-        return { value: String(number), timestamp: NOW_MS + number + errorMs, isInTransaction: transaction !== undefined }
+        return {
+          value: String(number),
+          timestamp: NOW_MS + number + errorMs,
+          isInTransaction: transaction !== undefined
+        }
       })
       const messages = records.map(({ value, timestamp }) => ({ value, timestamp: String(timestamp) }))
       await sender.send({ topic: this.stage.topic, messages })
@@ -91,7 +97,11 @@ function inLibrary(kafka: KafkaWithReplay, options: ReplayOptions) {
     for await (const { message } of replay) values.push(String(message.value))
     return values
   }
-  return { replay, isWaiting: () => replay.position !== undefined, outcome: read().catch(error => String(error.message)) }
+  return {
+    replay,
+    isWaiting: () => replay.position !== undefined,
+    outcome: read().catch(error => String(error.message))
+  }
 }
 
 function inCommand(cluster: RunningCluster, line: string, valuesOf: (out: string) => Promise<string[]>): Reader {
@@ -102,7 +112,9 @@ function inCommand(cluster: RunningCluster, line: string, valuesOf: (out: string
   })
   return {
     isWaiting: () => said.includes('an open transaction') || child.exitCode !== null,
-    outcome: ended.then(async ({ code, out, err }) => (code !== 0 || err.includes('deleted') ? err : await valuesOf(out)))
+    outcome: ended.then(async ({ code, out, err }) =>
+      code !== 0 || err.includes('deleted') ? err : await valuesOf(out)
+    )
   }
 }
 
@@ -143,7 +155,9 @@ for (let seed = 0; seed < changes.length * byForm({ short: 1, long: 2 }); seed++
     const readers: Record<string, Reader> = {
       library: inLibrary(kafka, { topic, from, to, order: random.below(2) === 0 ? 'partition' : 'timestamp' }),
       consume: inCommand(cluster, `consume ${range}`, async out => out.split('\n').slice(0, -1)),
-      replay: inCommand(cluster, `replay ${range} --into copy`, async () => (await cluster.records('copy')).map(each => each.text!))
+      replay: inCommand(cluster, `replay ${range} --into copy`, async () =>
+        (await cluster.records('copy')).map(each => each.text!)
+      )
     }
     await until(() => Object.values(readers).every(each => each.isWaiting()))
     await change(log, cluster, transaction)

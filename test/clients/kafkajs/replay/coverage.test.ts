@@ -8,15 +8,31 @@ import { PartitionReader } from '../../../../clients/kafkajs/replay/partition-re
 
 test('each continuation delivers exactly the remaining records before its limit', async () => {
   const before = fc.option(fc.nat(10), { nil: Number.POSITIVE_INFINITY })
-  const replays = fc.array(fc.record({ before, count: fc.nat(8) }))
+  const replays = fc.array(fc.record({ before, count: fc.nat(8), skips: fc.boolean() }))
   const property = fc.property(fc.array(fc.nat(9), { maxLength: 30, size: 'max' }), replays, (timestamps, replays) => {
     const log = timestamps.map((each, offset) => ({ offset: `${offset}`, timestamp: `${each}` }) as KafkaMessage)
     const remaining = new Set(log)
     let coverage: Coverage = { offset: 0, scans: [] }
-    for (const { before, count } of replays) {
-      const range = { topic: 'a', partition: 0, from: startFor(coverage, before), to: log.length }
+    for (const { before, count, skips } of replays) {
+      const later = timestamps.flatMap((each, offset) => (each >= before ? offset : []))
+      const from = startFor(coverage, before)
+      const to = log.length
+      const skipped = skips ? later.filter(each => each >= from).map(each => ({ from: each, to: each + 1 })) : []
+      const range = {
+        topic: 'a',
+        partition: 0,
+        from,
+        to,
+        stableTo: to,
+        laterFrom: later[0] ?? to,
+        skipped,
+        leaderEpoch: 0
+      }
       const reader: PartitionReader = new PartitionReader(range, { since: 0, before }, coverage, false)
-      reader.accept(log, log.length)
+      reader.accept(
+        log.filter((_, offset) => !skipped.some(each => each.from === offset)),
+        to
+      )
       const expected = [...remaining].filter(each => Number(each.timestamp) < before)
       assert.equal(reader.count, expected.length)
       for (const each of expected.slice(0, count)) {

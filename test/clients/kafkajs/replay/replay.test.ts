@@ -81,7 +81,10 @@ test('records that a partition has got and lost since a position are missing', a
   await stage.admin.createPartitions({ topicPartitions: [{ topic, count: 2 }] })
   await (await stage.producer()).put(['1'], 2)
   await stage.admin.deleteTopicRecords({ topic, partitions: [{ partition: 1, offset: '1' }] })
-  await t.rejects(values({ from: first.position }), { code: 'ERR_REPLAY_MISSING', missing: [{ partition: 1, from: '0', to: '1' }] })
+  await t.rejects(values({ from: first.position }), {
+    code: 'ERR_REPLAY_MISSING',
+    missing: [{ partition: 1, from: '0', to: '1' }]
+  })
 })
 
 test('several topics are merged by timestamp', async t => {
