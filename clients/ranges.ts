@@ -25,7 +25,8 @@ export interface Gap {
 /** What a leader knows of the records with given timestamps (protocol/messages/list-offsets.ts). */
 export interface TimeFacts {
   readonly mayBeDeleted: boolean
-  readonly isDeletionKnown?: boolean
+  readonly isDeletionKnown: boolean
+  readonly isPartial: boolean
   readonly skipped: readonly Gap[]
 }
 
@@ -52,10 +53,12 @@ export interface RangeRequest {
   to(partition: TopicPartition): Place
   readonly times: Times
   /** Whether the reader selects records by `times`. If undefined, it does where every leader has TimeFacts. */
-  readonly exact: boolean | undefined
+  readonly exact?: boolean | undefined
   /** Ends an exact range at the first record that is this many milliseconds later than `to`. */
   readonly maxLateness?: number | undefined
   readonly openTransactions?: OpenTransactions | undefined
+  /** Takes what the leaders find in one request. */
+  readonly isUrgent?: boolean | undefined
 }
 
 export interface OffsetRange extends TopicPartition, Gap {}
@@ -85,6 +88,9 @@ export interface DeletedRange extends OffsetRange {
 
 const ISO_TIME =
   /^(?<date>\d{4}-\d\d-\d\d)(?:[T ](?<clock>\d\d:\d\d(?::\d\d(?:[.,]\d{1,9})?)?)(?<zone>Z|[+-]\d\d:?\d\d)?)?$/i
+const PROBE_BYTES = 4096
+/** About a minute. */
+const SEARCH_ROUNDS = 12
 /** Round numbers that stand for "no limit", such as 1e9 and 2 ** 31 - 1, lie outside these times. */
 const UNIX_TIMES = { sinceMs: Date.UTC(2002, 0), aheadMs: 5 * 365 * 86_400_000 }
 
@@ -128,6 +134,13 @@ const highestEnd = (bounds: readonly Bounds[]): Offset => bounds.reduce((max, ea
 /** The first offset from `offset` on that is in none of the gaps. */
 export function afterGap(gaps: readonly Gap[], offset: Offset): Offset {
   return gaps.find(each => each.from <= offset && offset < each.to)?.to ?? offset
+}
+
+/** Limits a fetch to about the bytes before the next gap. `bytesPerOffset` is that of the last response, or 0. */
+export function bytesBeforeGap(gaps: readonly Gap[], offset: Offset, bytesPerOffset: number): number {
+  const next = gaps.find(each => each.to > offset)
+  if (next === undefined) return Number.POSITIVE_INFINITY
+  return Math.ceil(Math.max(0, next.from - offset) * bytesPerOffset) + PROBE_BYTES
 }
 
 export function timesOf(from: Place | undefined, to: Place | undefined): Times {
@@ -186,6 +199,16 @@ export async function timeFactsOf(partitions: readonly TopicPartition[], { since
   return await lookups.timeFacts(partitions, { since: finite(since), before: finite(before) })
 }
 
+/** A leader that has to read its log for this is faster than a client that fetches it. */
+async function searchedFacts(bounds: readonly Bounds[], request: RangeRequest, lookups: Lookups) {
+  const endsEarly = request.exact === false || Number.isFinite(request.maxLateness)
+  const times = endsEarly ? { ...request.times, before: Number.POSITIVE_INFINITY } : request.times
+  for (let round = 1; ; round++) {
+    const facts = await timeFactsOf(bounds, times, lookups)
+    if (request.isUrgent || round === SEARCH_ROUNDS || !facts.some(each => each?.isPartial)) return facts
+  }
+}
+
 /** Returns a range within each of the bounds, in their order. The bounds end at the high watermarks. */
 export async function resolveRanges(
   bounds: readonly Bounds[],
@@ -201,7 +224,7 @@ export async function resolveRanges(
     return { kind: 'last', count: hidden + (place.kind === 'last' ? place.count : 0) }
   }
   const starts = await resolvePlaces(bounds, firstPlaceOf, lookups)
-  const facts = await timeFactsOf(bounds, request.times, lookups)
+  const facts = await searchedFacts(bounds, request, lookups)
   const isExact = request.exact ?? facts.every(each => each !== undefined)
   const latenessMs = isExact ? (request.maxLateness ?? Number.POSITIVE_INFINITY) : 0
   const lastPlaceOf = (partition: TopicPartition): Place => {
@@ -226,7 +249,7 @@ export async function resolveRanges(
       to,
       stableTo,
       laterFrom,
-      skipped: gaps.filter(each => each.to > from && each.from < to)
+      skipped: gaps.filter(each => each.to > from && each.from <= to)
     }
   })
   const shortened = stops ? whole.filter(each => each.stableTo < each.to) : []

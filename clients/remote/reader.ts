@@ -21,7 +21,7 @@ import { decodeRecords, type LogRecord } from '../../protocol/records/records.ts
 import type { ResponseOf } from '../../protocol/schema.ts'
 import { type BrokerId, type Offset, type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import { pause } from '../pause.ts'
-import { afterGap, type Gap, isWithin, type Times } from '../ranges.ts'
+import { afterGap, bytesBeforeGap, type Gap, isWithin, type Times } from '../ranges.ts'
 import { continuedLog, type LogIdentity } from './log-identity.ts'
 import { hasErrorCode, mayPass, type Remote, ResponseError } from './remote.ts'
 import { type Isolation, leaderOf, offsetsAt, START, topicsOf } from './topics.ts'
@@ -69,6 +69,8 @@ interface Progress extends TopicPartition {
   readonly skipped: readonly Gap[]
   log: LogIdentity | undefined
   isAsked: boolean
+  /** Of the last response. */
+  bytesPerOffset?: number
   /** Since when an open transaction hides `offset`. */
   hiddenSinceMs?: number | undefined
   /** When the broker first failed to read `offset`. */
@@ -272,11 +274,11 @@ async function fetchFrom(
     minBytes: 1,
     maxBytes: RESPONSE_BYTES,
     isolationLevel: isolation === 'read_committed' ? 1 : 0,
-    topics: asked.map(({ topic, partition, offset: fetchOffset, log }) => {
+    topics: asked.map(({ topic, partition, offset: fetchOffset, log, skipped, bytesPerOffset = 0 }) => {
       const wanted = {
         partition,
         fetchOffset,
-        partitionMaxBytes: PARTITION_BYTES,
+        partitionMaxBytes: Math.min(PARTITION_BYTES, bytesBeforeGap(skipped, fetchOffset, bytesPerOffset)),
         currentLeaderEpoch: log?.leaderEpoch ?? -1
       }
       return { topic, topicId: log?.topicId ?? ZERO_UUID, partitions: [wanted] }
@@ -328,7 +330,10 @@ function partitionOf(progress: Progress, fetched: Fetched, leader: BrokerId, top
   }
   const isHidden =
     sound.length === 0 && fetched.lastStableOffset <= progress.offset && progress.offset < fetched.highWatermark
-  return { progress, result: { topic, partition, ...recordsOf(progress, fetched, sound) }, error: null, isHidden }
+  const result = { topic, partition, ...recordsOf(progress, fetched, sound) }
+  if (result.nextOffset > progress.offset)
+    progress.bytesPerOffset = sound.length / (result.nextOffset - progress.offset)
+  return { progress, result, error: null, isHidden }
 }
 
 /** The failure if the records at the fetch offset are damaged: the broker has found no good copy, or has sent a batch with

@@ -26,6 +26,8 @@ export interface RangeOptions {
   /** In milliseconds; only with `exact`. */
   readonly maxLateness?: number | undefined
   readonly openTransactions?: OpenTransactions | undefined
+  /** See `RangeRequest`. */
+  readonly isUrgent?: boolean
   readonly isolation?: Isolation | undefined
 }
 
@@ -47,11 +49,11 @@ export async function spansOf(
   partitions: readonly TopicPartition[],
   options: RangeOptions
 ): Promise<Spans> {
-  const { from, to = { kind: 'end' }, exact, maxLateness, openTransactions, isolation = 'read_committed' } = options
+  const { from, to = { kind: 'end' }, isolation = 'read_committed' } = options
   const times = timesOf(from, to)
   const { logs, result } = await logsOf(remote, partitions, async () => {
     const bounds = await boundsOf(remote, partitions)
-    const request = { from: () => from, to: () => to, times, exact, maxLateness, openTransactions }
+    const request = { ...options, from: () => from, to: () => to, times }
     return { bounds, ...(await resolveRanges(bounds, request, lookupsOf(remote, isolation))) }
   })
   const { bounds, ranges, deleted, shortening, isExact } = result

@@ -78,6 +78,10 @@ const sharePartitions = array({
 const timeRanges = array({
   /** False only if no record below the log start offset had a timestamp in the range. */
   mayBeDeleted: bool,
+  /** Whether that rests on the timestamp of a deleted record, and not only on a lack of knowledge. */
+  isDeletionKnown: bool,
+  /** The search has run out of time, so another request may find more to skip. */
+  isPartial: bool,
   /** Offsets that certainly have no data record in the range: ascending, disjoint, on batch boundaries and below the
    *  high watermark. `to` is exclusive. The list need not be complete. */
   skipped: array({ from: i64, to: i64 })

@@ -34,9 +34,12 @@ export function newestBelow(log: LogState, offset: Offset): TimestampMs {
   return newest
 }
 
-function newestRemoved({ segments, options, directory, config }: LogState): TimestampMs {
+function newestRemoved(
+  log: LogState,
+  inferred = newestAcceptedAt(log.segments.first.createdMs, log.config)
+): TimestampMs {
+  const { segments, options, directory } = log
   const { first } = segments
-  const inferred = newestAcceptedAt(first.createdMs, config)
   // A mirror begins with a batch without a timestamp, in place of the records that its source had deleted.
   if (first.baseOffset === 0) return first.firstTimestamp < 0 ? inferred : Number.MIN_SAFE_INTEGER
   const bytes = options.files.readFileSync(pathIn(directory, DELETED_TIME_FILE))
@@ -77,4 +80,11 @@ export async function mayHaveDeleted(log: LogState, since: TimestampMs): Promise
     if (isFailure(error, 'ERR_LOG_CORRUPT')) return true
     throw error
   }
+}
+
+/** Timestamps of deleted records: the recorded one, and the first one at or after `since` that is still in a segment. */
+export async function deletedTimestamps(log: LogState, since: TimestampMs): Promise<TimestampMs[]> {
+  const first = await findByTimestamp(log, since, 0).catch(ignoreFailure)
+  const recorded = newestRemoved(log, Number.MIN_SAFE_INTEGER)
+  return first && first.offset < log.logStartOffset ? [recorded, first.timestamp] : [recorded]
 }

@@ -11,7 +11,7 @@ import type { LeaderEpoch, Offset, TimestampMs, TopicPartition } from '../../pro
 import { type AppendOptions, type AppendResult, appendAsFollower, appendAsLeader } from './append.ts'
 import { checkpoint } from './checkpoint.ts'
 import { close } from './close.ts'
-import { mayHaveDeleted, newestBelow } from './deleted-times.ts'
+import { deletedTimestamps, mayHaveDeleted, newestBelow } from './deleted-times.ts'
 import type { ProducerStates } from './producers/producers.ts'
 import { AbortFinder, abortedBetween, abortedIn, type Fetched, lastStableOffset } from './read/committed-read.ts'
 import { bytesBetween, isSegmentBehind, maxTimestampOffset, offsetForTimestamp, read } from './read/reader.ts'
@@ -350,6 +350,10 @@ export class Log {
   /** False only if no record below the log start offset had a timestamp of at least `since`. */
   mayHaveDeleted(since: TimestampMs): Promise<boolean> {
     return mayHaveDeleted(this.state, since)
+  }
+
+  deletedTimestamps(since: TimestampMs): Promise<TimestampMs[]> {
+    return deletedTimestamps(this.state, since)
   }
 
   /** A timestamp that no record below `offset` has exceeded, including the deleted ones. */

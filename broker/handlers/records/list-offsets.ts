@@ -18,7 +18,7 @@ import { whenAcknowledgedIsCommitted } from '../../partitions/acknowledged.ts'
 import { refusalOf } from '../../partitions/epoch-check.ts'
 import { CONSUMER, DEBUGGING_CONSUMER, localReplica } from '../../partitions/local-replica.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
-import { mayBeDeleted, skippedRanges } from '../../tiering/reads/time-ranges.ts'
+import { isDeletionKnown, mayBeDeleted, skippedRanges } from '../../tiering/reads/time-ranges.ts'
 import { maxTimestampOffset, offsetForTimestamp } from '../../tiering/reads/times.ts'
 import { divide, on, partitionErrors } from '../base/check.ts'
 import { ALL_THAT_FIT, handler } from '../base/handler.ts'
@@ -208,12 +208,14 @@ async function describeRange(partition: Partition, range: TimeRange, call: Call,
   const isOver = (): boolean => isAbandoned() || clock.monotonicMs() >= scanDeadlineMs
   const lookup = { reads: tiering.reads, partition, upto: partition.highWatermark, deadlineMs, isAbandoned }
   const skipped = await call.scans.run(() => skippedRanges({ ...lookup, deadlineMs: scanDeadlineMs }, range, isOver))
+  const isPartial = isOver()
   const isUncertain = await call.lookups.run(() => {
     checkLeader()
     return mayBeDeleted(lookup, range)
   })
   checkLeader()
-  return { skipped, mayBeDeleted: isUncertain }
+  const isKnown = isUncertain && (await isDeletionKnown(lookup, range.since, clock.nowMs()))
+  return { skipped, isPartial, mayBeDeleted: isUncertain, isDeletionKnown: isKnown }
 }
 
 /** Returns a function that throws if the log may have been truncated or closed since this call. */

@@ -69,6 +69,17 @@ export async function mayBeDeleted(lookup: Lookup, range: TimeRange): Promise<bo
   return await reads.search(partition, deadlineMs, find, isAbandoned)
 }
 
+/** A deleted timestamp in the future does not count, because it would fail every replay until then. */
+export async function isDeletionKnown(
+  { partition: { log, remote } }: Lookup,
+  since: TimestampMs,
+  nowMs: TimestampMs
+): Promise<boolean> {
+  const isLocal = log.localStartOffset <= log.logStartOffset
+  const timestamps = isLocal ? await log.deletedTimestamps(since) : [newestExpired(remote) ?? Number.NaN]
+  return timestamps.some(each => since <= each && each <= nowMs)
+}
+
 /** The expired records were appended before the first remaining segment was uploaded. */
 async function inferredBefore({ reads, partition }: Lookup, first: RemoteList | RemoteSegment): Promise<TimestampMs> {
   const [segment] = await reads.documents.segmentsIn(partition, first)

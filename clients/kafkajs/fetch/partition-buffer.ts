@@ -13,7 +13,7 @@ import {
 import type { AbortedTransaction } from '../../../protocol/records/committed-batches.ts'
 import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
 import { isBadBatch } from '../../../protocol/records/records.ts'
-import { afterGap, type Gap } from '../../ranges.ts'
+import { afterGap, bytesBeforeGap, type Gap } from '../../ranges.ts'
 import { keyOf, type Place } from '../by-topic.ts'
 import type { Failure } from '../errors.ts'
 import { kafkajs } from '../hooks/stock.ts'
@@ -59,11 +59,17 @@ export class PartitionBuffer implements Place {
   /** Set by the reader. The leader of this epoch had the records below this offset, and later ones must have them too. */
   required: { readonly offset: number; readonly leaderEpoch: number } | undefined
   #position: number | undefined
+  #bytesPerOffset = 0
 
   constructor(place: Place) {
     this.topic = place.topic
     this.partition = place.partition
     this.key = keyOf(place)
+  }
+
+  /** The size limit for the next fetch. */
+  wantedBytes(maxBytes: number): number {
+    return Math.min(maxBytes, bytesBeforeGap(this.skipped, this.fetchOffset!, this.#bytesPerOffset))
   }
 
   /** Sets the offset that the reader needs next. */
@@ -103,6 +109,7 @@ export class PartitionBuffer implements Place {
       const records = length * COPY_RATIO < fetched.buffer.byteLength ? Buffer.from(view) : view
       this.chunks.push({ fromOffset, endOffset, records, aborted })
       this.bytes += length
+      this.#bytesPerOffset = length / (endOffset - fromOffset)
       this.fetchOffset = endOffset
       // Epochs never decrease within a log, so most responses need no second pass.
       const epoch = epochOf(records, lastAt)

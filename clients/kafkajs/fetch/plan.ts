@@ -62,7 +62,7 @@ export function planFetch(
         topic,
         partition,
         fetchOffset: fetchOffset!,
-        partitionMaxBytes: sizes.maxBytesPerPartition,
+        partitionMaxBytes: target.buffer.wantedBytes(sizes.maxBytesPerPartition),
         currentLeaderEpoch
       })
     } else {

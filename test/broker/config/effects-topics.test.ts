@@ -196,8 +196,12 @@ test('retention.ms, log.retention.hours, .minutes, .ms delete old segments; file
     world.filesOf('a').some(each => each.endsWith('.log.deleted')),
     'the file remains for its delay'
   )
-  world.clock.advance(MINUTE_MS)
-  await until(() => !world.filesOf('a').some(each => each.endsWith('.deleted')), 'the file is deleted after the delay')
+  // The delay begins after an fsync of the directory.
+  await world.advanceUntil(
+    async () => !world.filesOf('a').some(each => each.endsWith('.deleted')),
+    MINUTE_MS,
+    'the file is deleted after the delay'
+  )
 })
 
 test('cleanup.policy: compact refuses records without a key; an empty policy retains records forever', async t => {

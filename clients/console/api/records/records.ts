@@ -105,7 +105,8 @@ export async function firstRanges(remote: Remote, topic: string, query: RecordQu
     from: parsePlace(from ?? 'start'),
     to: parsePlace(to ?? 'end'),
     // A request is short, so it reports an open transaction instead of waiting for it.
-    openTransactions: 'stop'
+    openTransactions: 'stop',
+    isUrgent: true
   })
   return {
     order,

@@ -108,6 +108,7 @@ async function start(
       throw new MoldauError('ERR_UNKNOWN_NAME', `there is no topic '${into}'; create it, or let the replay create it`)
     }
     const { spans: ranges, warnings } = await rangesOf(remote, topic, {
+      isUrgent: true,
       openTransactions: request.openTransactions,
       from: parsePlace(request.from),
       ...(to !== undefined && { to: parsePlace(to) }),

@@ -125,6 +125,32 @@ test('deleted offsets at the start of the range are an error unless they are all
     t.strictSame(await values(options), ['20', '30'])
 })
 
+test('a deleted record of the requested time is an error, although an older one is left', async t => {
+  const { trim, values } = await topicWith(t, [-10, -30, -5])
+  await trim('1')
+  await t.rejects(values({ from: at(-20) }), { code: 'ERR_REPLAY_MISSING' })
+})
+
+test('one hour of 240 hourly segments transfers at most three, although one of its records came late', async t => {
+  const { stage, producer, sockets, values } = await topicWith(t, [])
+  const hourMs = 3_600_000
+  const segmentBytes = 20_000
+  const configEntries = Object.entries({ 'internal.segment.bytes': `${segmentBytes}`, 'retention.ms': '-1' }).map(
+    ([name, value]) => ({ name, value })
+  )
+  await stage.admin.createTopics({ topics: [{ topic: 'hourly', numPartitions: 1, configEntries }] })
+  const timeOf = (hour: number): Date => at((hour - 240) * hourMs)
+  for (let hour = 0; hour < 240; hour++) {
+    const timestamp = String(timeOf(hour === 200 ? 5 : hour).getTime())
+    await producer.send({ topic: 'hourly', messages: [{ value: `${hour}`.padEnd(segmentBytes - 200), timestamp }] })
+  }
+  for (const order of ORDERS) {
+    t.strictSame((await values({ topic: 'hourly', from: timeOf(5), to: timeOf(6), order })).map(Number), [5, 200])
+    const bytes = sockets.splice(0).reduce((sum, each) => sum + each.bytesRead, 0)
+    t.ok(bytes <= 3 * segmentBytes, `${bytes} bytes by ${order}`)
+  }
+})
+
 for (const order of ORDERS) {
   test(`by ${order}: the range is fixed at the call, and a later deletion is noticed`, async t => {
     const { topic, put, replay, sockets, trim } = await topicWith(t, [0, 1, 2])
