@@ -192,10 +192,7 @@ test('retention.ms, log.retention.hours, .minutes, .ms delete old segments; file
   const age = world.clock.nowMs() - start
   t.ok(age > 120 * MINUTE_MS && age < 130 * MINUTE_MS, `deleted after ${age / MINUTE_MS} minutes`)
   t.equal(await world.offset('b', EARLIEST), 0)
-  t.ok(
-    world.filesOf('a').some(each => each.endsWith('.log.deleted')),
-    'the file remains for its delay'
-  )
+  await until(() => world.filesOf('a').some(each => each.endsWith('.log.deleted')), 'the file remains for its delay')
   // The delay begins after an fsync of the directory.
   await world.advanceUntil(
     async () => !world.filesOf('a').some(each => each.endsWith('.deleted')),
