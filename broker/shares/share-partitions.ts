@@ -3,6 +3,7 @@
 // it is idle.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { NEEDS_MORE_MEMORY } from '../../protocol/memory-limit.ts'
+import type { Offset } from '../../protocol/types.ts'
 import { DONE, type Outcome, refused } from '../../replication/controller/decision.ts'
 import type { Partition } from '../partitions/partition/partition.ts'
 import type { Timer } from '../runtime/clock.ts'
@@ -12,7 +13,10 @@ import type { ShareLogger, ShareParts } from './parts.ts'
 import { type ShareSettings, shareSettings } from './settings.ts'
 import { type Archived, SharePartition } from './share-partition.ts'
 import { NOT_LEADER, OUTDATED } from './stored-window.ts'
+import { retryNow } from './window/retry-now.ts'
+import { NEVER } from './window/status.ts'
 import { describeWindow } from './window/view.ts'
+import type { Window } from './window/window.ts'
 
 const CHECK_INTERVAL_MS = 60_000
 const IDLE_CHECKS_MAX = 10
@@ -28,6 +32,7 @@ export interface Description extends Partial<ReturnType<typeof describeWindow>> 
   readonly stall?: string
   readonly stalledMs?: number
   readonly stallOffset?: number
+  readonly lastErrors?: readonly { readonly offset: Offset; readonly error: string }[]
 }
 
 export class SharePartitions {
@@ -79,6 +84,8 @@ export class SharePartitions {
   #measure(share: SharePartition): void {
     const limit = this.#parts.limits['share-partitions']
     const { window } = share.stored
+    // Error texts must not take the memory that deliveries need.
+    if (!limit.fits(SHARE_PARTITION_BYTES, SHARE_OF_NEW)) window?.lastErrors.remove(0, NEVER)
     const bytes = SHARE_PARTITION_BYTES + 2 * share.groupId.length + (window?.bytes ?? 0)
     limit.usedBytes += bytes - (this.#bytesOf.get(share) ?? 0)
     this.#bytesOf.set(share, bytes)
@@ -95,7 +102,32 @@ export class SharePartitions {
     for (const each of this.#groups.get(groupId)?.values() ?? []) each.release(memberId)
   }
 
-  async describe(groupId: string, partition: Partition): Promise<Description> {
+  async describe(groupId: string, partition: Partition, withErrors = false): Promise<Description> {
+    return await this.#withWindow(groupId, partition, (window, { stall, readableEnd, time, createdMs }) => ({
+      ...describeWindow(window, readableEnd, time),
+      countedSinceMs: createdMs,
+      ...(stall && { stall: stall.reason, stalledMs: stall.forMs, stallOffset: stall.offset }),
+      ...(withErrors && { lastErrors: window.lastErrors.list() })
+    }))
+  }
+
+  retryNow(
+    groupId: string,
+    partition: Partition,
+    offset: Offset
+  ): Promise<{ errorCode?: number; isChanged?: boolean }> {
+    return this.#withWindow(groupId, partition, (window, share) => {
+      share.wake()
+      return { isChanged: retryNow(window, offset) }
+    })
+  }
+
+  /** Loads a window for a tool. Returns the error code NONE if the group has not begun to read the partition. */
+  async #withWindow<T>(
+    groupId: string,
+    partition: Partition,
+    use: (window: Window, share: SharePartition) => T
+  ): Promise<T | { errorCode: number }> {
     // Read the summary first. Loading a share partition that has no start offset would choose a start offset, and only
     // a fetch may choose it.
     const key = { groupId, topicId: partition.topicId, partition: partition.topicPartition.partition }
@@ -105,15 +137,10 @@ export class SharePartitions {
     const share = this.open(groupId, partition)
     if ('errorCode' in share) return share
     const outcome = await share.stored.verify()
-    if (outcome === OUTDATED) return await this.describe(groupId, partition)
+    if (outcome === OUTDATED) return await this.#withWindow(groupId, partition, use)
     const { window } = share.stored
     if (window === null) return outcome === DONE ? NOT_LEADER : outcome
-    const { stall } = share
-    return {
-      ...describeWindow(window, share.readableEnd, share.time),
-      countedSinceMs: share.createdMs,
-      ...(stall && { stall: stall.reason, stalledMs: stall.forMs, stallOffset: stall.offset })
-    }
+    return use(window, share)
   }
 
   close(): void {

@@ -66,21 +66,30 @@ export interface QueueStatus {
   readonly blockedKeys: BlockedKey[]
 }
 
-type LeaderView = ListedOffset['sharePartitions'][number] & TopicPartition
+export type LeaderView = ListedOffset['sharePartitions'][number] & TopicPartition
 
 const STATE_NAMES: Readonly<Record<string, string>> = { acquired: 'in work', archiving: 'awaiting dead letter' }
+
+export async function leaderViews(
+  remote: Remote,
+  group: string,
+  partitions: readonly TopicPartition[],
+  includeLastErrors = false
+): Promise<LeaderView[]> {
+  const led = await ledPartitions(remote, partitions)
+  const queries = led.map(({ topic, partition }) => ({ topic, partition, timestamp: END }))
+  return (await listedOffsets(remote, queries, { shareGroupId: group, includeLastErrors }))
+    .flatMap(({ topic, partition, sharePartitions }) => sharePartitions.map(view => ({ ...view, topic, partition })))
+    .filter(each => each.errorCode === ErrorCode.NONE)
+    .sort(byTopicAndPartition)
+}
 
 export async function queueStatus(
   remote: Remote,
   group: string,
   partitions: readonly TopicPartition[]
 ): Promise<QueueStatus> {
-  const led = await ledPartitions(remote, partitions)
-  const queries = led.map(({ topic, partition }) => ({ topic, partition, timestamp: END }))
-  const views = (await listedOffsets(remote, queries, { shareGroupId: group }))
-    .flatMap(({ topic, partition, sharePartitions }) => sharePartitions.map(view => ({ ...view, topic, partition })))
-    .filter(each => each.errorCode === ErrorCode.NONE)
-    .sort(byTopicAndPartition)
+  const views = await leaderViews(remote, group, partitions)
   const ranges = views.flatMap(rangesOf).sort((a, b) => (b.inWorkMs ?? -1) - (a.inWorkMs ?? -1))
   const blockedKeys = views.flatMap(blockedKeysOf).sort((a, b) => b.deliveries - a.deliveries || b.backlog - a.backlog)
   return { partitions: views.map(countsOf), ranges, blockedKeys }

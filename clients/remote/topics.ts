@@ -116,7 +116,10 @@ export async function offsetsAt(
 }
 
 export type ListedOffset = TopicPartition & ResponseOf<typeof listOffsets>['topics'][number]['partitions'][number]
-type RequestFields = Pick<RequestDraft<typeof listOffsets>, 'isolationLevel' | 'shareGroupId' | 'timeRange'>
+type RequestFields = Pick<
+  RequestDraft<typeof listOffsets>,
+  'isolationLevel' | 'shareGroupId' | 'includeLastErrors' | 'timeRange'
+>
 
 /** Sends ListOffsets with these fields to the leader of each partition, and returns the entries of the responses. */
 export async function listedOffsets(

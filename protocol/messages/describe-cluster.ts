@@ -97,6 +97,8 @@ export const describeCluster = api({
     /** At most one request about the responding broker's quarantined data: `list`, `read` a file of an entry from a
      *  position on, or `remove` an entry. */
     quarantineRequest: array({ action: text, directory: text, name: text, file: text, position: i64 }).tag(1066, 0),
+    /** At most one record of a share group whose backoff is to end. The responding broker must lead its partition. */
+    retryRequest: array({ group: text, topic: text, partition: i32, offset: i64 }).tag(1067, 0),
     /** Asks what stands in the way of a rollback to this release. */
     rollbackTo: text.orNull().tag(1080, 0).default(null),
     /** Asks for `programs` and `ownFeatures`. */
@@ -277,6 +279,8 @@ export const describeCluster = api({
       content: bytes,
       failures: array(text)
     }).tag(1066, 0),
+    /** One entry. `isChanged` is false if the record was not waiting for a retry. */
+    retryResponse: array({ errorCode: i16, isChanged: bool }).tag(1067, 0),
     /** JSON (broker/rollback/releases.ts). No entry if the broker does not know the release. */
     rollbackResponse: array({ findings: bytes }).tag(1080, 0),
     /** One entry for each registration of a broker or a controller. `newestLevel` is of metadata.version. */

@@ -47,7 +47,7 @@ const sharePartitions = array({
     lockLeftMs: i64,
     /** Only for delayed records: when the first record of the range is due. */
     notBeforeMs: i64.default(-1),
-    /** Only for records in the state 'archiving': why they go to the dead-letter topic, 'rejected' or 'exhausted'. */
+    /** Why records are archiving ('rejected' or 'exhausted') or delayed ('header', 'backoff' or 'worker'). */
     cause: text
   }),
   /** The number of records that wait for an earlier record of their key. They do not count as waiting. */
@@ -71,7 +71,9 @@ const sharePartitions = array({
   /** The first record that contributes to the stall, or -1. */
   stallOffset: i64.tag(1004, 6).default(-1),
   /** The records that have failed without a dead letter since the last offset reset. Unlike the totals, this is stored. */
-  discards: array({ count: i64, offset: i64, timeMs: i64 }).tag(1005, 6)
+  discards: array({ count: i64, offset: i64, timeMs: i64 }).tag(1005, 6),
+  /** What workers have last reported about up to 250 unfinished records. Empty without Read on the topic. */
+  lastErrors: array({ offset: i64, error: text }).tag(1010, 6)
 })
 
 /** What a reader of a time range needs to know about one partition. */
@@ -109,7 +111,9 @@ export const listOffsets = api({
     /** Asks for the state of this share group in each partition. */
     shareGroupId: text.tag(1000, 6),
     /** At most one entry. Asks where each partition can have records with `since <= timestamp < before`. */
-    timeRange: array({ since: i64, before: i64 }).tag(1001, 6)
+    timeRange: array({ since: i64, before: i64 }).tag(1001, 6),
+    /** Asks for the `lastErrors` of the share group. */
+    includeLastErrors: bool.tag(1010, 6)
   },
   response: {
     throttleTimeMs: i32.since(2),

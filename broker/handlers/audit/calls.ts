@@ -26,6 +26,7 @@ const OF_CALL: Readonly<Record<CallField, ReadCall | null>> = {
   keptRequest: ofKeptTopic,
   rebuildRequest: ofRebuild,
   quarantineRequest: ofQuarantine,
+  retryRequest: ofRetry,
   // The registry logs its changes itself, because they also arrive over HTTP.
   schemaRequest: null,
   includeStatus: null,
@@ -124,6 +125,13 @@ function ofKeptTopic({ keptRequest: [asked] }: Request, response: Part): Attempt
   if (action === 'replace') return { resource: 'topic', name, action, details: { topicId }, errorCode }
   const details = action === 'purge' ? { topicId, count } : { topicId, newName, acceptsLoss, allowsNewReaders, notes }
   return { resource: 'topic', name, action, details, errorCode }
+}
+
+function ofRetry({ retryRequest: [asked] }: Request, response: Part): Attempt | null {
+  if (asked === undefined || !response.retryResponse?.[0]?.isChanged) return null
+  const { group, topic, partition, offset } = asked
+  const details = { topic, partition, offset }
+  return { resource: 'group', name: group, action: 'retry-job', details, errorCode: ErrorCode.NONE }
 }
 
 function ofRebuild({ rebuildRequest: [asked] }: Request, response: Part, { nodeId }: Services): Attempt | null {

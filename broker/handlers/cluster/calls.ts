@@ -61,6 +61,20 @@ export const CALLS: { readonly [Field in CallField]: Call<ArgumentIn<Request[Fie
     handle: (request, { services }) => quarantineResponseTo(request, services),
     visible: visibleEntries
   }),
+  retryRequest: call({
+    name: 'retry-job',
+    kind: 'command',
+    // A worker with these rights chooses the delay itself.
+    rights: ({ group, topic }) => [
+      { key: 'readGroup', name: group },
+      { key: 'readTopic', name: topic }
+    ],
+    handle: async ({ group, topic, partition, offset }, { services }) => {
+      const located = services.partitions.locate(topic, null, partition)
+      if (located.partition === null) return { retryResponse: [{ errorCode: located.errorCode }] }
+      return { retryResponse: [await services.shares.partitions.retryNow(group, located.partition, offset)] }
+    }
+  }),
   rollbackTo: call({
     name: 'rollback',
     kind: 'command',

@@ -70,7 +70,7 @@ export const onListOffsets = handler({
   rights: {
     topic: on('TOPIC', 'DESCRIBE'),
     group: on('GROUP', 'DESCRIBE', 'to see the state of a share group'),
-    keys: on('TOPIC', 'READ', 'to see the blocked keys of a share group')
+    keys: on('TOPIC', 'READ', 'to see the blocked keys and job errors of a share group')
   },
   guard: async (request, check) => {
     const ofGroup = request.shareGroupId === '' ? ErrorCode.NONE : check.refusal('group', request.shareGroupId)
@@ -81,7 +81,7 @@ export const onListOffsets = handler({
     )
     const { topics } = await check.responseTo({ ...request, topics: allowed })
     if (request.shareGroupId === '') return { topics: merged(topics) }
-    return { topics: merged(topics?.map(each => (check.has('keys', each.name) ? each : withoutKeys(each)))) }
+    return { topics: merged(topics?.map(each => (check.has('keys', each.name) ? each : withoutRecordData(each)))) }
   },
   handle: async (request, context, services: Needs) => {
     const call = callOf(request, context, services)
@@ -123,12 +123,13 @@ function callOf(request: Request, context: RequestContext, { clock, config }: Ne
   }
 }
 
-/** Keys are record data, which Describe does not permit to see. */
-function withoutKeys(topic: TopicResult): TopicResult {
+/** Describe does not permit to see record data. Keys are such data, and errors often quote it. */
+function withoutRecordData(topic: TopicResult): TopicResult {
   const partitions = (topic.partitions ?? []).map(partition => ({
     ...partition,
     sharePartitions: (partition.sharePartitions ?? []).map(view => ({
       ...view,
+      lastErrors: [],
       blockedKeys: (view.blockedKeys ?? []).map(each => ({ ...each, key: null, isTruncated: false }))
     }))
   }))
@@ -160,7 +161,9 @@ async function answerOne(call: Call, topic: string, asked: Asked, services: Need
     if (request.shareGroupId === '') return answer
     return {
       ...answer,
-      sharePartitions: [await services.shares.partitions.describe(request.shareGroupId, located.partition)]
+      sharePartitions: [
+        await services.shares.partitions.describe(request.shareGroupId, located.partition, request.includeLastErrors)
+      ]
     }
   } catch (error) {
     if (!isFailure(error)) throw error

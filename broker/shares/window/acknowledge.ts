@@ -90,6 +90,9 @@ export function acknowledge(
     }
   }
   for (const { first, last, status } of changes) window.set(first, last, status)
+  for (const { firstOffset, lastOffset, workerError } of batches) {
+    if (workerError) window.lastErrors.set(Math.max(firstOffset, window.startOffset), lastOffset, workerError)
+  }
   return changes.some(({ status }) => status.kind === 'changing')
 }
 

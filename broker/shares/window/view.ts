@@ -2,15 +2,18 @@
 import type { Offset } from '../../../protocol/types.ts'
 import { KEPT_KEY_BYTES } from './page-format.ts'
 import { type Changing, NEVER, type Range, type Status, type Time } from './status.ts'
+import type { Summary } from './summary.ts'
 import type { Window } from './window.ts'
 
 /** The maximum number of ranges that a description lists for each state. */
 const LISTED_MAX = 250
-const LISTED_STATES = ['waiting', 'delayed', 'acquired', 'archiving'] as const
+/** Scheduled records have a limit of their own, so that they cannot hide the delayed records that have failed. */
+const LISTED_STATES = ['waiting', 'scheduled', 'delayed', 'acquired', 'archiving'] as const
 const LISTED_KEYS_MAX = 20
 /** The heads of this many keys with the longest backlogs are looked up. */
 const EXAMINED_KEYS_MAX = 2000
 
+type ListedState = (typeof LISTED_STATES)[number]
 type Shown = Exclude<Status, Changing>
 export type StateCounts = Record<Shown['kind'], number>
 
@@ -37,11 +40,20 @@ export function countStates(window: Window, readableEnd: Offset): StateCounts {
   return counts
 }
 
-function firstRangesIn(window: Window, state: Shown['kind']): Range[] {
+function listedStateOf(status: Shown): Shown['kind'] | 'scheduled' {
+  return status.kind === 'delayed' && status.cause === 'header' ? 'scheduled' : status.kind
+}
+
+function countIn(summary: Summary, state: ListedState): number {
+  if (state === 'scheduled') return summary.delayedByHeader
+  return state === 'delayed' ? summary.delayed - summary.delayedByHeader : summary[state]
+}
+
+function firstRangesIn(window: Window, state: ListedState): Range[] {
   const ranges: Range[] = []
   window.ranges.find(
-    each => each[state] + each.changing > 0,
-    each => each.last !== NEVER && shown(each.status).kind === state && ranges.push(each) >= LISTED_MAX
+    each => countIn(each, state) + each.changing > 0,
+    each => each.last !== NEVER && listedStateOf(shown(each.status)) === state && ranges.push(each) >= LISTED_MAX
   )
   return ranges
 }
@@ -93,7 +105,7 @@ export function describeWindow(window: Window, readableEnd: Offset, time: Time) 
 function describeStatus(status: Shown, { monotonicMs }: Time) {
   const common = { state: status.kind, deliveryCount: status.deliveryCount }
   if (status.kind === 'waiting' || status.kind === 'blocked') return common
-  if (status.kind === 'delayed') return { ...common, notBeforeMs: Math.ceil(status.notBeforeMs) }
+  if (status.kind === 'delayed') return { ...common, cause: status.cause, notBeforeMs: Math.ceil(status.notBeforeMs) }
   if (status.kind === 'archiving') return { ...common, cause: status.cause }
   const heldMs = Math.max(0, Math.round(monotonicMs - status.sinceMs))
   const lockLeftMs = Math.max(0, Math.round(status.lockEndMs - monotonicMs))

@@ -3,6 +3,7 @@
 import type { Offset } from '../../../protocol/types.ts'
 import type { Discards } from '../state/persister.ts'
 import { KeyOrder } from './key-order.ts'
+import { LastErrors } from './last-errors.ts'
 import type { ParkedKey } from './page-format.ts'
 import { Pages } from './pages.ts'
 import { CHUNK_RANGES, RangeList, type Wanted } from './range-list.ts'
@@ -20,6 +21,7 @@ export class Window {
     discarded: 0
   }
   readonly pages = new Pages()
+  readonly lastErrors = new LastErrors()
   /** Null if the records are not ordered by key. */
   order: KeyOrder | null = null
   discards: Discards | undefined
@@ -62,7 +64,7 @@ export class Window {
 
   /** An estimate of its memory. */
   get bytes(): number {
-    return this.#ranges.bytes + (this.order?.bytes ?? 0)
+    return this.#ranges.bytes + this.lastErrors.bytes + (this.order?.bytes ?? 0)
   }
 
   /** Must be called before the first delivery. */
@@ -73,6 +75,7 @@ export class Window {
   /** Changes offsets that are all in one range. The status null finishes them. */
   set(first: Offset, last: Offset, status: Status | null): void {
     this.#ranges.set(first, last, status)
+    if (status === null) this.lastErrors.remove(first, last)
     if (status === null) this.order?.finished(first, last)
   }
 

@@ -67,7 +67,15 @@ test('waiting batches', async t => {
     t.strictSame(await Promise.all(sent), [REQUEST_TIMED_OUT, REQUEST_TIMED_OUT, NONE])
     t.equal(partition.logEndOffset, 1)
     const topics = [{ name: 'left', partitions: [{ partitionIndex: 0, currentLeaderEpoch: -1, timestamp: 0 }] }]
-    const request = { replicaId: -1, isolationLevel: 0, timeoutMs: 0, shareGroupId: '', timeRange: [], topics }
+    const request = {
+      replicaId: -1,
+      isolationLevel: 0,
+      timeoutMs: 0,
+      shareGroupId: '',
+      includeLastErrors: false,
+      timeRange: [],
+      topics
+    }
     const found = (await onListOffsets.handle(request, leaving.context, services)) as ResponseOf<typeof listOffsets>
     t.equal(found.topics[0]?.partitions[0]?.errorCode, REQUEST_TIMED_OUT, 'a lookup by time is dropped too')
   })

@@ -23,7 +23,15 @@ const NAME = 'present'
 const LOOK: Need[] = ['DESCRIBE CLUSTER']
 const CHANGE: Need[] = ['ALTER CLUSTER', 'ALTER_CONFIGS CLUSTER', 'CREATE CLUSTER']
 const VERIFY: Need[] = ['DESCRIBE_CONFIGS CLUSTER']
-const COMMANDS = ['storeRequest', 'mirrorRequest', 'keptRequest', 'rebuildRequest', 'quarantineRequest', 'rollbackTo']
+const COMMANDS = [
+  'storeRequest',
+  'mirrorRequest',
+  'keptRequest',
+  'rebuildRequest',
+  'quarantineRequest',
+  'retryRequest',
+  'rollbackTo'
+]
 
 const ofStore = (action: string, needs: Need[]): Case<'storeRequest'> => ({
   // A job that has begun would be open to its owner without rights.
@@ -79,6 +87,13 @@ const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Fie
     ofQuarantine('list', LOOK),
     ofQuarantine('read', ['ALTER CLUSTER', 'READ TOPIC']),
     ofQuarantine('remove', ['ALTER CLUSTER', 'DELETE TOPIC'])
+  ],
+  retryRequest: [
+    {
+      value: [{ group: NAME, topic: NAME }],
+      needs: ['READ GROUP', 'READ TOPIC'],
+      isServed: each => each.retryResponse.length > 0
+    }
   ],
   rollbackTo: [{ value: '0.4.0', needs: [...LOOK, ...VERIFY], isServed: each => each.rollbackResponse.length > 0 }],
   schemaRequest: [
