@@ -66,7 +66,7 @@ export interface QueueStatus {
   readonly blockedKeys: BlockedKey[]
 }
 
-export type LeaderView = ListedOffset['sharePartitions'][number] & TopicPartition
+export type LeaderView = ListedOffset['sharePartitions'][number] & TopicPartition & { readonly highWatermark: Offset }
 
 const STATE_NAMES: Readonly<Record<string, string>> = { acquired: 'in work', archiving: 'awaiting dead letter' }
 
@@ -79,7 +79,9 @@ export async function leaderViews(
   const led = await ledPartitions(remote, partitions)
   const queries = led.map(({ topic, partition }) => ({ topic, partition, timestamp: END }))
   return (await listedOffsets(remote, queries, { shareGroupId: group, includeLastErrors }))
-    .flatMap(({ topic, partition, sharePartitions }) => sharePartitions.map(view => ({ ...view, topic, partition })))
+    .flatMap(({ topic, partition, offset, sharePartitions }) =>
+      sharePartitions.map(view => ({ ...view, topic, partition, highWatermark: offset }))
+    )
     .filter(each => each.errorCode === ErrorCode.NONE)
     .sort(byTopicAndPartition)
 }

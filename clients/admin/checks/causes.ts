@@ -157,6 +157,7 @@ function eachOut(survey: Survey, out: readonly NodeState[], state: Nodes): reado
     return [
       {
         check: nodes.some(each => each.isBroker) ? 'addresses' : 'voters',
+        about: { brokers: nodes.filter(each => each.isBroker).map(each => each.id) },
         level: isStillListed ? 'problem' : 'warning',
         text: [`${namesOf(nodes)} ${stateText(nodes)}${detail}`, ...effects].join('; '),
         advice: returnAdvice(nodes) + (isLastMajority ? '; stop no other voter meanwhile' : '')
@@ -205,6 +206,7 @@ function contactCauses(survey: Survey, state: Nodes): readonly Finding[] {
     return having(state, 'cut off').map(({ id, isFenced, isVoter }): Finding => {
       const { text, advice } = explain(failed.filter(each => each.from === id))
       return {
+        about: { brokers: [id] },
         level: isFenced ? 'warning' : 'problem',
         text: `broker ${id} is cut off: it responds here, but has no contact with the controller${text}`,
         advice: `${advice}; broker ${id} rejoins by itself${isVoter ? '; stop no other voter meanwhile' : ''}`
@@ -241,13 +243,24 @@ function rejectedByBrokers(survey: Survey, { nodes }: Nodes): readonly Finding[]
 function waitingCauses(state: Nodes): readonly Finding[] {
   return state.nodes.flatMap(({ id, condition }): Finding[] => {
     const advice = `wait; if this lasts, /readyz and the log of broker ${id} say what it waits for`
+    const about = { brokers: [id] }
     if (condition === 'starting')
       return [
-        { level: 'warning', text: `broker ${id} is starting or stopping: its port for clients is closed`, advice }
+        {
+          level: 'warning',
+          text: `broker ${id} is starting or stopping: its port for clients is closed`,
+          advice,
+          about
+        }
       ]
     if (condition !== 'fenced') return []
     return [
-      { level: 'warning', text: `broker ${id} runs, but is fenced: it is starting, stopping or catching up`, advice }
+      {
+        level: 'warning',
+        text: `broker ${id} runs, but is fenced: it is starting, stopping or catching up`,
+        advice,
+        about
+      }
     ]
   })
 }
@@ -259,7 +272,8 @@ function fullDisks(survey: Survey): readonly Finding[] {
       return {
         level: 'problem',
         text: `the disk of broker ${nodeId} is full, so it accepts no records: ${directory} has ${space}`,
-        advice: `${ROOM_ADVICE}; the broker resumes by itself`
+        advice: `${ROOM_ADVICE}; the broker resumes by itself`,
+        about: { brokers: [nodeId] }
       }
     })
   )

@@ -10,6 +10,20 @@ export interface Finding {
   readonly isUnchecked?: true
   /** Set if a lack of rights is the reason for that. */
   readonly isDenied?: true
+  readonly about?: Subjects
+}
+
+/** What a finding is about. The console links to these, and finds the cause of a finding by them. */
+interface Subjects {
+  readonly brokers?: readonly number[]
+  readonly topics?: readonly string[]
+  readonly group?: string
+  /** The brokers whose replicas the partitions lack. */
+  readonly missingBrokers?: readonly number[]
+}
+
+export function aboutGroup(group: string, findings: readonly Finding[]): Finding[] {
+  return findings.map(each => ({ ...each, about: { group } }))
 }
 
 export interface NamedFinding extends Finding {

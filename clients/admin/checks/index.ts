@@ -125,7 +125,8 @@ export async function examine(remote: Remote, silenceMs?: number): Promise<reado
   const diagnosis = await diagnose(remote, silenceMs)
   const reader = await readerFor(remote, diagnosis)
   try {
-    return ordered(diagnosis.causes, await runChecks(reader, diagnosis, ALL_CHECKS))
+    const findings = ordered(diagnosis.causes, await runChecks(reader, diagnosis, ALL_CHECKS))
+    return findings.map(({ about, ...finding }) => finding)
   } finally {
     reader.close()
   }

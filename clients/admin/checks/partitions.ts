@@ -13,6 +13,7 @@ import { type Survey, statusesOf } from './observations.ts'
 
 interface Named extends PartitionInfo {
   readonly name: string
+  readonly topic: string
 }
 
 export async function checkPartitions(
@@ -22,7 +23,7 @@ export async function checkPartitions(
   // Internal topics are sorted last, because a finding names only the first few partitions.
   const topics = [...(await topicsOf(remote, null))].sort((a, b) => Number(a.isInternal) - Number(b.isInternal))
   const all = topics.flatMap(({ name, partitions }) =>
-    partitions.map(each => ({ ...each, name: `${name}-${each.partition}` }))
+    partitions.map(each => ({ ...each, topic: name, name: `${name}-${each.partition}` }))
   )
   if (!found.hasController) return withoutController(all, found.nodes)
   const behind = all.filter(each => each.isr.length < each.replicas.length)
@@ -62,44 +63,59 @@ interface Observed {
  *  serve other clients. */
 function stranded(all: readonly Named[], nodes: readonly NodeState[]): readonly Finding[] {
   const out = nodes.filter(each => isOut(each) && all.some(({ leader }) => leader === each.id))
-  const names = all.filter(({ leader }) => out.some(each => each.id === leader)).map(each => each.name)
+  const affected = all.filter(({ leader }) => out.some(each => each.id === leader))
+  const names = affected.map(each => each.name)
   const what = out.every(each => each.condition === 'down')
     ? 'is down, so neither writes nor reads succeed'
     : 'does not respond'
   const text = `${plural(names.length, 'partition')} with a leader that ${what}: ${listed(names)}`
-  return names.length === 0 ? [] : [{ level: 'problem', text }]
+  return names.length === 0
+    ? []
+    : [
+        {
+          level: 'problem',
+          text,
+          about: about(
+            affected,
+            out.map(each => each.id)
+          )
+        }
+      ]
 }
 
 /** Only a controller can take a replica out of the in-sync replicas, and until then the leader waits for it. */
 function withoutController(all: readonly Named[], nodes: readonly NodeState[]): readonly Finding[] {
   const out = new Set(nodes.filter(isOut).map(each => each.id))
-  const names = all
-    .filter(({ leader, isr }) => leader >= 0 && !out.has(leader) && isr.some(id => out.has(id)))
-    .map(each => each.name)
+  const affected = all.filter(({ leader, isr }) => leader >= 0 && !out.has(leader) && isr.some(id => out.has(id)))
+  const names = affected.map(each => each.name)
   const text = `${plural(names.length, 'partition')} in which writes with acks=all wait for a missing replica: ${listed(names)}`
   return [
     ...stranded(all, nodes),
-    ...(names.length === 0 ? [] : [{ level: 'problem', text } as const]),
+    ...(names.length === 0 ? [] : [{ level: 'problem', text, about: about(affected, [...out]) } as const]),
     unchecked('in-sync replicas', 'there is no controller')
   ]
 }
 
+function missingFrom(partitions: readonly Named[]): number[] {
+  const ids = partitions.flatMap(({ replicas, isr, leader }) => replicas.filter(id => leader < 0 || !isr.includes(id)))
+  return [...new Set(ids)].sort((a, b) => a - b)
+}
+
+function about(partitions: readonly Named[], missingBrokers = missingFrom(partitions)) {
+  return { topics: [...new Set(partitions.map(each => each.topic))], missingBrokers }
+}
+
 /** Only a broker that is known to be down is to be started. */
 function adviceFor(partitions: readonly Named[], nodes: readonly NodeState[], full: readonly number[]): string {
-  const missing = new Set(
-    partitions.flatMap(({ replicas, isr, leader }) => replicas.filter(id => leader < 0 || !isr.includes(id)))
-  )
-  const steps = [...missing]
-    .sort((a, b) => a - b)
-    .flatMap(id => {
-      const condition = nodes.find(each => each.id === id)?.condition ?? 'down'
-      if (condition === 'down') return [`start broker ${id}`]
-      if (full.includes(id)) return [`free up space on the disk of broker ${id}`]
-      if (condition === 'degraded') return [`broker ${id} catches up when it is healthy`]
-      return condition === 'not responding' || condition === 'cut off'
-        ? [`restore network connectivity to broker ${id}`]
-        : []
-    })
+  const steps = missingFrom(partitions).flatMap(id => {
+    const condition = nodes.find(each => each.id === id)?.condition ?? 'down'
+    if (condition === 'down') return [`start broker ${id}`]
+    if (full.includes(id)) return [`free up space on the disk of broker ${id}`]
+    if (condition === 'degraded') return [`broker ${id} catches up when it is healthy`]
+    return condition === 'not responding' || condition === 'cut off'
+      ? [`restore network connectivity to broker ${id}`]
+      : []
+  })
   if (steps.length > 0) return steps.join(', ')
   const wait =
     'a replica that was just started may need some minutes to catch up; otherwise check the logs of the brokers'
@@ -115,19 +131,18 @@ function partitionFindings({ all, behind, topics, minimum, nodes, full, machines
     findings.push({
       level: 'problem',
       text: `${plural(leaderless.length, 'partition')} without a leader, so neither writes nor reads succeed: ${names}`,
-      advice: adviceFor(leaderless, nodes, full)
+      advice: adviceFor(leaderless, nodes, full),
+      about: about(leaderless)
     })
   }
-  const refusing = behind.filter(each => {
-    const topic = each.name.slice(0, each.name.lastIndexOf('-'))
-    return each.leader >= 0 && each.isr.length < (minimum.get(topic) ?? 1)
-  })
+  const refusing = behind.filter(each => each.leader >= 0 && each.isr.length < (minimum.get(each.topic) ?? 1))
   if (refusing.length > 0) {
     const names = listed(refusing.map(each => each.name))
     findings.push({
       level: 'problem',
       text: `${plural(refusing.length, 'partition')} below min.insync.replicas, so writes with acks=all fail: ${names}`,
-      advice: adviceFor(refusing, nodes, full)
+      advice: adviceFor(refusing, nodes, full),
+      about: about(refusing)
     })
   }
   const others = behind.filter(each => !leaderless.includes(each) && !refusing.includes(each))
@@ -136,7 +151,8 @@ function partitionFindings({ all, behind, topics, minimum, nodes, full, machines
     findings.push({
       level: 'warning',
       text: `${plural(others.length, 'partition')} with a replica out of sync: ${names}`,
-      advice: adviceFor(others, nodes, full)
+      advice: adviceFor(others, nodes, full),
+      about: about(others)
     })
   }
   // The controller takes some seconds to notice a broker that hangs.

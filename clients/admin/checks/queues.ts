@@ -11,7 +11,7 @@ import { isExcused } from '../group-troubles/verdicts.ts'
 import { plural } from '../quantities.ts'
 import { brokerViews, configuredQueue, ORDER, PAUSED } from '../queue-settings.ts'
 import type { QueueStatus } from '../queue-status.ts'
-import type { Finding } from './finding.ts'
+import { aboutGroup, type Finding } from './finding.ts'
 import { ignoredSettings, queueFindings } from './queue-findings.ts'
 
 /** Dead letters are reported only if one of them is younger than this, because some are never meant to be redriven. */
@@ -30,11 +30,12 @@ export async function checkQueues(remote: Remote): Promise<readonly Finding[]> {
       ...queueFindings(group, queue, Date.now(), 'lasting'),
       ...(await unlessDenied(piledUp(remote, group, topics), []))
     ]
-    findings.push(
+    const ofGroup = [
       ...ignoredSettings(group, await unlessDenied(brokerViews(remote, group, [ORDER, PAUSED]), [])),
       ...unwritten(group, queue),
       ...(warnings.length > 0 && (await isExcused(remote, group)) ? [] : warnings)
-    )
+    ]
+    findings.push(...aboutGroup(group, ofGroup))
   }
   return findings
 }

@@ -17,8 +17,11 @@ export function troubleFindings(
   groups: readonly { readonly group: string; readonly troubles?: readonly NamedTrouble[] }[]
 ): readonly Finding[] {
   const troubled = groups.filter(each => each.troubles?.length).sort((a, b) => (a.group < b.group ? -1 : 1))
-  const shown = troubled.slice(0, GROUPS_SHOWN).flatMap(each => each.troubles ?? [])
-  const findings = shown.map(({ text, advice }): Finding => ({ level: 'warning', text, advice }))
+  const findings = troubled
+    .slice(0, GROUPS_SHOWN)
+    .flatMap(({ group, troubles = [] }) =>
+      troubles.map(({ text, advice }): Finding => ({ level: 'warning', text, advice, about: { group } }))
+    )
   const others = troubled.slice(GROUPS_SHOWN).map(each => each.group)
   if (others.length === 0) return findings
   const text = `${plural(others.length, 'more group has', 'more groups have')} troubles: ${listed(others)}`

@@ -27,6 +27,7 @@ import { clusterRoutes } from './routes/cluster-routes.ts'
 import { deletedTopicRoutes } from './routes/deleted-topic-routes.ts'
 import { Download } from './routes/download.ts'
 import { groupRoutes } from './routes/group-routes.ts'
+import { jobRoutes } from './routes/job-routes.ts'
 import { mirrorRoutes } from './routes/mirror-routes.ts'
 import { moveRoutes } from './routes/move-routes.ts'
 import { recordRoutes } from './routes/record-routes.ts'
@@ -50,6 +51,7 @@ const ROUTES = [
   ...recordRoutes,
   ...subjectRoutes,
   ...groupRoutes,
+  ...jobRoutes,
   ...replayRoutes,
   ...securityRoutes
 ]

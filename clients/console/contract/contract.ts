@@ -30,7 +30,13 @@ export const Finding = Type.Object({
   level: Type.Union([Type.Literal('ok'), Type.Literal('warning'), Type.Literal('problem')]),
   text: Type.String(),
   advice: Type.Optional(Type.String()),
-  isUnchecked: Type.Optional(Type.Boolean({ description: 'True if the finding only says that a check was not made' }))
+  isUnchecked: Type.Optional(Type.Boolean({ description: 'True if the finding only says that a check was not made' })),
+  causedBy: Type.Optional(count('The index of the finding that explains this one')),
+  links: Type.Optional(
+    Type.Array(Type.Object({ text: Type.String(), path: Type.Array(Type.String()) }), {
+      description: 'Pages of the console'
+    })
+  )
 })
 
 const Traffic = {

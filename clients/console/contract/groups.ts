@@ -108,6 +108,7 @@ export const GroupRow = Type.Object({
   behindMs: nullable(count('The age of the oldest unread record')),
   trend: nullable(Type.Number({ description: 'Lag growth in records per second; negative if the lag shrinks' })),
   topics: Type.Array(Type.String()),
+  isPaused: Type.Optional(Type.Boolean({ description: 'True for a paused queue' })),
   troubles: Type.Array(Type.String(), { description: 'The kinds of its troubles; empty for a healthy group' })
 })
 

@@ -4,10 +4,13 @@
 /** The part of a path that stands for a name in the query. */
 export const IN_QUERY = '-'
 
-/** The path below /api for one topic, group, user, broker or subject, such as `groups/billing/seek`. */
+/** The path below /api for one topic, group, user, broker or subject, such as `groups/billing/seek`. `rest` may end with a query. */
 export function pathOf(kind: 'topic' | 'group' | 'user' | 'broker' | 'subject', name: string, rest = ''): string {
   const encoded = encodeURIComponent(name)
-  return /^\.{0,2}$/.test(name) ? `${kind}s/${IN_QUERY}${rest}?${kind}=${encoded}` : `${kind}s/${encoded}${rest}`
+  const separator = rest.includes('?') ? '&' : '?'
+  return /^\.{0,2}$/.test(name)
+    ? `${kind}s/${IN_QUERY}${rest}${separator}${kind}=${encoded}`
+    : `${kind}s/${encoded}${rest}`
 }
 
 /** Moves the name `.` or `..` from the path of a request into its query, so that it is not resolved. */

@@ -32,7 +32,7 @@ const PARTITIONS: Column<TopicRow> = {
 }
 const LAG: readonly Column<TopicRow>[] = [
   { name: 'Lag', isNumber: true, cell: each => count(each.lagRecords) },
-  { name: 'Behind', isNumber: true, isMinor: true, cell: each => duration(each.lagMs) }
+  { name: 'Time lag', isNumber: true, isMinor: true, cell: each => duration(each.lagMs) }
 ]
 const STATE: Column<TopicRow> = { name: 'State', cell: each => <State state={each.state} /> }
 

@@ -1,6 +1,6 @@
 // The overview: what needs attention, traffic, brokers with their disks, the largest topics, the groups furthest behind.
 import { useContext } from 'preact/hooks'
-import type { Broker, Overview } from '../contract/contract.ts'
+import type { Broker, Finding, Overview } from '../contract/contract.ts'
 import { Chart } from './components/chart.tsx'
 import { FindingNotice } from './components/finding.tsx'
 import { type Column, Empty, Loading, Problem, Table, Title } from './components/ui.tsx'
@@ -102,7 +102,8 @@ function Age({ overview, part }: { overview: Overview; part: Part }) {
 }
 
 function Findings({ findings }: Pick<Overview, 'findings'>) {
-  const bad = findings.filter(each => each.level !== 'ok')
+  const bad = findings.filter(each => each.level !== 'ok' && each.causedBy === undefined)
+  const consequencesOf = (cause: Finding) => findings.filter(each => findings[each.causedBy ?? -1] === cause)
   const skipped = bad.filter(each => each.isUnchecked)
   if (bad.length === 0)
     return (
@@ -112,7 +113,7 @@ function Findings({ findings }: Pick<Overview, 'findings'>) {
     )
   return (
     <section aria-label="What needs attention" class="findings">
-      {bad.map(each => !each.isUnchecked && <FindingNotice finding={each} />)}
+      {bad.map(each => !each.isUnchecked && <FindingNotice finding={each} consequences={consequencesOf(each)} />)}
       {skipped.length > 0 && <p class="old">{skipped.map(each => `${capital(each.text)}.`).join(' ')}</p>}
     </section>
   )
@@ -258,7 +259,7 @@ function Behind({ overview }: { overview: Overview }) {
   const isSure = useContext(OutageContext) === 'none' && overview.findings.every(each => each.level !== 'problem')
   return (
     <section>
-      <h2>Groups furthest behind</h2>
+      <h2>Groups with the highest lag</h2>
       <Age overview={overview} part="behind" />
       {behind.length === 0 ? (
         !isOld(overview, 'behind') && (

@@ -24,7 +24,7 @@ const VIEWS: readonly View[] = [
   ['topics/orders/schemas', 'its name'],
   ['topics/orders/settings', 'retention.ms', 'Change retention.ms'],
   ['groups', 'billing'],
-  ['groups/billing', 'Rebalances', 'Move its position', 'Delete'],
+  ['groups/billing', 'Rebalances', 'Reset offsets', 'Delete'],
   ['schemas', 'orders-value', 'Register a schema'],
   ['schemas/orders-value', 'Copy schema', 'Change compatibility', 'Register a new version'],
   ['schemas/orders-value?from=1', 'added'],

@@ -148,14 +148,14 @@ test('the group page shows lag, members and causes of rebalances, and can reset 
     .getByText(/new member moldau/i)
     .first()
     .waitFor()
-  await page.getByRole('button', { name: 'Move its position' }).click()
+  await page.getByRole('button', { name: 'Reset offsets' }).click()
   await page.getByLabel('Continue at').selectOption('start')
   await page.getByRole('button', { name: 'Preview' }).click()
   await page.getByText('10 again').waitFor()
   await page.getByText('Nothing has changed yet. 1 running member continues there.').waitFor()
   await isAccessible(t, page, 'the preview of a seek')
-  await page.getByRole('button', { name: 'Move the group' }).click()
-  await page.getByText(/The group was moved/).waitFor()
+  await page.getByRole('button', { name: 'Reset the offsets' }).click()
+  await page.getByText(/The offsets were reset/).waitFor()
   shows(t, await member.committed([{ topic: 'orders', partition: 0 }]), [{ offset: 0 }])
   // After the seek, the group waits for the removed member. The group cannot be deleted before that member is back and
   // has left.

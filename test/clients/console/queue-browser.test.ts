@@ -28,7 +28,7 @@ test('the queue page can enable dead letters and redrive them', LONG_IN_CHROMIUM
     await page.getByRole('row', { name: /moldau.share.retry.backoff.ms .* 7s 7000 milliseconds/ }).waitFor()
     await job.reject()
     await stage.finished()
-    await page.getByRole('button', { name: 'Send dead letters back' }).click()
+    await page.getByRole('button', { name: 'Redrive dead letters' }).click()
     await page
       .getByText('Nothing has changed yet. Every other group that reads orders sees these records again.')
       .waitFor()

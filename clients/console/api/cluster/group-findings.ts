@@ -1,5 +1,5 @@
 // Finds groups that need attention because they have a trouble, or are far behind and not catching up.
-import type { Finding } from '../../../admin/checks/finding.ts'
+import { aboutGroup, type Finding } from '../../../admin/checks/finding.ts'
 import { troubleFindings } from '../../../admin/checks/stuck-groups.ts'
 import { isProgressGroup } from '../../../admin/dead-letters.ts'
 import { ageText } from '../../../admin/quantities.ts'
@@ -11,10 +11,12 @@ const REPORTED_MAX = 5
 
 export function groupFindings(lags: Pick<Lags, 'groups' | 'trendOf'>): readonly Finding[] {
   const late = lags.groups
-    .filter(each => !each.troubles?.length && !each.isExcused)
+    .filter(each => !each.troubles?.length && !each.isExcused && !each.isPaused)
     .filter(each => !isProgressGroup(each) && (each.behindMs ?? 0) > TOLERATED_MS && (each.lag ?? 0) > 0)
     .sort((a, b) => (b.behindMs ?? 0) - (a.behindMs ?? 0))
-  const behind = late.flatMap(each => findingOf(each, lags.trendOf(each.group))).slice(0, REPORTED_MAX)
+  const behind = late
+    .flatMap(each => aboutGroup(each.group, findingOf(each, lags.trendOf(each.group))))
+    .slice(0, REPORTED_MAX)
   return [...troubleFindings(lags.groups), ...behind]
 }
 
@@ -31,7 +33,7 @@ function findingOf({ group, type, members, lag, behindMs }: GroupLag, trend: num
   const text = trend === null ? behind : `${behind}, and does not catch up`
   const advice =
     type === 'share'
-      ? 'open the page of the group, and add workers only if many records are "waiting" and it is neither paused nor stalled'
+      ? 'open the page of the group, and add workers only if many records are "waiting" and it is not stalled'
       : 'add members up to the number of partitions, or look for what slows down its consumers'
   return [{ level: 'warning', text, advice }]
 }

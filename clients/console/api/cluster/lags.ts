@@ -1,9 +1,11 @@
 // How far the groups are behind, and whether they catch up. The positions of all groups are read only while a page is
 // open.
 import type { Offset, TimestampMs, TopicPartition } from '../../../../protocol/types.ts'
+import { isProgressGroup } from '../../../admin/dead-letters.ts'
 import { endsOf, timesAt } from '../../../admin/group-positions.ts'
 import { type ExaminedGroup, examinedGroups } from '../../../admin/group-troubles/verdicts.ts'
-import { isOnSchedule, queueStatus } from '../../../admin/queue-status.ts'
+import { type ConfiguredQueue, configuredQueue } from '../../../admin/queue-settings.ts'
+import { isOnSchedule } from '../../../admin/queue-status.ts'
 import { unlessDenied } from '../../../remote/denied.ts'
 import { lagOf } from '../../../remote/groups.ts'
 import type { Remote } from '../../../remote/remote.ts'
@@ -15,6 +17,7 @@ export interface GroupLag extends Omit<ExaminedGroup, 'committed'> {
   readonly lag: number | null
   readonly behindMs: number | null
   readonly withoutLeader: number
+  readonly isPaused?: boolean
   /** The lag in each topic, keyed by topic name. */
   readonly topics: ReadonlyMap<string, { readonly lag: number; readonly behindMs: number | null }>
 }
@@ -39,6 +42,7 @@ const RISES_MIN = 5
 
 export class Lags {
   #groups: readonly GroupLag[] = []
+  #queues = new Map<string, ConfiguredQueue | undefined>()
   readonly #points = new Map<string, LagPoint[]>()
   /** For each group and partition, the offset and timestamp of the next record that the group will read. */
   #times = new Map<string, { readonly offset: Offset; readonly timestamp: TimestampMs }>()
@@ -61,12 +65,10 @@ export class Lags {
         })
       )
       .filter(each => each.lag > 0)
-    const queues = listed.filter(each => each.type === 'share')
-    const scheduled = await Promise.all(queues.map(({ group }) => scheduledAmong(remote, group, behind)))
-    const onSchedule = new Set(scheduled.flat())
+    this.#queues = await queuesAmong(remote, listed, behind)
     await this.#findTimes(
       remote,
-      behind.filter(each => !onSchedule.has(each))
+      behind.filter(each => !this.#isOnSchedule(each.group, each))
     )
     const lacksEnds = listed.some(({ committed }) => committed.some(each => !ends.has(keyOf(each))))
     const leaderless = lacksEnds ? await leaderlessPartitions(remote) : undefined
@@ -86,7 +88,8 @@ export class Lags {
         const end = ends.get(keyOf(each))
         if (end === undefined) continue
         const time = this.#times.get(timeKey(group.group, each))
-        const behindMs = time?.offset === each.offset ? Math.max(0, nowMs - time.timestamp) : null
+        const ageMs = time?.offset === each.offset ? Math.max(0, nowMs - time.timestamp) : null
+        const behindMs = this.#isOnSchedule(group.group, each) ? 0 : ageMs
         const known = topics.get(each.topic) ?? { lag: 0, behindMs: null }
         topics.set(each.topic, {
           lag: known.lag + lagOf(each, end),
@@ -97,7 +100,8 @@ export class Lags {
       const lag = parts.length === 0 ? null : parts.reduce((sum, each) => sum + each.lag, 0)
       const behindMs = lag === 0 ? 0 : parts.reduce<number | null>((most, each) => largest(most, each.behindMs), null)
       const withoutLeader = committed.filter(each => leaderless?.has(keyOf(each))).length
-      return { ...group, lag, behindMs, withoutLeader, topics }
+      const isPaused = this.#queues.get(group.group)?.isPaused
+      return { ...group, lag, behindMs, withoutLeader, topics, ...(isPaused && { isPaused }) }
     })
     for (const { group, lag, behindMs } of this.#groups) {
       if (lag === null) continue
@@ -129,6 +133,12 @@ export class Lags {
       lag: points.map(each => each.lag),
       behindMs: points.map(each => each.behindMs)
     }
+  }
+
+  /** The age of a job that was added with a delay does not show that its queue is behind. */
+  #isOnSchedule(group: string, partition: TopicPartition): boolean {
+    const queue = this.#queues.get(group)
+    return queue !== undefined && isOnSchedule(queue, partition)
   }
 
   async #findTimes(remote: Remote, behind: readonly Behind[]): Promise<void> {
@@ -169,11 +179,15 @@ function isSteady(points: readonly LagPoint[]): boolean {
   return !grows && !shrinks
 }
 
-/** The age of a job that was added with a delay does not show that its queue is behind. */
-async function scheduledAmong(remote: Remote, group: string, behind: readonly Behind[]): Promise<Behind[]> {
-  const own = behind.filter(each => each.group === group)
-  const status = own.length === 0 ? null : await unlessDenied(queueStatus(remote, group, own), null)
-  return status === null ? [] : own.filter(each => isOnSchedule(status, each))
+/** The state of each queue, limited to the partitions in which it has a lag. */
+async function queuesAmong(remote: Remote, groups: readonly ExaminedGroup[], behind: readonly Behind[]) {
+  const reads = groups
+    .filter(each => each.type === 'share' && !isProgressGroup(each))
+    .map(async ({ group }) => {
+      const own = behind.filter(each => each.group === group)
+      return [group, await unlessDenied(configuredQueue(remote, group, own), undefined)] as const
+    })
+  return new Map(await Promise.all(reads))
 }
 
 async function leaderlessPartitions(remote: Remote): Promise<ReadonlySet<string>> {

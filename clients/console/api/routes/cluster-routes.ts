@@ -4,11 +4,12 @@ import { isFailure } from '../../../../protocol/failure.ts'
 import { type BrokerState, brokerOf } from '../../../admin/checks/cluster-state.ts'
 import type { DiskForecast } from '../../../admin/checks/disks.ts'
 import { hasExpired, RENEWAL_ADVICE } from '../../../admin/checks/expiry.ts'
-import { type Finding, type NamedFinding, named, ordered, unchecked } from '../../../admin/checks/finding.ts'
+import { type Finding, named, unchecked } from '../../../admin/checks/finding.ts'
 import type { Diagnosis } from '../../../admin/checks/index.ts'
 import { type Broker, Overview } from '../../contract/contract.ts'
 import { NodeList } from '../../contract/nodes.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
+import { findingView, linkedFindings } from '../cluster/linked-findings.ts'
 import { storeSizeOf, totalBytes } from '../cluster/topic-sizes.ts'
 import { type Route, route } from './route.ts'
 
@@ -83,10 +84,6 @@ function ownBrokerCause(error: unknown): Finding {
   }
 }
 
-function findingView({ level, text, advice, isUnchecked }: NamedFinding) {
-  return { level, text, ...(advice !== undefined && { advice }), ...(isUnchecked && { isUnchecked }) }
-}
-
 /** Reads all figures. In an outage, a figure that fails or is late is missing from the result. */
 async function figuresOf(cluster: ClusterAccess, beganMs: number) {
   const reads = {
@@ -145,7 +142,7 @@ async function overviewOf(cluster: ClusterAccess): Promise<Overview> {
       }),
     topics: cluster.topics.last?.value.filter(each => !each.isInternal).length ?? state?.topics ?? 0,
     partitions: state?.partitions ?? 0,
-    findings: ordered(causes, findings).map(findingView),
+    findings: linkedFindings(findings, { causes, nodes, groups: cluster.lags.groups }),
     traffic: cluster.traffic.series(figures.history),
     mayDescribeCluster: cluster.mayDescribeCluster,
     largest: largestOf(cluster),

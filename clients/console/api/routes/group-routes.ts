@@ -3,11 +3,13 @@
 
 import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
+import type { TopicPartition } from '../../../../protocol/types.ts'
 import { configureGroup, deleteGroup } from '../../../admin/group-changes.ts'
 import { groupReport } from '../../../admin/group-report.ts'
 import { applySeek, parseShift, planSeek } from '../../../admin/group-seek.ts'
 import { kindsOf } from '../../../admin/group-troubles/wording.ts'
 import { parseTopicChoice } from '../../../admin/partitions/choice.ts'
+import { isOnSchedule } from '../../../admin/queue-status.ts'
 import { redrive } from '../../../admin/redrive.ts'
 import { ofGroup, settingsOf } from '../../../remote/configs.ts'
 import { unlessDenied } from '../../../remote/denied.ts'
@@ -86,7 +88,7 @@ export const groupRoutes: readonly Route[] = [
   route({
     method: 'POST',
     url: '/api/groups/:group/seek',
-    summary: 'Move the position of a group, even while its members run',
+    summary: 'Reset the offsets of a group, even while its members run',
     needs: 'Read on group {group} and on its topics',
     params: Named,
     body: SeekRequest,
@@ -169,9 +171,11 @@ async function groupView(name: string, cluster: ClusterAccess): Promise<Group> {
     cluster.mayDescribeCluster ? lagHistory(remote, name) : []
   ])
   const nowMs = Date.now()
+  const isCurrent = (each: TopicPartition & { lag: number | null }): boolean =>
+    each.lag === 0 || (info.queue !== null && isOnSchedule(info.queue, each))
   const partitions = info.partitions.map(({ nextTimestamp, ...each }) => ({
     ...each,
-    behindMs: each.lag === 0 ? 0 : nextTimestamp === null ? null : Math.max(0, nowMs - nextTimestamp)
+    behindMs: isCurrent(each) ? 0 : nextTimestamp === null ? null : Math.max(0, nowMs - nextTimestamp)
   }))
   const known = partitions.filter(each => each.lag !== null)
   return {

@@ -28,7 +28,7 @@ export function BrokerState({ broker: { state, disks, outOfSync } }: { broker: B
   if (disks?.some(each => each.state === 'offline'))
     return <span class="state problem">running, a disk is offline</span>
   if (outOfSync === null) return <span class="state warning">running, no controller</span>
-  if (outOfSync > 0) return <span class="state warning">running, {count(outOfSync)} out of sync</span>
+  if (outOfSync > 0) return <span class="state warning">running, {count(outOfSync)} under-replicated</span>
   const isCordoned = disks?.every(each => each.state === 'cordoned')
   return <span class="state ok">{isCordoned ? 'running, cordoned' : 'running'}</span>
 }

@@ -16,7 +16,7 @@ const COLUMNS: readonly Column<Node>[] = [
     name: 'State',
     cell: each => <span class={each.isFetching ? 'state ok' : 'state problem'}>{stateText(each)}</span>
   },
-  { name: 'Records behind', isNumber: true, cell: each => count(each.lag) },
+  { name: 'Lag', isNumber: true, cell: each => count(each.lag) },
   { name: 'Controller address', isMinor: true, cell: each => each.addresses.join(', ') || NONE }
 ]
 

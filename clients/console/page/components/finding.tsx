@@ -1,12 +1,41 @@
-// A finding of a check, with its advice.
+// A finding of a check, with its advice, its links and its consequences.
 import type { Finding } from '../../contract/contract.ts'
-import { capital } from '../text/format.ts'
+import { linkTo } from '../state/router.ts'
+import { capital, plural } from '../text/format.ts'
 
-export function FindingNotice({ finding: { level, text, advice } }: { finding: Finding }) {
+export function FindingNotice({ finding, consequences = [] }: { finding: Finding; consequences?: readonly Finding[] }) {
+  const { level, text, advice } = finding
+  // What makes requests fail is shown without a click.
+  const hasProblem = consequences.some(each => each.level === 'problem')
   return (
-    <div class={`notice ${level}`}>
+    <div class={`notice ${hasProblem ? 'problem' : level}${consequences.length > 0 ? ' cause' : ''}`}>
       <strong>{capital(text)}</strong>
       {advice && <Advice text={advice} />}
+      <Links finding={finding} />
+      {consequences.length > 0 && (
+        <details open={hasProblem}>
+          <summary>{plural(consequences.length, 'consequence')}</summary>
+          <ul>
+            {consequences.map(each => (
+              <li>
+                {capital(each.text)}
+                <Links finding={each} />
+              </li>
+            ))}
+          </ul>
+        </details>
+      )}
+    </div>
+  )
+}
+
+function Links({ finding: { links = [] } }: { finding: Finding }) {
+  if (links.length === 0) return null
+  return (
+    <div class="links">
+      {links.map(each => (
+        <a href={linkTo(each.path)}>{each.text}</a>
+      ))}
     </div>
   )
 }

@@ -1,5 +1,6 @@
 // Parts that several forms and lists have in common.
 import type { ComponentChildren } from 'preact'
+import { useState } from 'preact/hooks'
 import { Dialog, Field, inputOf, Loading, Problem, Terminal, useAction } from './ui.tsx'
 
 interface ActionProps {
@@ -47,6 +48,24 @@ export function ActionDialog({
       </form>
     </Dialog>
   )
+}
+
+/**
+ * The fields of a form that edits stored values. Send only `changes`: any other field may show a default, or a value that
+ * somebody else has changed since the form was opened.
+ */
+export function useFields<Name extends string>(current: Readonly<Record<Name, string>>) {
+  const [initial] = useState(current)
+  const [values, setValues] = useState(current)
+  const changed = Object.entries<string>(values).filter(([name, value]) => value !== initial[name as Name])
+  return {
+    changes: Object.fromEntries(changed) as Partial<Record<Name, string>>,
+    isChanged: changed.length > 0,
+    field: (name: Name) => ({
+      value: values[name],
+      set: (value: string): void => setValues(before => ({ ...before, [name]: value }))
+    })
+  }
 }
 
 interface InputProps {

@@ -119,7 +119,9 @@ function Change({
   bootstrap,
   onClose
 }: ChangeProps) {
-  const [typed, setTyped] = useState(value ?? '')
+  // Saving an untouched field would override an inherited value, or erase a secret. Typing the same value does set it.
+  const [edited, setTyped] = useState<string | null>(null)
+  const typed = edited ?? value ?? ''
   const { isBusy, error, run } = useAction()
   const save = (next: string | null): void => {
     void run(async () => {
@@ -129,7 +131,8 @@ function Change({
   }
   const submit = (event: Event): void => {
     event.preventDefault()
-    save(typed)
+    if (edited === null) onClose()
+    else save(edited)
   }
   const hint = name.endsWith('.ms')
     ? 'Milliseconds, or with a unit: 7d, 12h, 30m'

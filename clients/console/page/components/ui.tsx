@@ -109,7 +109,9 @@ export function Table<T>({ label, columns, rows, keyOf, sort, onSort }: TablePro
           {rows.map(row => (
             <tr key={keyOf(row)}>
               {columns.map(column => (
-                <td class={classOf(column)}>{column.cell(row)}</td>
+                <td class={classOf(column)} data-label={column.name}>
+                  {column.cell(row)}
+                </td>
               ))}
             </tr>
           ))}

@@ -14,7 +14,8 @@ import { goTo, linkTo } from '../state/router.ts'
 import { capital, count, duration, short, shortIds, time } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
 import { State, Trend, typeText } from './groups.tsx'
-import { BlockedKeys, QueueFacts, QueuePartitions, QueueRecords } from './queue.tsx'
+import { Jobs } from './jobs.tsx'
+import { JobsPerSecond, QueueFacts, QueuePartitions } from './queue.tsx'
 import { PauseDialog, RedriveDialog, RetriesDialog } from './queue-dialogs.tsx'
 import { SeekDialog } from './seek.tsx'
 
@@ -42,7 +43,7 @@ export function GroupPage({ group, bootstrap }: { group: string; bootstrap: stri
       <Title text={group}>{data !== null && <Actions data={data} may={may} open={setDialog} />}</Title>
       {error !== null && <Problem text={error} />}
       <OutageContext.Provider value={error === null ? outage : 'total'}>
-        {data === null ? error === null && <Loading /> : <Details data={data} />}
+        {data === null ? error === null && <Loading /> : <Details data={data} may={may} />}
       </OutageContext.Provider>
       {data !== null && data.type !== 'classic' && (
         <section>
@@ -85,12 +86,12 @@ function Actions({ data, may, open }: { data: Group; may: May; open: (action: Ac
   const mayRead = topics.length === 0 ? may.someTopic('READ') : topics.some(each => may.topic(each, 'READ'))
   return (
     <>
-      {mayRedrive && <button onClick={() => open('redrive')}>Send dead letters back</button>}
+      {mayRedrive && <button onClick={() => open('redrive')}>Redrive dead letters</button>}
       {queue && may.group(group, 'ALTER_CONFIGS') && (
         <button onClick={() => open('pause')}>{queue.isPaused ? 'Resume' : 'Pause'}</button>
       )}
       {queue && may.group(group, 'ALTER_CONFIGS') && <button onClick={() => open('retries')}>Retries</button>}
-      {mayRead && may.group(group, 'READ') && <button onClick={() => open('seek')}>Move its position</button>}
+      {mayRead && may.group(group, 'READ') && <button onClick={() => open('seek')}>Reset offsets</button>}
       {members.length === 0 && may.group(group, 'DELETE') && (
         <button class="danger" onClick={() => open('delete')}>
           Delete
@@ -100,23 +101,24 @@ function Actions({ data, may, open }: { data: Group; may: May; open: (action: Ac
   )
 }
 
-function Details({ data }: { data: Group }) {
-  const { lagSeries, queue } = data
+function Details({ data, may }: { data: Group; may: May }) {
+  const { queue } = data
+  const progress = { ...data, isPaused: queue?.isPaused === true }
   return (
     <>
       <Troubles troubles={data.troubles} queue={queue} />
       {queue !== null && <QueueFacts queue={queue} />}
       <dl class="facts">
         <div>
-          <dt>Time behind</dt>
+          <dt>Time lag</dt>
           <dd>{duration(data.lag === 0 ? 0 : data.behindMs)}</dd>
         </div>
         <div>
-          <dt>Records behind</dt>
+          <dt>Lag</dt>
           <dd>
             {count(data.lag)}{' '}
             <small>
-              <Trend group={data} />
+              <Trend group={progress} />
             </small>
           </dd>
         </div>
@@ -129,33 +131,16 @@ function Details({ data }: { data: Group }) {
         <div>
           <dt>State</dt>
           <dd>
-            <State group={data} /> <small>{data.protocol && `assignor: ${data.protocol}`}</small>
+            <State group={progress} /> <small>{data.protocol && `assignor: ${data.protocol}`}</small>
           </dd>
         </div>
       </dl>
-      {lagSeries.atMs.length > 1 && (
-        <section class="charts">
-          <Chart
-            title="Records behind"
-            atMs={lagSeries.atMs}
-            lines={[{ name: 'records', values: lagSeries.lag, color: '--blue' }]}
-            format={short}
-          />
-          <Chart
-            title="Time behind"
-            steps="time"
-            atMs={lagSeries.atMs}
-            lines={[{ name: 'time', values: lagSeries.behindMs, color: '--orange' }]}
-            format={duration}
-          />
-        </section>
-      )}
+      <Charts data={data} />
+      {queue !== null && <Jobs data={data} may={may} />}
       <section>
         <h2>Partitions</h2>
         {queue === null ? <Partitions data={data} /> : <QueuePartitions queue={queue} />}
       </section>
-      {queue !== null && <BlockedKeys queue={queue} />}
-      {queue !== null && <QueueRecords queue={queue} members={data.members} />}
       <section>
         <h2>Members</h2>
         {data.members.length === 0 ? <Empty title="No consumer of this group is running." /> : <Members data={data} />}
@@ -165,6 +150,30 @@ function Details({ data }: { data: Group }) {
         <Rebalances history={data.history} />
       </section>
     </>
+  )
+}
+
+function Charts({
+  data: {
+    lagSeries: { atMs, lag, behindMs },
+    queue
+  }
+}: {
+  data: Group
+}) {
+  if (queue === null && atMs.length < 2) return null
+  return (
+    <section class="charts">
+      {queue !== null && <JobsPerSecond queue={queue} />}
+      <Chart title="Lag" atMs={atMs} lines={[{ name: 'records', values: lag, color: '--blue' }]} format={short} />
+      <Chart
+        title="Time lag"
+        steps="time"
+        atMs={atMs}
+        lines={[{ name: 'time', values: behindMs, color: '--orange' }]}
+        format={duration}
+      />
+    </section>
   )
 }
 
@@ -190,10 +199,10 @@ function Partitions({ data }: { data: Group }) {
   const columns: readonly Column<GroupPartition>[] = [
     { name: 'Topic', cell: each => <a href={linkTo(['topics', each.topic])}>{each.topic}</a> },
     { name: 'Partition', isNumber: true, cell: each => each.partition },
-    { name: 'Time behind', isNumber: true, cell: each => duration(each.behindMs) },
-    { name: 'Records behind', isNumber: true, cell: each => count(each.lag) },
+    { name: 'Time lag', isNumber: true, cell: each => duration(each.behindMs) },
+    { name: 'Lag', isNumber: true, cell: each => count(each.lag) },
     {
-      name: 'Position',
+      name: 'Committed offset',
       isNumber: true,
       isMinor: true,
       cell: each =>
@@ -220,7 +229,7 @@ function Partitions({ data }: { data: Group }) {
       cell: each => (each.memberId === null ? 'none' : (names.get(each.memberId) ?? each.memberId))
     }
   ]
-  if (data.partitions.length === 0) return <Empty title="The group has no position in any topic yet." />
+  if (data.partitions.length === 0) return <Empty title="The group has no committed offset in any topic yet." />
   const rows = [...data.partitions].sort((a, b) => (b.behindMs ?? 0) - (a.behindMs ?? 0))
   return (
     <Table
@@ -270,7 +279,7 @@ function Rebalances({ history }: Pick<Group, 'history'>) {
           <div>
             <strong title={cause}>{capital(shortIds(cause))}</strong>
             <span class="muted">
-              {tookMs === null ? 'under way' : `took ${duration(tookMs)}`}, generation {generation}
+              {tookMs === null ? 'in progress' : `took ${duration(tookMs)}`}, generation {generation}
               {note === null ? '' : `, ${shortIds(note)}`}
             </span>
           </div>

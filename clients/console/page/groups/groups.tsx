@@ -12,15 +12,18 @@ const SHOWN = 200
 /** A healthy group is up to one commit interval behind, which is 5 seconds by default. */
 const KEEPING_UP_MS = 10_000
 
-type Progress = Pick<GroupRow, 'trend' | 'lag' | 'behindMs' | 'withoutLeader'> & { troubles: readonly unknown[] }
+type Progress = Pick<GroupRow, 'trend' | 'lag' | 'behindMs' | 'withoutLeader' | 'isPaused'> & {
+  troubles: readonly unknown[]
+}
 
 export function Trend({ group }: { group: Progress }) {
   return useContext(OutageContext) === 'total' ? 'unknown' : trendText(group)
 }
 
 /** Describes in words whether a group is catching up. */
-function trendText({ trend, lag, behindMs, withoutLeader, troubles }: Progress): string {
+function trendText({ trend, lag, behindMs, withoutLeader, troubles, isPaused }: Progress): string {
   if (withoutLeader > 0) return `cannot read ${plural(withoutLeader, 'partition')}`
+  if (isPaused) return 'paused'
   if (troubles.length > 0) return 'needs attention'
   if (lag === 0) return 'up to date'
   if (behindMs !== null && behindMs < KEEPING_UP_MS) return 'keeping up'
@@ -34,8 +37,8 @@ export const typeText = (type: string): string => (type === 'share' ? 'share (qu
 const COLUMNS: readonly Column<GroupRow>[] = [
   { name: 'Group', sort: 'name', cell: each => <Name row={each} /> },
   { name: 'Type', isMinor: true, cell: each => typeText(each.type) },
-  { name: 'Time behind', sort: 'behind', isNumber: true, cell: each => duration(each.behindMs) },
-  { name: 'Records behind', sort: 'lag', isNumber: true, cell: each => count(each.lag) },
+  { name: 'Time lag', sort: 'behind', isNumber: true, cell: each => duration(each.behindMs) },
+  { name: 'Lag', sort: 'lag', isNumber: true, cell: each => count(each.lag) },
   { name: 'Trend', isMinor: true, cell: each => <Trend group={each} /> },
   { name: 'Members', sort: 'members', isNumber: true, isMinor: true, cell: each => count(each.members) },
   { name: 'State', isMinor: true, cell: each => <State group={each} /> },
@@ -43,7 +46,7 @@ const COLUMNS: readonly Column<GroupRow>[] = [
 ]
 
 /** The troubles stand beside the name, because a narrow page leaves out the state. */
-function Name({ row: { group, troubles, withoutLeader } }: { row: GroupRow }) {
+function Name({ row: { group, troubles, withoutLeader, isPaused } }: { row: GroupRow }) {
   return (
     <>
       <a href={linkTo(['groups', group])}>{group}</a>
@@ -53,7 +56,7 @@ function Name({ row: { group, troubles, withoutLeader } }: { row: GroupRow }) {
           <span class="state problem">{count(withoutLeader)} without leader</span>
         </>
       )}
-      {troubles.map(each => (
+      {[...(isPaused ? ['paused'] : []), ...troubles].map(each => (
         <>
           {' '}
           <span class="state warning">{each.replaceAll('-', ' ')}</span>
@@ -75,12 +78,22 @@ const STATES: Readonly<Record<string, string>> = {
 }
 
 /** Green only if nothing is known to be wrong: a coordinator also calls a group stable that cannot read or commit. */
-export function State({ group: { state, withoutLeader, troubles } }: { group: Progress & { state: string } }) {
+export function State({
+  group: { state, withoutLeader, troubles, isPaused }
+}: {
+  group: Progress & { state: string }
+}) {
   const outage = useContext(OutageContext)
   if (outage === 'total')
     return (
       <span class="state" title={`Last known state: ${state}`}>
         unknown
+      </span>
+    )
+  if (isPaused)
+    return (
+      <span class="state warning" title="The workers receive no jobs until the queue is resumed.">
+        Paused
       </span>
     )
   const ofStable = outage === 'none' && withoutLeader + troubles.length === 0 ? 'ok' : ''

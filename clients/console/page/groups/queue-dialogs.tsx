@@ -3,7 +3,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import type { Group, GroupChange, RedriveResult } from '../../contract/groups.ts'
 import { pathOf } from '../../contract/paths.ts'
-import { ActionDialog, Choice, ListStatus, TextField } from '../components/forms.tsx'
+import { ActionDialog, Choice, ListStatus, TextField, useFields } from '../components/forms.tsx'
 import { type Column, Table, useAction } from '../components/ui.tsx'
 import { request } from '../state/api.ts'
 import { count, plural } from '../text/format.ts'
@@ -18,10 +18,10 @@ interface Props {
 type Example = RedriveResult['examples'][number]
 
 const DELIVERIES = 'share.delivery.count.limit'
-const PAUSE = 'moldau.share.retry.backoff.ms'
+const BACKOFF = 'moldau.share.retry.backoff.ms'
 const PAUSED = 'moldau.share.paused'
 const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
-const FAILED_RECORDS = { keep: 'Keep them as dead letters', skip: 'Skip them' }
+const FAILED_RECORDS = { keep: 'Keep them as dead letters', skip: 'Discard them' }
 
 const COLUMNS: readonly Column<Example>[] = [
   { name: 'Record', cell: each => `${each.topic}:${each.partition} at ${count(each.offset)}` },
@@ -29,16 +29,28 @@ const COLUMNS: readonly Column<Example>[] = [
   { name: 'Value', isMinor: true, cell: each => (each.value === null ? 'unavailable' : <code>{each.value}</code>) }
 ]
 
-export function RetriesDialog({ data: { group, settings }, bootstrap, onClose }: Props) {
-  const current = (name: string): string => settings?.find(each => each.name === name)?.value ?? ''
-  const [deliveries, setDeliveries] = useState(current(DELIVERIES))
-  const [pause, setPause] = useState(current(PAUSE))
-  const wasKept = current(DEAD_LETTER_TOPIC) !== ''
-  const [failed, setFailed] = useState(wasKept ? 'keep' : 'skip')
-  const switchesOn = !wasKept && failed === 'keep'
-  const switchesOff = wasKept && failed === 'skip'
+/** An unset backoff is empty, because it differs from 0: it leaves the backoff to the workers. */
+function retriesOf({ settings }: Group) {
+  const setting = (name: string) => settings?.find(each => each.name === name)
+  return {
+    deliveries: setting(DELIVERIES)?.value ?? '',
+    backoff: (setting(BACKOFF)?.isSetHere && setting(BACKOFF)?.value) || '',
+    failed: setting(DEAD_LETTER_TOPIC)?.value ? 'keep' : 'skip'
+  }
+}
+
+export function RetriesDialog({ data, bootstrap, onClose }: Props) {
+  const { group } = data
+  const { changes, isChanged, field } = useFields(retriesOf(data))
+  const { deliveries, backoff, failed } = changes
+  const switchesOn = failed === 'keep'
+  const switchesOff = failed === 'skip'
   const change: GroupChange = {
-    settings: { [DELIVERIES]: deliveries, [PAUSE]: pause, ...(switchesOff && { [DEAD_LETTER_TOPIC]: null }) },
+    settings: {
+      ...(deliveries !== undefined && { [DELIVERIES]: deliveries }),
+      ...(backoff !== undefined && { [BACKOFF]: backoff || null }),
+      ...(switchesOff && { [DEAD_LETTER_TOPIC]: null })
+    },
     ...(switchesOn && { deadLetterTopic: '' })
   }
   const words = [
@@ -48,34 +60,36 @@ export function RetriesDialog({ data: { group, settings }, bootstrap, onClose }:
     ...flag('--dead-letters', switchesOn),
     ...flag('--no-dead-letters', switchesOff)
   ]
-  const command = commandLine(bootstrap, words, { '--deliveries': deliveries, '--retry-pause': pause })
+  const command = [
+    ...(deliveries || backoff || failed
+      ? [commandLine(bootstrap, words, { '--deliveries': deliveries, '--retry-pause': backoff })]
+      : []),
+    ...(backoff === '' ? [commandLine(bootstrap, ['config', 'delete', `group:${group}`, BACKOFF])] : [])
+  ]
   const save = async (): Promise<void> => {
-    await request('PATCH', pathOf('group', group), change)
+    if (isChanged) await request('PATCH', pathOf('group', group), change)
     onClose()
   }
   return (
     <ActionDialog title={`Retries of ${group}`} verb="Save" command={command} action={save} onClose={onClose}>
       <TextField
-        label="Deliveries"
-        hint="Give up on a record after this many deliveries"
+        label="Attempts"
+        hint="Give up on a job after this many deliveries"
         type="number"
         required
-        value={deliveries}
-        set={setDeliveries}
+        {...field('deliveries')}
       />
       <TextField
-        label="Pause before a retry"
-        hint="Milliseconds, or 5s, 2m. It doubles each time; 0 for none"
-        required
-        value={pause}
-        set={setPause}
+        label="Backoff (pause before a retry)"
+        hint="Milliseconds, or 5s, 2m. It doubles each time. Empty: each worker's own backoff. 0: none"
+        placeholder="not set"
+        {...field('backoff')}
       />
       <Choice
-        label="Failed records"
+        label="Failed jobs"
         hint="The dead-letter topic is created if needed"
         options={FAILED_RECORDS}
-        value={failed}
-        set={setFailed}
+        {...field('failed')}
       />
     </ActionDialog>
   )

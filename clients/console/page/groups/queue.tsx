@@ -1,14 +1,16 @@
-// The state of a queue on the page of its share group: counts for each partition, unfinished records, dead letters.
-import type { Group, Queue } from '../../contract/groups.ts'
+// The state of a queue on the page of its share group: totals, counts for each partition, and jobs per second.
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { Queue } from '../../contract/groups.ts'
+import { type JobRates, jobRates, type Reading } from '../../contract/job-rates.ts'
+import { Chart } from '../components/chart.tsx'
 import { type Column, Empty, Problem, Table } from '../components/ui.tsx'
 import { linkTo } from '../state/router.ts'
-import { count, duration, time } from '../text/format.ts'
+import { count, short, time } from '../text/format.ts'
 
 type Counts = Queue['partitions'][number]
-type BlockedKey = Queue['blockedKeys'][number]
-type Range = Queue['ranges'][number]
 
 const SHOWN = 200
+const POINTS_MAX = 1200
 
 const COUNT_COLUMNS: readonly Column<Counts>[] = [
   { name: 'Topic', cell: each => <a href={linkTo(['topics', each.topic])}>{each.topic}</a> },
@@ -16,25 +18,11 @@ const COUNT_COLUMNS: readonly Column<Counts>[] = [
   { name: 'Waiting', isNumber: true, cell: each => count(each.waiting) },
   { name: 'Delayed', isNumber: true, isMinor: true, cell: each => count(each.delayed) },
   { name: 'Blocked', isNumber: true, isMinor: true, cell: each => count(each.blocked) },
-  { name: 'In work', isNumber: true, cell: each => count(each.inWork) },
-  { name: 'Accepted', isNumber: true, isMinor: true, cell: each => count(each.accepted) },
-  { name: 'Returned', isNumber: true, isMinor: true, cell: each => count(each.returned) },
+  { name: 'In progress', isNumber: true, cell: each => count(each.inWork) },
+  { name: 'Done', isNumber: true, isMinor: true, cell: each => count(each.accepted) },
+  { name: 'Released', isNumber: true, isMinor: true, cell: each => count(each.returned) },
   { name: 'Failed', isNumber: true, isMinor: true, cell: each => count(each.failed) },
   { name: 'Counted since', isMinor: true, cell: each => (each.countedSinceMs > 0 ? time(each.countedSinceMs) : '–') }
-]
-
-const KEY_COLUMNS: readonly Column<BlockedKey>[] = [
-  { name: 'Key', cell: each => (each.key === null ? 'needs Read on the topic' : <code>{each.key}</code>) },
-  { name: 'Topic', isMinor: true, cell: each => each.topic },
-  { name: 'Partition', isNumber: true, isMinor: true, cell: each => each.partition },
-  { name: 'Blocked', isNumber: true, cell: each => count(each.backlog) },
-  {
-    name: 'By offset',
-    isNumber: true,
-    cell: each => offsetsLink({ ...each, firstOffset: each.offset, lastOffset: each.offset })
-  },
-  { name: 'Deliveries', isNumber: true, isMinor: true, cell: each => each.deliveries },
-  { name: 'State', cell: each => stateText({ ...each, inWorkMs: null }) }
 ]
 
 export function QueueFacts({ queue: { partitions, deadLetters, isOrdered } }: { queue: Queue }) {
@@ -54,10 +42,12 @@ export function QueueFacts({ queue: { partitions, deadLetters, isOrdered } }: { 
         </div>
         <div>
           <dt>Delayed</dt>
-          <dd>{total('delayed')}</dd>
+          <dd>
+            {total('delayed')} <small>scheduled or backing off</small>
+          </dd>
         </div>
         <div>
-          <dt>In work</dt>
+          <dt>In progress</dt>
           <dd>{total('inWork')}</dd>
         </div>
         {isOrdered && (
@@ -96,7 +86,7 @@ function DeadLetters({ deadLetters }: Pick<Queue, 'deadLetters'>) {
   if (topic === null)
     return (
       <>
-        Off <small>failed records are skipped</small>
+        Off <small>failed jobs are discarded</small>
       </>
     )
   return (
@@ -122,56 +112,19 @@ export function QueuePartitions({ queue: { partitions } }: { queue: Queue }) {
   )
 }
 
-export function BlockedKeys({ queue: { blockedKeys } }: { queue: Queue }) {
-  if (blockedKeys.length === 0) return null
-  const keyOf = (each: BlockedKey): string => `${each.topic} ${each.partition} ${each.offset}`
-  return (
-    <section>
-      <h2>Blocked keys</h2>
-      <Table label="Blocked keys" columns={KEY_COLUMNS} rows={blockedKeys.slice(0, SHOWN)} keyOf={keyOf} />
-    </section>
-  )
-}
-
-export function QueueRecords({ queue: { ranges }, members }: { queue: Queue; members: Group['members'] }) {
-  const names = new Map(members.map(each => [each.memberId, `${each.clientId} ${each.memberId} at ${each.host}`]))
-  const columns: readonly Column<Range>[] = [
-    { name: 'Topic', isMinor: true, cell: each => each.topic },
-    { name: 'Partition', isNumber: true, cell: each => each.partition },
-    { name: 'Offsets', isNumber: true, cell: offsetsLink },
-    { name: 'Deliveries', isNumber: true, isMinor: true, cell: each => each.deliveries },
-    { name: 'State', cell: stateText },
-    { name: 'Member', isMinor: true, cell: each => names.get(each.memberId ?? '') ?? each.memberId ?? '–' }
+/** Covers the time since the page was opened. */
+export function JobsPerSecond({ queue: { partitions } }: { queue: Queue }) {
+  const last = useRef<Reading | null>(null)
+  const [points, setPoints] = useState<readonly JobRates[]>([])
+  useEffect(() => {
+    const now = { atMs: Date.now(), partitions }
+    setPoints([...points, jobRates(last.current ?? now, now)].slice(-POINTS_MAX))
+    last.current = now
+  }, [partitions])
+  const lines = [
+    { name: 'done', values: points.map(each => each.accepted), color: '--green' },
+    { name: 'released', values: points.map(each => each.returned), color: '--blue' },
+    { name: 'failed', values: points.map(each => each.failed), color: '--problem' }
   ]
-  const keyOf = (each: Range): string => `${each.topic} ${each.partition} ${each.firstOffset}`
-  return (
-    <section>
-      <h2>Unfinished records</h2>
-      {ranges.length === 0 ? (
-        <Empty title="No record is in work, delayed or waiting for another delivery." />
-      ) : (
-        <Table label="Unfinished records" columns={columns} rows={ranges.slice(0, SHOWN)} keyOf={keyOf} />
-      )}
-    </section>
-  )
-}
-
-function offsetsLink({
-  topic,
-  partition,
-  firstOffset,
-  lastOffset
-}: Pick<Range, 'topic' | 'partition' | 'firstOffset' | 'lastOffset'>) {
-  const link = linkTo(['topics', topic], { view: 'offset', from: String(firstOffset), partition: String(partition) })
-  return (
-    <a href={link}>
-      {count(firstOffset)}
-      {lastOffset > firstOffset && ` to ${count(lastOffset)}`}
-    </a>
-  )
-}
-
-function stateText({ state, inWorkMs, dueMs }: Pick<Range, 'state' | 'inWorkMs' | 'dueMs'>): string {
-  if (inWorkMs !== null) return `${state} for ${duration(inWorkMs)}`
-  return dueMs === null ? state : `${state} until ${time(dueMs)}`
+  return <Chart title="Jobs per second" atMs={points.map(each => each.atMs)} lines={lines} format={short} />
 }

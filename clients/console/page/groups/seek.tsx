@@ -1,4 +1,4 @@
-// The dialog that moves the position of a group, with a preview of the records that the group will read again or skip
+// The dialog that resets the offsets of a group, with a preview of the records that the group will read again or skip
 // in each partition.
 
 import { useState } from 'preact/hooks'
@@ -80,7 +80,7 @@ export function SeekDialog({
     '--topic': asked.topics
   })
   return (
-    <Dialog title={`Move the position of ${group}`} onClose={onClose}>
+    <Dialog title={`Reset the offsets of ${group}`} onClose={onClose}>
       <form onSubmit={submit}>
         <Field label="Continue at">
           <select
@@ -107,7 +107,7 @@ export function SeekDialog({
             </button>
           ) : (
             <button class="main" disabled={isBusy}>
-              {result === null ? 'Preview' : 'Move the group'}
+              {result === null ? 'Preview' : 'Reset the offsets'}
             </button>
           )}
         </footer>
@@ -150,7 +150,7 @@ function Result({ result: { isChanged, members, partitions }, isQueue }: { resul
   return (
     <>
       <p class={isChanged ? 'notice ok' : 'notice'} role="status">
-        {isChanged ? `The group was moved. ${running}` : `Nothing has changed yet. ${running}`}
+        {isChanged ? `The offsets were reset. ${running}` : `Nothing has changed yet. ${running}`}
       </p>
       <Table
         label="Partitions"
@@ -165,6 +165,6 @@ function Result({ result: { isChanged, members, partitions }, isQueue }: { resul
 function membersText(members: number, isQueue: boolean): string {
   if (members === 0) return 'Its next members start there.'
   if (isQueue)
-    return `Stop its ${plural(members, 'running member')} first, because a share group can only be moved without members.`
+    return `Stop its ${plural(members, 'running member')} first, because the offsets of a share group can only be reset without members.`
   return `${plural(members, 'running member')} continue${members === 1 ? 's' : ''} there.`
 }

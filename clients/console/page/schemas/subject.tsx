@@ -4,7 +4,7 @@ import { Fragment } from 'preact'
 import { useState } from 'preact/hooks'
 import { pathOf } from '../../contract/paths.ts'
 import type { Level, Subject, TopicsOfSubject } from '../../contract/schemas.ts'
-import { ActionDialog, Choice, ListStatus } from '../components/forms.tsx'
+import { ActionDialog, Choice, ListStatus, useFields } from '../components/forms.tsx'
 import { inputOf, Title } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
 import { useRights } from '../state/rights.ts'
@@ -185,9 +185,10 @@ function ChangeLevel({
   bootstrap: string
   onClose: () => void
 }) {
-  const [level, setLevel] = useState(compatibility.isSetHere ? compatibility.level : '')
+  const { isChanged, field } = useFields({ level: compatibility.isSetHere ? compatibility.level : '' })
+  const { value: level, set: setLevel } = field('level')
   const save = async (): Promise<void> => {
-    await request('PATCH', pathOf('subject', subject), { compatibility: level || null })
+    if (isChanged) await request('PATCH', pathOf('subject', subject), { compatibility: level || null })
     onClose()
   }
   const flags = level === '' ? { '--unset': 'config' } : { '--compatibility': level }

@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks'
 import type { Quota, QuotaList } from '../../contract/security.ts'
-import { ActionDialog, Choice, ListStatus, TextField } from '../components/forms.tsx'
+import { ActionDialog, Choice, ListStatus, TextField, useFields } from '../components/forms.tsx'
 import { type Column, Empty, Table } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
 import { useRights } from '../state/rights.ts'
@@ -86,17 +86,19 @@ export function Quotas({ bootstrap }: { bootstrap: string }) {
 
 function Change({ quota, bootstrap, onClose }: { quota?: Quota; bootstrap: string; onClose: () => void }) {
   const [entity, setEntity] = useState<Entity>(quota?.entity ?? { user: null })
-  const [typed, setTyped] = useState<Readonly<Record<string, string | number>>>(quota?.limits ?? {})
+  const { changes, field } = useFields(
+    Object.fromEntries(Object.keys(LIMITS).map(name => [name, String(quota?.limits[name] ?? '')]))
+  )
   const offered = Object.keys('ip' in entity ? OF_ADDRESSES : OF_CLIENTS)
-  const set = offered.filter(name => typed[name])
-  const removed = Object.keys(quota?.limits ?? {}).filter(name => !typed[name])
-  const limits = Object.fromEntries([...set, ...removed].map(name => [name, typed[name] || null]))
+  const set = offered.filter(name => changes[name])
+  const removed = offered.filter(name => changes[name] === '')
+  const limits = Object.fromEntries([...set, ...removed].map(name => [name, changes[name] || null]))
   const flags = Object.entries(entity).flatMap(([type, name]) =>
     name === null ? [`--default-${type}`] : [`--${type}`, name]
   )
   const commands = [
     ...(set.length > 0 || removed.length === 0
-      ? [['set', ...flags, ...set.map(name => `${name}=${typed[name]}`)]]
+      ? [['set', ...flags, ...set.map(name => `${name}=${changes[name]}`)]]
       : []),
     ...(removed.length > 0 ? [['remove', ...flags, ...removed]] : [])
   ]
@@ -120,8 +122,7 @@ function Change({ quota, bootstrap, onClose }: { quota?: Quota; bootstrap: strin
             label={LIMITS[name] ?? name}
             hint={isInBytes(name) ? 'For example 500KB or 5MB' : undefined}
             placeholder="not set"
-            value={String(typed[name] ?? '')}
-            set={(text: string) => setTyped({ ...typed, [name]: text })}
+            {...field(name)}
           />
         ))}
       </div>

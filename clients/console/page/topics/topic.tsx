@@ -167,7 +167,7 @@ function Tiers({ tiers }: Parameters<typeof UploadLag>[0]) {
 function Deletion({ atMs, why }: NonNullable<Topic['deletion']>) {
   return (
     <div>
-      <dt>Deleted next</dt>
+      <dt>Next retention deletion</dt>
       <dd>
         {atMs === null ? 'nothing' : atMs <= Date.now() ? 'within minutes' : time(atMs)} <small>{why}</small>
       </dd>
@@ -179,8 +179,8 @@ type GroupOfTopic = Topic['groups'][number]
 
 const GROUP_COLUMNS: readonly Column<GroupOfTopic>[] = [
   { name: 'Group', cell: each => <a href={linkTo(['groups', each.group])}>{each.group}</a> },
-  { name: 'Records behind', isNumber: true, cell: each => count(each.lag) },
-  { name: 'Time behind', isNumber: true, cell: each => duration(each.lag === 0 ? 0 : each.behindMs) }
+  { name: 'Lag', isNumber: true, cell: each => count(each.lag) },
+  { name: 'Time lag', isNumber: true, cell: each => duration(each.lag === 0 ? 0 : each.behindMs) }
 ]
 
 function Groups({ data: { groups } }: { data: Topic }) {

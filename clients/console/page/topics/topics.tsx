@@ -63,7 +63,7 @@ export function recordsText(records: number | null, isCompacted: boolean | null)
 export function State({ topic }: { topic: Pick<TopicRow, 'withoutLeader' | 'outOfSync'> }) {
   const { withoutLeader, outOfSync } = topic
   if (withoutLeader > 0) return <span class="state problem">{count(withoutLeader)} without leader</span>
-  if (outOfSync > 0) return <span class="state warning">{count(outOfSync)} out of sync</span>
+  if (outOfSync > 0) return <span class="state warning">{count(outOfSync)} under-replicated</span>
   return <span class="state ok">in sync</span>
 }
 
