@@ -150,7 +150,7 @@ function partitionFindings({ all, behind, topics, minimum, nodes, full, machines
     const names = listed(others.map(each => each.name))
     findings.push({
       level: 'warning',
-      text: `${plural(others.length, 'partition')} with a replica out of sync: ${names}`,
+      text: `${plural(others.length, 'under-replicated partition')}: ${names}`,
       advice: adviceFor(others, nodes, full),
       about: about(others)
     })

@@ -2,6 +2,8 @@
 import { test } from 'tap'
 import { rebalancesOf } from '../../../clients/admin/rebalances.ts'
 import { deletionOf } from '../../../clients/console/api/cluster/deletion.ts'
+import { linkedFindings } from '../../../clients/console/api/cluster/linked-findings.ts'
+import { jobRates } from '../../../clients/console/contract/job-rates.ts'
 import { groupFindings } from '../../../clients/console/api/cluster/group-findings.ts'
 import { Lags } from '../../../clients/console/api/cluster/lags.ts'
 import { type Measures, Traffic } from '../../../clients/console/api/cluster/traffic.ts'
@@ -115,6 +117,11 @@ test('the overview reports groups that are behind and do not catch up', t => {
   shows(t, found(3_600_000, null, 0), [/has no running member/])
   shows(t, found(3_600_000, -2), [/and is catching up/])
   t.strictSame(found(30_000, 2), [], 'it is only a little behind')
+  t.strictSame(
+    groupFindings({ groups: [{ ...group, behindMs: 3_600_000, isPaused: true }], trendOf: () => 2 }),
+    [],
+    'it is paused'
+  )
   t.end()
 })
 
@@ -237,4 +244,45 @@ test('the command line that the console shows for an action is quoted for a shel
     "moldau replay 'it'\\''s' --filter a=1 --filter 'b=2 3' -b host:1"
   )
   t.end()
+})
+
+test('a finding is a consequence only if the causes explain all of it', async t => {
+  const finding = (check: string, text: string, about: object) => ({ check, text, about, level: 'warning' as const })
+  const others = [
+    finding('partitions', 'lacks 3', { topics: ['orders'], missingBrokers: [3] }),
+    finding('partitions', 'lacks 1 and 3', { missingBrokers: [1, 3] }),
+    finding('groups', 'cannot read', { group: 'a' }),
+    finding('groups', 'is slow', { group: 'b' })
+  ]
+  const found = linkedFindings(others, {
+    causes: [finding('disks', '2 is full', { brokers: [2] }), finding('addresses', '3 is down', { brokers: [3] })],
+    nodes: [
+      { id: 1, condition: 'running' },
+      { id: 3, condition: 'down' }
+    ],
+    groups: [
+      { group: 'a', withoutLeader: 1 },
+      { group: 'b', withoutLeader: 0 }
+    ]
+  })
+  t.strictSame(
+    found.map(each => [each.text, each.causedBy, each.links?.[0]?.path.join('/')]),
+    [
+      ['2 is full', undefined, 'cluster/brokers/2'],
+      ['3 is down', undefined, 'cluster/brokers/3'],
+      ['lacks 3', 1, 'topics/orders/partitions'],
+      ['lacks 1 and 3', undefined, 'topics'],
+      ['cannot read', 1, 'groups/a'],
+      ['is slow', undefined, 'groups/b']
+    ]
+  )
+})
+
+test('jobs per second are unknown across a change of the leader', async t => {
+  const reading = (atMs: number, accepted: number, countedSinceMs: number) => ({
+    atMs,
+    partitions: [{ topic: 'a', partition: 0, countedSinceMs, accepted, returned: 0, failed: 0 }]
+  })
+  shows(t, jobRates(reading(0, 10, 0), reading(2000, 30, 0)), { accepted: 10, failed: 0 })
+  shows(t, jobRates(reading(0, 10, 0), reading(2000, 3, 1000)), { accepted: null })
 })
