@@ -2,6 +2,7 @@
 // their retries and errors, so the caller provides the lookups.
 import { MoldauError } from '../protocol/failure.ts'
 import { listed } from '../protocol/listing.ts'
+import { firstIndexNotBefore } from '../protocol/search.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../protocol/types.ts'
 
 export type Place =
@@ -131,9 +132,10 @@ export function beyondEndWarning(place: Place, bounds: readonly Bounds[]): strin
 
 const highestEnd = (bounds: readonly Bounds[]): Offset => bounds.reduce((max, each) => Math.max(max, each.end), 0)
 
-/** The first offset from `offset` on that is in none of the gaps. */
+/** The first offset from `offset` on that is in none of the gaps, which ascend. */
 export function afterGap(gaps: readonly Gap[], offset: Offset): Offset {
-  return gaps.find(each => each.from <= offset && offset < each.to)?.to ?? offset
+  const gap = gaps[firstIndexNotBefore(gaps.length, at => gaps[at]!.to <= offset)]
+  return gap !== undefined && gap.from <= offset ? gap.to : offset
 }
 
 /** Limits a fetch to about the bytes before the next gap. `bytesPerOffset` is that of the last response, or 0. */

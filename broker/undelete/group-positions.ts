@@ -5,7 +5,7 @@ import { ErrorCode, errorMessage } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Uuid } from '../../protocol/types.ts'
 import { keptTopicOf } from '../../replication/metadata/kept-topics.ts'
-import { StoredState } from '../shares/window/status.ts'
+import { storeFinished } from '../shares/state/finished-ranges.ts'
 import type { KeptParts } from './parts.ts'
 
 /** Of the groups that this broker coordinates. */
@@ -25,20 +25,7 @@ export async function ownPositions(o: KeptParts, topicId: Uuid): Promise<KeptPos
 
 /** The leader loads the state anew after the rename. */
 export async function markFinished(o: KeptParts, groupId: string, topicId: Uuid, range: PartitionRange): Promise<void> {
-  const { persister } = o.coordinators()
-  const { partition, from, to } = range
-  const key = { groupId, topicId, partition }
-  const { stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount } = checked(await persister.summary(key))
-  const batch = { firstOffset: from, lastOffset: to - 1, deliveryState: StoredState.ACKNOWLEDGED, deliveryCount: 1 }
-  const result = await persister.write(key, {
-    stateEpoch,
-    leaderEpoch,
-    startOffset,
-    // The request may be a repeated one. The leader corrects the count with its first write.
-    deliveryCompleteCount: Math.max(deliveryCompleteCount, to - from),
-    stateBatches: [batch]
-  })
-  checked(result)
+  checked(await storeFinished(o.coordinators().persister, { groupId, topicId, partition: range.partition }, [range]))
 }
 
 function checked<Result extends { readonly errorCode: number }>(result: Result): Result {

@@ -1,26 +1,14 @@
-// Reads the dead-letter topic of a share group (KIP-1191), and finds the dead letters that have not been redriven yet.
+// Finds the dead-letter topic of a group, and the dead letters that have not been redriven yet.
 import { ErrorCode } from '../../protocol/errors.ts'
-import { WORKER_ERROR_HEADER } from '../../protocol/messages/share-acknowledge.ts'
-import type { LogRecord } from '../../protocol/records/records.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
+import type { Gap } from '../ranges.ts'
 import { ofGroup, settingsOf } from '../remote/configs.ts'
 import { unlessDenied } from '../remote/denied.ts'
 import { boundsOf } from '../remote/places.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
 import { shareOffsets } from '../remote/share-offsets.ts'
 import { type TopicInfo, topicsOf } from '../remote/topics.ts'
-
-/** `topic`, `partition` and `offset` identify the original record. */
-export interface DeadLetter extends TopicPartition {
-  readonly offset: Offset
-  readonly group: string
-  readonly deliveries: number
-  /** The worker's error if it gave one, and otherwise the broker's text. */
-  readonly reason: string
-  /** The record in the dead-letter topic. It has the original key and value only if the group is configured to copy
-   *  them. */
-  readonly record: LogRecord
-}
+import { foundDeadLetterTopics } from './dead-letter-search.ts'
 
 export interface DeadLetterStatus {
   /** Null if the group has no dead-letter topic. */
@@ -32,6 +20,8 @@ export interface DeadLetterStatus {
 export interface PendingSpan extends TopicPartition {
   readonly from: Offset
   readonly to: Offset
+  /** The dead letters in between that were redriven on their own. */
+  readonly skipped: readonly Gap[]
 }
 
 export const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
@@ -45,31 +35,20 @@ export const progressGroupOf = (group: string): string => group + PROGRESS_SUFFI
 export const isProgressGroup = ({ group, type }: { group: string; type: string }): boolean =>
   type === 'share' && group.endsWith(PROGRESS_SUFFIX)
 
-/** Returns null for a record without the headers of a dead letter. */
-export function deadLetterOf(record: LogRecord): DeadLetter | null {
-  const header = (name: string): string =>
-    record.headers.find(each => each.key === `__dlq.errors.${name}`)?.value?.toString() ?? ''
-  if (header('topic') === '' || !/^\d{1,9}$/.test(header('partition')) || !/^\d{1,15}$/.test(header('offset')))
-    return null
-  return {
-    topic: header('topic'),
-    partition: Number(header('partition')),
-    offset: Number(header('offset')),
-    group: header('group'),
-    deliveries: Number.parseInt(header('delivery.count'), 10) || 0,
-    reason: record.headers.find(each => each.key === WORKER_ERROR_HEADER)?.value?.toString() ?? header('message'),
-    record
-  }
-}
-
-export async function deadLetterTopicOf(remote: Remote, group: string): Promise<string | null> {
+/** `type` is that of the group. */
+export async function deadLetterTopicOf(remote: Remote, group: string, type = 'share'): Promise<string | null> {
+  if (type !== 'share') return [...((await foundDeadLetterTopics(remote)).get(group) ?? [])].sort()[0] ?? null
   const [settings = []] = await settingsOf(remote, [ofGroup(group)], [DEAD_LETTER_TOPIC])
   return settings[0]?.value || null
 }
 
 /** Returns null if the user may not read the settings of the group. */
-export async function deadLetterStatus(remote: Remote, group: string): Promise<DeadLetterStatus | null> {
-  const topic = await unlessDenied(deadLetterTopicOf(remote, group), undefined)
+export async function deadLetterStatus(
+  remote: Remote,
+  group: string,
+  type = 'share'
+): Promise<DeadLetterStatus | null> {
+  const topic = await unlessDenied(deadLetterTopicOf(remote, group, type), undefined)
   if (topic === undefined) return null
   if (topic === null) return { topic, pending: null }
   const info = (await topicsOf(remote, null)).find(each => each.name === topic)
@@ -78,26 +57,38 @@ export async function deadLetterStatus(remote: Remote, group: string): Promise<D
   return { topic, pending: spans === null ? null : offsetCount(spans) }
 }
 
-export function offsetCount(spans: readonly PendingSpan[]): number {
-  return spans.reduce((sum, { from, to }) => sum + to - from, 0)
+export function offsetCount(spans: readonly (Gap & { readonly skipped?: readonly Gap[] })[]): number {
+  return spans.reduce((sum, { from, to, skipped = [] }) => sum + to - from - offsetCount(skipped), 0)
 }
 
 export async function pendingSpans(remote: Remote, group: string, info: TopicInfo): Promise<readonly PendingSpan[]> {
   const topic = info.name
   const partitions = info.partitions.map(each => each.partition)
   const progress = await remote.persist(async () => {
-    const offsets = await shareOffsets(remote, progressGroupOf(group), [{ topicName: topic, partitions }])
+    const offsets = await shareOffsets(remote, progressGroupOf(group), [{ topicName: topic, partitions }], true)
     // A failed offset lookup must not be treated as "no offset", because the redrive would then start from the
     // beginning.
     const failed = offsets.find(each => each.errorCode !== ErrorCode.NONE)
     if (failed !== undefined) throw new ResponseError(failed.errorCode, `group ${progressGroupOf(group)}`)
-    return new Map(offsets.map(each => [each.partition, each.offset]))
+    return new Map(offsets.map(each => [each.partition, each]))
   })
   const bounds = await boundsOf(
     remote,
     partitions.map(partition => ({ topic, partition }))
   )
   return bounds.map(({ partition, start, end }) => {
-    return { topic, partition, from: Math.min(end, Math.max(start, progress.get(partition) ?? start)), to: end }
+    const { offset = start, finished } = progress.get(partition) ?? {}
+    return { topic, partition, to: end, ...progressAt(Math.min(end, Math.max(start, offset)), finished ?? []) }
   })
+}
+
+/** Joins adjacent ranges, and moves `from` past those that it has reached. */
+export function progressAt(from: Offset, finished: readonly Gap[]): Pick<PendingSpan, 'from' | 'skipped'> {
+  const joined = [{ from: 0, to: from }]
+  for (const each of finished.toSorted((a, b) => a.from - b.from)) {
+    const last = joined.at(-1)!
+    if (each.from <= last.to) last.to = Math.max(last.to, each.to)
+    else joined.push({ ...each })
+  }
+  return { from: joined[0]!.to, skipped: joined.slice(1) }
 }

@@ -1,4 +1,5 @@
 // Everything that `moldau group describe` and the console show about one group.
+import { ignoreFailure } from '../../protocol/failure.ts'
 import type { GroupInfo } from '../remote/group-types.ts'
 import { knownGroup } from '../remote/groups.ts'
 import type { Remote } from '../remote/remote.ts'
@@ -20,6 +21,8 @@ export interface GroupReport extends Omit<GroupInfo, 'history'> {
   readonly partitions: readonly DescribedPartition[]
   readonly rebalances: readonly Rebalance[]
   readonly troubles: readonly NamedTrouble[]
+  /** Null if it cannot be read. For a queue, the same as in `queue`. */
+  readonly deadLetters: DeadLetterStatus | null
   /** Null unless the group is a share group. */
   readonly queue: QueueReport | null
 }
@@ -30,10 +33,18 @@ export async function groupReport(remote: Remote, group: string): Promise<GroupR
   const partitions = await describedPartitions(remote, info, uncommitted)
   const { history, ...described } = info
   const report = { ...described, partitions, rebalances: rebalancesOf(history), troubles }
-  if (info.type !== 'share') return { ...report, queue: null }
+  if (info.type !== 'share') {
+    // The cluster may lack the share groups in which a redrive stores its progress.
+    const deadLetters = await deadLetterStatus(remote, group, info.type).catch(ignoreFailure)
+    return { ...report, deadLetters: deadLetters ?? null, queue: null }
+  }
   const [status, deadLetters] = await Promise.all([
     configuredQueue(remote, group, partitions),
     deadLetterStatus(remote, group)
   ])
-  return { ...report, queue: { ...status, deadLetters, findings: queueFindings(group, status, Date.now(), 'all') } }
+  return {
+    ...report,
+    deadLetters,
+    queue: { ...status, deadLetters, findings: queueFindings(group, status, Date.now(), 'all') }
+  }
 }

@@ -1,5 +1,4 @@
-// Finds the records that dead letters refer to. A dead letter never has the original headers, and by default it has
-// neither key nor value.
+// Finds the records that dead letters refer to. A queue's dead letter has no copy of its record unless the group asks for one.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
@@ -9,13 +8,13 @@ import { boundsOf } from '../remote/places.ts'
 import { readSpans } from '../remote/reader.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
 import { keyOf } from '../remote/topics.ts'
-import type { DeadLetter } from './dead-letters.ts'
+import { type DeadLetter, originalHeaders } from './dead-letter.ts'
 
 export interface Recovered {
   readonly letter: DeadLetter
   /** Null if the record cannot be sent back. */
   readonly content: Pick<LogRecord, 'key' | 'value' | 'headers'> | null
-  /** True if the content was taken from the copy in the dead letter. That copy has no headers. */
+  /** True if the content was taken from the copy in the dead letter. */
   readonly isCopy: boolean
 }
 
@@ -68,7 +67,7 @@ async function* recoverIn(
   }
   for (const letter of left.values()) {
     const isCopy = hasCopy(letter.record)
-    yield { letter, content: isCopy ? { ...letter.record, headers: [] } : null, isCopy }
+    yield { letter, content: isCopy ? { ...letter.record, headers: originalHeaders(letter) } : null, isCopy }
   }
 }
 

@@ -1,35 +1,56 @@
-// Sends the dead letters of a share group back: appends their original records to the partitions that they came from.
+// Sends the dead letters of a group back: appends their original records to the partitions that they came from.
 // The progress is stored after each step, once the brokers have acknowledged the records of that step. So an
 // interrupted redrive loses nothing, and the next redrive repeats at most one step.
 
 import { createHash } from 'node:crypto'
 import { MoldauError } from '../../protocol/failure.ts'
-import type { Offset } from '../../protocol/types.ts'
-import { knownGroup, listedGroups } from '../remote/groups.ts'
-import { readSpans } from '../remote/reader.ts'
+import type { Offset, TimestampMs } from '../../protocol/types.ts'
+import { afterGap, type Gap } from '../ranges.ts'
+import type { GroupInfo } from '../remote/group-types.ts'
+import { knownGroup, listedGroups, positionsOf } from '../remote/groups.ts'
+import { type ReadRecords, readSpans } from '../remote/reader.ts'
 import type { Remote } from '../remote/remote.ts'
 import { setShareOffsets, shareOffsets } from '../remote/share-offsets.ts'
 import { keyOf, type TopicInfo, topicsOf } from '../remote/topics.ts'
 import { RecordWriter } from '../remote/writer.ts'
 import { commandText } from '../shell-command.ts'
+import { type DeadLetter, deadLetterOf } from './dead-letter.ts'
+import { foundDeadLetterTopics } from './dead-letter-search.ts'
 import {
-  type DeadLetter,
-  deadLetterOf,
   deadLetterTopicOf,
   offsetCount,
   type PendingSpan,
   pendingSpans,
+  progressAt,
   progressGroupOf
 } from './dead-letters.ts'
+import { partitionsOf } from './group-positions.ts'
 import { plural } from './quantities.ts'
 import { type Recovered, recover } from './redrive-originals.ts'
+import { matcherFor, type Search } from './replay-plan.ts'
 
 export interface RedriveOptions {
   readonly dryRun?: boolean | undefined
   /** The maximum number of dead letters. */
   readonly max?: number | undefined
+  /** The dead-letter topic. By default, that of the group. */
+  readonly from?: string | undefined
+  /** Only the dead letters that match. It sees them as `moldau consume` does. */
+  readonly search?: Search | undefined
+  /** Only the dead letters with these ids. */
+  readonly ids?: readonly string[] | undefined
+  readonly examplesMax?: number | undefined
   /** Ends the redrive after its current step. */
   readonly signal?: AbortSignal
+}
+
+export interface Example extends Omit<DeadLetter, 'record' | 'group'> {
+  /** PARTITION@OFFSET in the dead-letter topic. */
+  readonly id: string
+  readonly failedMs: TimestampMs
+  /** The beginning of the original. The value is null if the record is unavailable. */
+  readonly key: string | null
+  readonly value: string | null
 }
 
 export interface RedriveResult {
@@ -41,11 +62,10 @@ export interface RedriveResult {
   fromCopies: number
   /** Dead letters that were skipped because their record cannot be sent back. */
   unavailable: number
-  /** The records in the dead-letter topic that this run has not examined. */
+  /** The records in the dead-letter topic that are left for another run. */
   remaining: number
-  /** A sample of the first dead letters. `value` is the truncated original value, or null if the record is
-   *  unavailable. */
-  readonly examples: (Omit<DeadLetter, 'record' | 'group'> & { readonly value: string | null })[]
+  /** The first dead letters. */
+  readonly examples: Example[]
   /** Notes for the user about the effects of the redrive, one sentence each. */
   readonly notes: string[]
 }
@@ -55,24 +75,42 @@ const EXAMPLES_MAX = 10
 const EXAMPLE_BYTES = 40
 /** The maximum size of the set that detects duplicate dead letters of the same record. */
 const REMEMBERED_MAX = 100_000
+/** Below what the share coordinator stores for one partition. */
+const SKIPPED_MAX = 25_000
 
 /** Handles only the dead letters that exist when the redrive starts. So the redrive terminates even if the records fail
  *  again at once. */
 export async function redrive(remote: Remote, group: string, options: RedriveOptions): Promise<RedriveResult> {
-  const { type } = await knownGroup(remote, group)
-  if (type !== 'share')
-    throw new MoldauError('ERR_USAGE', `${group} is a ${type} group; only share groups have dead letters`)
-  const topic = await deadLetterTopicOf(remote, group)
-  if (topic === null) {
-    const advice = `'${commandText(['group', 'configure'], [group], ['--dead-letters'])}' sets one for later failures`
-    throw new MoldauError('ERR_USAGE', `group ${group} has no dead-letter topic; ${advice}`)
-  }
-  return await new Redrive(remote, group, topic, options).run()
+  const info = await knownGroup(remote, group)
+  const topic = options.from ?? (await (info.type === 'share' ? topicOfQueue : topicOfConsumers)(remote, group))
+  return await new Redrive(remote, info, topic, options).run()
 }
+
+async function topicOfQueue(remote: Remote, group: string): Promise<string> {
+  const topic = await deadLetterTopicOf(remote, group)
+  if (topic !== null) return topic
+  const advice = `'${commandText(['group', 'configure'], [group], ['--dead-letters'])}' sets one for later failures`
+  throw new MoldauError('ERR_USAGE', `group ${group} has no dead-letter topic; ${advice}`)
+}
+
+async function topicOfConsumers(remote: Remote, group: string): Promise<string> {
+  const topics = [...((await foundDeadLetterTopics(remote, { isFresh: true })).get(group) ?? [])]
+  if (topics.length === 1) return topics[0]!
+  const found = topics.length === 0 ? 'no topic' : topics.sort().join(' and ')
+  throw new MoldauError(
+    'ERR_USAGE',
+    `dead letters of group ${group} were found in ${found}; name the topic with --from`
+  )
+}
+
+const idOf = (partition: number, offset: Offset): string => `${partition}@${offset}`
 
 class Redrive {
   readonly #remote: Remote
+  readonly #info: GroupInfo
   readonly #group: string
+  /** The ids that have not been found yet. */
+  readonly #unknownIds: Set<string>
   readonly #o: RedriveOptions
   readonly #result: RedriveResult
   readonly #seen = new Set<string>()
@@ -81,9 +119,11 @@ class Redrive {
   /** Null in a dry run. */
   #writer: RecordWriter | null = null
 
-  constructor(remote: Remote, group: string, deadLetterTopic: string, options: RedriveOptions) {
+  constructor(remote: Remote, info: GroupInfo, deadLetterTopic: string, options: RedriveOptions) {
     this.#remote = remote
-    this.#group = group
+    this.#info = info
+    this.#group = info.group
+    this.#unknownIds = new Set(options.ids)
     this.#o = options
     const counts = { sent: 0, fromCopies: 0, unavailable: 0, remaining: 0 }
     this.#result = { isChanged: !options.dryRun, deadLetterTopic, ...counts, examples: [], notes: [] }
@@ -92,11 +132,21 @@ class Redrive {
   async run(): Promise<RedriveResult> {
     const [info] = await topicsOf(this.#remote, [this.#result.deadLetterTopic])
     const spans = (await pendingSpans(this.#remote, this.#group, info as TopicInfo)).filter(each => each.from < each.to)
-    this.#groupPartitions = new Set((await shareOffsets(this.#remote, this.#group)).map(keyOf))
-    this.#result.remaining = offsetCount(spans)
+    const read =
+      this.#info.type === 'share'
+        ? await shareOffsets(this.#remote, this.#group)
+        : partitionsOf(this.#info, await positionsOf(this.#remote, this.#info))
+    this.#groupPartitions = new Set(read.map(keyOf))
     // Writes with compression, because a large record may fit the topic's size limit only when compressed.
     if (!this.#o.dryRun) this.#writer = await RecordWriter.open(this.#remote, { compression: 'gzip' })
-    for (const span of spans) this.#result.remaining -= (await this.#sendSpan(span)) - span.from
+    for (const span of spans) this.#result.remaining += offsetCount([await this.#sendSpan(span)])
+    if (this.#unknownIds.size > 0 && this.#stepSize > 0) {
+      const what = `group ${this.#group} has no waiting dead letter ${[...this.#unknownIds].join(', ')}`
+      throw new MoldauError(
+        'ERR_UNKNOWN_NAME',
+        `${what}; ${plural(this.#o.dryRun ? 0 : this.#result.sent, 'other')} sent`
+      )
+    }
     this.#result.notes.push(...(await this.#notes()))
     return this.#result
   }
@@ -107,30 +157,70 @@ class Redrive {
     return signal?.aborted ? 0 : Math.min(STEP_RECORDS, max - this.#result.sent - this.#result.unavailable)
   }
 
-  /** Returns the offset at which the next redrive continues. */
-  async #sendSpan(span: PendingSpan): Promise<Offset> {
-    let next = span.from
-    if (this.#stepSize === 0) return next
-    // Stores the progress once up front, so that a user who may not store the progress gets an error before any record
-    // is sent.
-    await this.#storeProgress(span, next)
-    for await (const read of readSpans(this.#remote, [span], { isolation: 'read_uncommitted' })) {
-      const letters = [...read.records]
-        .map(deadLetterOf)
-        .filter((each): each is DeadLetter => each?.group === this.#group)
-      do {
-        if (this.#stepSize === 0) return next
-        await this.#sendStep(this.#takeStep(letters))
-        next = letters[0]?.record.offset ?? Math.min(span.to, read.nextOffset)
-        await this.#storeProgress(span, next)
-      } while (letters.length > 0)
-    }
-    return span.to
+  get #isSelective(): boolean {
+    return this.#o.ids !== undefined || this.#o.search?.filter.isEmpty === false
   }
 
-  async #storeProgress({ topic, partition }: PendingSpan, offset: Offset): Promise<void> {
+  /** Returns what is left of the span. */
+  async #sendSpan(span: PendingSpan): Promise<PendingSpan> {
+    let left = span
+    if (this.#stepSize === 0) return left
+    // Stores the progress once up front, so that a user who may not store the progress gets an error before any record
+    // is sent.
+    await this.#storeProgress(left)
+    if (this.#isSelective) await this.#requireStoredRanges(span)
+    for await (const read of readSpans(this.#remote, [{ ...span, skipped: [] }], { isolation: 'read_uncommitted' })) {
+      const letters = await this.#selected(read, span.skipped)
+      do {
+        if (this.#stepSize === 0) return left
+        const offsets = letters.map(each => each.record.offset)
+        const step = this.#takeStep(letters)
+        const taken = offsets.slice(0, offsets.length - letters.length).map(from => ({ from, to: from + 1 }))
+        const reached = letters[0]?.record.offset ?? Math.min(span.to, read.nextOffset)
+        left = { ...left, ...progressAt(this.#isSelective ? left.from : reached, [...left.skipped, ...taken]) }
+        if (left.skipped.length > SKIPPED_MAX)
+          throw new MoldauError(
+            'ERR_TOO_LARGE',
+            'too many scattered dead letters have been sent; redrive the others without a filter'
+          )
+        await this.#sendStep(span.partition, step)
+        await this.#storeProgress(left)
+      } while (letters.length > 0)
+    }
+    return this.#isSelective ? left : { ...span, from: span.to, skipped: [] }
+  }
+
+  async #selected(read: ReadRecords, skipped: readonly Gap[]): Promise<DeadLetter[]> {
+    const { search, ids } = this.#o
+    const matches = search ? await matcherFor(search, read) : () => true
+    return read.records
+      .filter(({ offset }) => afterGap(skipped, offset) === offset)
+      .map(deadLetterOf)
+      .filter((each): each is DeadLetter => each?.group === this.#group)
+      .filter(
+        ({ record }) =>
+          (ids === undefined || this.#unknownIds.delete(idOf(read.partition, record.offset))) && matches(record)
+      )
+  }
+
+  async #storeProgress({ topic, partition, from: offset, skipped: finished }: PendingSpan): Promise<void> {
     if (!this.#o.dryRun)
-      await setShareOffsets(this.#remote, progressGroupOf(this.#group), [{ topic, partition, offset }])
+      await setShareOffsets(this.#remote, progressGroupOf(this.#group), [{ topic, partition, offset, finished }])
+  }
+
+  async #requireStoredRanges({ topic: topicName, partition }: PendingSpan): Promise<void> {
+    if (this.#o.dryRun) return
+    const [stored] = await shareOffsets(
+      this.#remote,
+      progressGroupOf(this.#group),
+      [{ topicName, partitions: [partition] }],
+      true
+    )
+    if (stored?.finished === undefined)
+      throw new MoldauError(
+        'ERR_UNSUPPORTED_VERSION',
+        'only moldau from 0.6.0 on can remember single dead letters; redrive all'
+      )
   }
 
   /** Removes the dead letters for the next step from `letters`, and returns them without duplicates. A leader change
@@ -158,9 +248,11 @@ class Redrive {
     return [...step.values()]
   }
 
-  async #sendStep(letters: readonly DeadLetter[]): Promise<void> {
+  async #sendStep(letterPartition: number, letters: readonly DeadLetter[]): Promise<void> {
+    // Anybody who can write to some topic can make it look like the dead-letter topic of a consumer group.
+    if (this.#info.type !== 'share' && this.#o.from === undefined && !this.#o.dryRun) await this.#refuseCopies(letters)
     for await (const recovered of recover(this.#remote, letters, this.#groupPartitions)) {
-      this.#count(recovered)
+      this.#count(letterPartition, recovered)
       if (recovered.content === null) continue
       const { topic, partition } = recovered.letter
       const { key, value, headers } = recovered.content
@@ -170,14 +262,25 @@ class Redrive {
     await this.#writer?.flush()
   }
 
-  #count({ letter: { topic, partition, offset, deliveries, reason }, content, isCopy }: Recovered): void {
+  async #refuseCopies(letters: readonly DeadLetter[]): Promise<void> {
+    for await (const { isCopy } of recover(this.#remote, letters, this.#groupPartitions)) {
+      if (!isCopy) continue
+      const advice = `to send its copy, confirm the dead-letter topic with --from ${this.#result.deadLetterTopic}`
+      throw new MoldauError('ERR_USAGE', `the original of a dead letter has been deleted; ${advice}`)
+    }
+  }
+
+  #count(letterPartition: number, { letter, content, isCopy }: Recovered): void {
+    const { topic, partition, offset, deliveries, reason, record } = letter
     const result = this.#result
     if (content === null) result.unavailable++
     else result.sent++
     if (isCopy) result.fromCopies++
-    if (result.examples.length === EXAMPLES_MAX) return
+    if (result.examples.length === (this.#o.examplesMax ?? EXAMPLES_MAX)) return
     const value = content === null ? null : (content.value?.toString('utf8', 0, EXAMPLE_BYTES) ?? '')
-    result.examples.push({ topic, partition, offset, deliveries, reason, value })
+    const key = content?.key?.toString('utf8', 0, EXAMPLE_BYTES) ?? null
+    const id = idOf(letterPartition, record.offset)
+    result.examples.push({ id, failedMs: record.timestamp, topic, partition, offset, deliveries, reason, key, value })
   }
 
   async #notes(): Promise<readonly string[]> {
@@ -193,7 +296,7 @@ class Redrive {
       )
     }
     if (fromCopies > 0) {
-      notes.push(`Without headers, because only the copy in the dead letter is left: ${plural(fromCopies, 'record')}.`)
+      notes.push(`From the copy in the dead letter, because the original is deleted: ${plural(fromCopies, 'record')}.`)
     }
     if (unavailable > 0) {
       notes.push(

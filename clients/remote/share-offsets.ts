@@ -6,6 +6,7 @@ import { describeShareGroupOffsets } from '../../protocol/messages/describe-shar
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
 import { ResponseError } from '../cluster/errors.ts'
 import type { Requests } from '../cluster/requests.ts'
+import type { Gap } from '../ranges.ts'
 
 export interface ShareOffset extends TopicPartition {
   readonly errorCode: number
@@ -13,15 +14,18 @@ export interface ShareOffset extends TopicPartition {
   readonly offset: Offset
   /** The number of unfinished records; null if the coordinator does not know it. */
   readonly lag: number | null
+  /** The finished records after `offset`, if they were asked for and the coordinator reports them. */
+  readonly finished?: readonly Gap[]
 }
 
 /** By default, returns all partitions that the group reads. A missing group is not an error. */
 export async function shareOffsets(
   remote: Requests,
   groupId: string,
-  topics: readonly { topicName: string; partitions: readonly number[] }[] | null = null
+  topics: readonly { topicName: string; partitions: readonly number[] }[] | null = null,
+  includeFinished = false
 ): Promise<readonly ShareOffset[]> {
-  const request = { groups: [{ groupId, topics }] }
+  const request = { groups: [{ groupId, topics, includeFinished }] }
   const { groups } = await remote.toCoordinator(groupId, describeShareGroupOffsets, request, response => {
     return response.groups[0]?.errorCode ?? ErrorCode.NONE
   })
@@ -30,9 +34,16 @@ export async function shareOffsets(
   if (found.errorCode !== ErrorCode.NONE)
     throw new ResponseError(found.errorCode, `group ${groupId}`, found.errorMessage)
   return found.topics.flatMap(({ topicName: topic, partitions }) =>
-    partitions.map(({ partitionIndex: partition, startOffset, lag, errorCode }) => {
+    partitions.map(({ partitionIndex: partition, startOffset, lag, errorCode, finished }) => {
       const isKnown = errorCode === ErrorCode.NONE
-      return { topic, partition, errorCode, offset: isKnown ? startOffset : -1, lag: isKnown && lag >= 0 ? lag : null }
+      return {
+        topic,
+        partition,
+        errorCode,
+        offset: isKnown ? startOffset : -1,
+        lag: isKnown && lag >= 0 ? lag : null,
+        ...(finished && { finished })
+      }
     })
   )
 }
@@ -43,12 +54,16 @@ export async function shareOffsets(
 export async function setShareOffsets(
   remote: Requests,
   groupId: string,
-  offsets: readonly (TopicPartition & { readonly offset: Offset })[],
+  offsets: readonly Pick<ShareOffset, 'topic' | 'partition' | 'offset' | 'finished'>[],
   { isInitial = false } = {}
 ): Promise<void> {
   const topics = [...groupedBy(offsets, each => each.topic)].map(([topicName, partitions]) => ({
     topicName,
-    partitions: partitions.map(({ partition, offset }) => ({ partitionIndex: partition, startOffset: offset }))
+    partitions: partitions.map(({ partition, offset, finished = [] }) => ({
+      partitionIndex: partition,
+      startOffset: offset,
+      finished
+    }))
   }))
   await remote.persist(async () => {
     const response = await remote.toCoordinator(

@@ -15,7 +15,9 @@ export const alterShareGroupOffsets = api({
       topicName: text,
       partitions: array({
         partitionIndex: i32,
-        startOffset: i64
+        startOffset: i64,
+        /** moldau's own: later records that count as finished. `to` is exclusive. */
+        finished: array({ from: i64, to: i64 }).tag(1010, 0)
       })
     }),
     /** moldau's own: the group may have members. In that case, topics that it already reads are left as they are. */

@@ -12,6 +12,7 @@ import { Refusal } from '../../groups/assigned/context.ts'
 import type { Operation } from '../../groups/assigned/groups.ts'
 import { ShareGroup } from '../../groups/share/group.ts'
 import { alterOffsets, type Begun, deleteOffsets } from '../../groups/share/offsets.ts'
+import { readFinished, storeFinished } from '../../shares/state/finished-ranges.ts'
 import { type Check, divide, on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
@@ -39,9 +40,32 @@ export const onAlterShareGroupOffsets = handler({
     const response = await check.responseTo({ ...request, topics: allowed })
     return response.errorCode ? response : { responses: merged(response.responses) }
   },
-  handle: (request, _context, services: Needs) =>
-    change(request.groupId, true, services, (group, ofGroup) => alterOffsets(group, ofGroup, request))
+  handle: async (request, _context, services: Needs) => {
+    const response = await change(request.groupId, true, services, (group, ofGroup) =>
+      alterOffsets(group, ofGroup, request)
+    )
+    if (response instanceof Refusal || response.errorCode || request.isInitial) return response
+    return (await failureToStoreFinished(request, services)) ?? response
+  }
 })
+
+async function failureToStoreFinished(
+  { groupId, topics }: RequestOf<typeof alterShareGroupOffsets>,
+  { metadata, shareState }: Needs
+) {
+  for (const { topicName, partitions } of topics) {
+    const topicId = metadata.image.topicsByName.get(topicName)?.topicId ?? ''
+    for (const { partitionIndex: partition, finished } of partitions.filter(each => each.finished.length > 0)) {
+      const { errorCode, errorMessage } = await storeFinished(
+        shareState.persister,
+        { groupId, topicId, partition },
+        finished
+      )
+      if (errorCode !== ErrorCode.NONE) return { errorCode, errorMessage }
+    }
+  }
+  return null
+}
 
 export const onDeleteShareGroupOffsets = handler({
   api: deleteShareGroupOffsets,
@@ -92,7 +116,7 @@ function distinctGroups(groups: readonly AskedGroup[]): AskedGroup[] {
 }
 
 /** As in Kafka, an unknown group or topic is not an error; it just has no offsets. */
-async function describeGroup({ groupId, topics }: AskedGroup, services: Needs) {
+async function describeGroup({ groupId, topics, includeFinished }: AskedGroup, services: Needs) {
   const found =
     disabledRefusal('share', services) ??
     (await services.groups.ask(ShareGroup, groupId, false, (group, context) => group.existingTopics(context.topics)))
@@ -111,7 +135,9 @@ async function describeGroup({ groupId, topics }: AskedGroup, services: Needs) {
     const results = [...partitions].map(async partitionIndex => ({
       partitionIndex,
       startOffset: -1,
-      ...(topic && usedIds.has(topic.topicId) ? await progressOf(groupId, topic, partitionIndex, services) : {})
+      ...(topic && usedIds.has(topic.topicId)
+        ? await progressOf(groupId, topic, partitionIndex, services, includeFinished)
+        : {})
     }))
     return { topicName, topicId: topic?.topicId, partitions: await Promise.all(results) }
   })
@@ -119,17 +145,30 @@ async function describeGroup({ groupId, topics }: AskedGroup, services: Needs) {
 }
 
 /** The lag is -1 if the partition has no leader, or if the leader does not respond. */
-async function progressOf(groupId: string, topic: Topic, partition: number, { shareState }: Needs) {
-  const summary = await shareState.persister.summary({ groupId, topicId: topic.topicId, partition })
+async function progressOf(
+  groupId: string,
+  topic: Topic,
+  partition: number,
+  { shareState }: Needs,
+  includeFinished: boolean
+) {
+  const key = { groupId, topicId: topic.topicId, partition }
+  const summary = await shareState.persister.summary(key)
   const { startOffset, deliveryCompleteCount } = summary
   const endOffset =
     startOffset < 0 || deliveryCompleteCount < 0 ? null : await shareState.endOffsets.of(topic, partition)
-  return { ...summary, lag: endOffset === null ? -1 : Math.max(0, endOffset - startOffset - deliveryCompleteCount) }
+  const finished =
+    includeFinished && startOffset >= 0 && (await readFinished(shareState.persister, key, summary.leaderEpoch))
+  return {
+    ...summary,
+    ...finished,
+    lag: endOffset === null ? -1 : Math.max(0, endOffset - startOffset - deliveryCompleteCount)
+  }
 }
 
 /** If the request names no topics, the response leaves out the topics that the caller may not describe. */
 async function allowedOffsetsOf(
-  { groupId, topics }: AskedGroup,
+  { groupId, topics, includeFinished }: AskedGroup,
   check: Check<typeof describeShareGroupOffsets, 'group' | 'topic'>
 ) {
   const ofGroup = check.refusal('group', groupId)
@@ -142,7 +181,7 @@ async function allowedOffsetsOf(
       partitions: partitions.map(partitionIndex => ({ partitionIndex, startOffset: -1, ...refused(errorCode) }))
     })
   )
-  const { groups } = await check.responseTo({ groups: [{ groupId, topics: topics && allowed }] })
+  const { groups } = await check.responseTo({ groups: [{ groupId, includeFinished, topics: topics && allowed }] })
   const group = groups?.[0] ?? {}
   if (group.errorCode) return group
   if (topics !== null) return { groupId, topics: merged(group.topics) }

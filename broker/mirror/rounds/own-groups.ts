@@ -114,7 +114,7 @@ export async function shareGroupOf(
         groupedBy(moved, each => each.topic),
         ([topicName, some]) => ({
           topicName,
-          partitions: some.map(each => ({ partitionIndex: each.partition, startOffset: each.offset }))
+          partitions: some.map(each => ({ partitionIndex: each.partition, startOffset: each.offset, finished: [] }))
         })
       )
       const begun = await o.groups.ask(ShareGroup, groupId, true, (group, context) =>

@@ -1,11 +1,14 @@
-// Finds queues that do not deliver or that lose jobs, and queues whose dead letters pile up or cannot be written.
-import { SHARE_GROUP_STATE } from '../../../protocol/constants.ts'
+// Finds queues that do not deliver or that lose jobs, and groups whose dead letters pile up or cannot be written.
+
+import { CONSUMER_OFFSETS, SHARE_GROUP_STATE } from '../../../protocol/constants.ts'
+import { ignoreFailure } from '../../../protocol/failure.ts'
 import { unlessDenied } from '../../remote/denied.ts'
 import { groupNames } from '../../remote/groups.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { shareOffsets } from '../../remote/share-offsets.ts'
 import { offsetsAt, type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { commandText } from '../../shell-command.ts'
+import { foundDeadLetterTopics } from '../dead-letter-search.ts'
 import { deadLetterTopicOf, isProgressGroup, offsetCount, pendingSpans } from '../dead-letters.ts'
 import { isExcused } from '../group-troubles/verdicts.ts'
 import { plural } from '../quantities.ts'
@@ -18,12 +21,12 @@ import { ignoredSettings, queueFindings } from './queue-findings.ts'
 const RECENT_MS = 86_400_000
 
 export async function checkQueues(remote: Remote): Promise<readonly Finding[]> {
-  // Skips the check if the cluster has never had a share group, because listing groups needs a response from every
-  // broker.
+  // Groups are listed only if the cluster has had any, because that needs a response from every broker.
   const topics = await topicsOf(remote, null)
-  if (!topics.some(each => each.name === SHARE_GROUP_STATE)) return []
-  const groups = (await groupNames(remote, 'share')).filter(group => !isProgressGroup({ group, type: 'share' }))
-  const findings: Finding[] = []
+  const has = (name: string): boolean => topics.some(each => each.name === name)
+  const queues = has(SHARE_GROUP_STATE) ? await groupNames(remote, 'share') : []
+  const groups = queues.filter(group => !isProgressGroup({ group, type: 'share' }))
+  const findings = (has(CONSUMER_OFFSETS) && (await ofConsumers(remote, queues, topics).catch(ignoreFailure))) || []
   for (const group of groups.toSorted()) {
     const queue = await configuredQueue(remote, group, await unlessDenied(shareOffsets(remote, group), []))
     const warnings = [
@@ -40,6 +43,20 @@ export async function checkQueues(remote: Remote): Promise<readonly Finding[]> {
   return findings
 }
 
+async function ofConsumers(
+  remote: Remote,
+  queues: readonly string[],
+  topics: readonly TopicInfo[]
+): Promise<Finding[]> {
+  const named = [...(await foundDeadLetterTopics(remote)).keys()].filter(each => !queues.includes(each))
+  const existing = named.length === 0 ? [] : await groupNames(remote)
+  const findings: Finding[] = []
+  for (const group of named.filter(each => existing.includes(each)).sort())
+    if (!(await isExcused(remote, group)))
+      findings.push(...(await unlessDenied(piledUp(remote, group, topics, 'classic'), [])))
+  return findings
+}
+
 function unwritten(group: string, { partitions }: QueueStatus): readonly Finding[] {
   const fault = partitions.find(each => each.deadLetterFault !== null)?.deadLetterFault
   if (fault === undefined) return []
@@ -52,8 +69,13 @@ function unwritten(group: string, { partitions }: QueueStatus): readonly Finding
   ]
 }
 
-async function piledUp(remote: Remote, group: string, topics: readonly TopicInfo[]): Promise<readonly Finding[]> {
-  const topic = await deadLetterTopicOf(remote, group)
+async function piledUp(
+  remote: Remote,
+  group: string,
+  topics: readonly TopicInfo[],
+  type = 'share'
+): Promise<readonly Finding[]> {
+  const topic = await deadLetterTopicOf(remote, group, type)
   const info = topics.find(each => each.name === topic)
   if (info === undefined) return []
   const spans = (await pendingSpans(remote, group, info)).filter(each => each.from < each.to)

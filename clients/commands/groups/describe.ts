@@ -82,7 +82,7 @@ function printGroup(report: GroupReport): void {
   printTable(['MEMBER', 'ACTIVE TASKS', 'STANDBY TASKS'], tasks)
 }
 
-function printPositions({ members, partitions }: GroupReport): void {
+function printPositions({ group, members, partitions, deadLetters }: GroupReport): void {
   const names = new Map(members.map(each => [each.memberId, nameOf(each)]))
   const cells = partitions.map(({ topic, partition, committed, end, lag, nextTimestamp, memberId }) => {
     return [topic, partition, committed, end, lag, ageOf(nextTimestamp), names.get(memberId ?? '')]
@@ -90,6 +90,7 @@ function printPositions({ members, partitions }: GroupReport): void {
   if (cells.length > 0) printTable(['TOPIC', 'PARTITION', 'COMMITTED', 'END', 'LAG', 'BEHIND', 'MEMBER'], cells)
   else if (members.length === 0)
     printLine('no committed offsets; if its consumers should run, look for a crash in their log')
+  if (deadLetters?.topic) printLine(`dead letters: ${deadLettersText(group, deadLetters)}`)
 }
 
 function printQueue({ group, type, members, partitions }: GroupReport, queue: QueueReport): void {

@@ -1,14 +1,19 @@
 // Tests the redrive, which sends dead letters back to their original topic: their content, the stored progress, and
 // original records that no longer exist.
 import { type Test, test } from 'tap'
+import { checkQueues } from '../../../clients/admin/checks/queues.ts'
+import { deadLetterStatus } from '../../../clients/admin/dead-letters.ts'
 import { configureGroup } from '../../../clients/admin/group-changes.ts'
+import { groupReport } from '../../../clients/admin/group-report.ts'
 import { redrive, STEP_RECORDS } from '../../../clients/admin/redrive.ts'
 import type { RunningBroker } from '../../../clients/index.ts'
+import { storeOffsets } from '../../../clients/remote/group-offsets.ts'
 import { setShareOffsets } from '../../../clients/remote/share-offsets.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { startBroker } from '../../harness/brokers.ts'
 import { shows } from '../../harness/shows.ts'
+import { run } from '../commands/command-process.ts'
 import { numbers, QUEUE_SETTINGS, Stage } from './stage.ts'
 
 /** Runs `work` with a queue whose dead letters contain no copy of the original record. */
@@ -65,6 +70,37 @@ test('a redrive restores key, value and headers, and sends each dead letter once
     shows(t, await redrive(stage.remote, 'orders', {}), { sent: 0 })
     const contents = (await broker.records('orders')).map(({ key, value, headers }) => ({ key, value, headers }))
     t.strictSame(contents.slice(2), contents.slice(0, 2))
+  }))
+
+test('dead letters that were chosen by a filter or an id are not sent a second time', t =>
+  withQueue(t, ['a', 'b', 'c', 'd'], async (stage, broker) => {
+    await writeLetters(
+      stage,
+      [...'abcd'].map((copy, offset) => ({ copy, offset: `${offset}` }))
+    )
+    const send = (...flags: string[]) => run(broker, ['group', 'redrive', 'orders', ...flags])
+    shows(t, await send('--filter', 'value=d'), { out: /sent 1 record.*next redrive: 3 records/s })
+    shows(t, await send('--id', '0@1'), { code: 0 })
+    await t.rejects(redrive(stage.remote, 'orders', { ids: ['0@1'] }), /no waiting dead letter 0@1/)
+    shows(t, await deadLetterStatus(stage.remote, 'orders'), { pending: 2 })
+    shows(t, await redrive(stage.remote, 'orders', {}), { sent: 2, remaining: 0 })
+    t.equal((await broker.records('orders')).map(each => each.text).join(''), 'abcddbac')
+  }))
+
+test("a consumer group's dead letters are found, and a copy is sent only from a topic that is named", t =>
+  withQueue(t, ['a'], async (stage, broker) => {
+    const { remote } = stage
+    await storeOffsets(remote, 'service', [{ topic: 'orders', partition: 0, offset: 1n, metadata: '' }])
+    await writeLetters(stage, [
+      { group: 'service', offset: '0' },
+      { group: 'service', offset: '99', copy: 'z' }
+    ])
+    shows(t, await groupReport(remote, 'service'), { deadLetters: { topic: 'dlq.orders', pending: 2 } })
+    shows(t, (await checkQueues(remote))[0], { text: /2 dead letters wait in dlq.orders, where group service/ })
+    shows(t, await redrive(remote, 'service', { max: 1 }), { sent: 1 })
+    await t.rejects(redrive(remote, 'service', {}), /--from dlq.orders/)
+    await redrive(remote, 'service', { from: 'dlq.orders' })
+    t.equal((await broker.records('orders')).map(each => each.text).join(''), 'aaz')
   }))
 
 test('a dead letter has the error of the last delivery, and the redrive shows it as the reason', t =>
