@@ -89,7 +89,6 @@ export interface DeletedRange extends OffsetRange {
 
 const ISO_TIME =
   /^(?<date>\d{4}-\d\d-\d\d)(?:[T ](?<clock>\d\d:\d\d(?::\d\d(?:[.,]\d{1,9})?)?)(?<zone>Z|[+-]\d\d:?\d\d)?)?$/i
-const PROBE_BYTES = 4096
 /** About a minute. */
 const SEARCH_ROUNDS = 12
 /** Round numbers that stand for "no limit", such as 1e9 and 2 ** 31 - 1, lie outside these times. */
@@ -136,13 +135,6 @@ const highestEnd = (bounds: readonly Bounds[]): Offset => bounds.reduce((max, ea
 export function afterGap(gaps: readonly Gap[], offset: Offset): Offset {
   const gap = gaps[firstIndexNotBefore(gaps.length, at => gaps[at]!.to <= offset)]
   return gap !== undefined && gap.from <= offset ? gap.to : offset
-}
-
-/** Limits a fetch to about the bytes before the next gap. `bytesPerOffset` is that of the last response, or 0. */
-export function bytesBeforeGap(gaps: readonly Gap[], offset: Offset, bytesPerOffset: number): number {
-  const next = gaps.find(each => each.to > offset)
-  if (next === undefined) return Number.POSITIVE_INFINITY
-  return Math.ceil(Math.max(0, next.from - offset) * bytesPerOffset) + PROBE_BYTES
 }
 
 export function timesOf(from: Place | undefined, to: Place | undefined): Times {

@@ -20,8 +20,9 @@ import { CommittedBatches } from '../../protocol/records/committed-batches.ts'
 import { decodeRecords, type LogRecord } from '../../protocol/records/records.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import { type BrokerId, type Offset, type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
+import { FetchSize } from '../fetch-size.ts'
 import { pause } from '../pause.ts'
-import { afterGap, bytesBeforeGap, type Gap, isWithin, type Times } from '../ranges.ts'
+import { afterGap, type Gap, isWithin, type Times } from '../ranges.ts'
 import { continuedLog, type LogIdentity } from './log-identity.ts'
 import { hasErrorCode, mayPass, type Remote, ResponseError } from './remote.ts'
 import { type Isolation, leaderOf, offsetsAt, START, topicsOf } from './topics.ts'
@@ -69,8 +70,7 @@ interface Progress extends TopicPartition {
   readonly skipped: readonly Gap[]
   log: LogIdentity | undefined
   isAsked: boolean
-  /** Of the last response. */
-  bytesPerOffset?: number
+  readonly size: FetchSize
   /** Since when an open transaction hides `offset`. */
   hiddenSinceMs?: number | undefined
   /** When the broker first failed to read `offset`. */
@@ -107,7 +107,8 @@ export async function* readSpans(
   const left = new Set<Progress>()
   for (const { topic, partition, from, to, times, skipped = [], log } of spans) {
     const offset = afterGap(skipped, from)
-    if (to === null || offset < to) left.add({ topic, partition, offset, to, key, times, skipped, log, isAsked: false })
+    if (to === null || offset < to)
+      left.add({ topic, partition, offset, to, key, times, skipped, log, size: new FetchSize(), isAsked: false })
   }
   const fetches = new Fetches(remote, options)
   const stop = (): void => fetches.wake()
@@ -274,11 +275,11 @@ async function fetchFrom(
     minBytes: 1,
     maxBytes: RESPONSE_BYTES,
     isolationLevel: isolation === 'read_committed' ? 1 : 0,
-    topics: asked.map(({ topic, partition, offset: fetchOffset, log, skipped, bytesPerOffset = 0 }) => {
+    topics: asked.map(({ topic, partition, offset: fetchOffset, log, skipped, size }) => {
       const wanted = {
         partition,
         fetchOffset,
-        partitionMaxBytes: Math.min(PARTITION_BYTES, bytesBeforeGap(skipped, fetchOffset, bytesPerOffset)),
+        partitionMaxBytes: Math.min(PARTITION_BYTES, size.before(skipped, fetchOffset)),
         currentLeaderEpoch: log?.leaderEpoch ?? -1
       }
       return { topic, topicId: log?.topicId ?? ZERO_UUID, partitions: [wanted] }
@@ -331,8 +332,7 @@ function partitionOf(progress: Progress, fetched: Fetched, leader: BrokerId, top
   const isHidden =
     sound.length === 0 && fetched.lastStableOffset <= progress.offset && progress.offset < fetched.highWatermark
   const result = { topic, partition, ...recordsOf(progress, fetched, sound) }
-  if (result.nextOffset > progress.offset)
-    progress.bytesPerOffset = sound.length / (result.nextOffset - progress.offset)
+  progress.size.noteResponse(sound.length, result.nextOffset - progress.offset)
   return { progress, result, error: null, isHidden }
 }
 

@@ -8,6 +8,8 @@ import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import { newestAcceptedAt, type SkippedRange } from '../../../storage/log/log.ts'
 import { type Lookup, type Part, partsOf } from './times.ts'
 
+/** The default of message.timestamp.after.max.ms. */
+const FAST_CLOCK_MS = 3_600_000
 const SKIPPED_MAX = 256
 const DOCUMENTS_AT_ONCE = 4
 
@@ -69,7 +71,7 @@ export async function mayBeDeleted(lookup: Lookup, range: TimeRange): Promise<bo
   return await reads.search(partition, deadlineMs, find, isAbandoned)
 }
 
-/** A deleted timestamp in the future does not count, because it would fail every replay until then. */
+/** A deleted timestamp far in the future does not count, because it would fail every replay until then. */
 export async function isDeletionKnown(
   { partition: { log, remote } }: Lookup,
   since: TimestampMs,
@@ -77,7 +79,7 @@ export async function isDeletionKnown(
 ): Promise<boolean> {
   const isLocal = log.localStartOffset <= log.logStartOffset
   const timestamps = isLocal ? await log.deletedTimestamps(since) : [newestExpired(remote) ?? Number.NaN]
-  return timestamps.some(each => since <= each && each <= nowMs)
+  return timestamps.some(each => since <= each && each <= nowMs + FAST_CLOCK_MS)
 }
 
 /** The expired records were appended before the first remaining segment was uploaded. */

@@ -241,6 +241,10 @@ export class BrokerLoop {
         } else this.#store(target, fetched)
       }
     }
+    for (const { buffer } of this.#targets.values()) {
+      const isStill = buffer.skipped.length > 0 && buffer.fetchOffset === wanted.get(buffer.key)?.fetchOffset
+      if (isStill) buffer.fetchSize.noteResponse(0, 0)
+    }
     if (isRedirected) this.#owner.route()
     if (failed.length > 0) void this.#backOff(failed)
   }

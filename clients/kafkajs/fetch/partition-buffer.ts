@@ -13,7 +13,8 @@ import {
 import type { AbortedTransaction } from '../../../protocol/records/committed-batches.ts'
 import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
 import { isBadBatch } from '../../../protocol/records/records.ts'
-import { afterGap, bytesBeforeGap, type Gap } from '../../ranges.ts'
+import { FetchSize } from '../../fetch-size.ts'
+import { afterGap, type Gap } from '../../ranges.ts'
 import { keyOf, type Place } from '../by-topic.ts'
 import type { Failure } from '../errors.ts'
 import { kafkajs } from '../hooks/stock.ts'
@@ -58,8 +59,8 @@ export class PartitionBuffer implements Place {
   skipped: readonly Gap[] = []
   /** Set by the reader. The leader of this epoch had the records below this offset, and later ones must have them too. */
   required: { readonly offset: number; readonly leaderEpoch: number } | undefined
+  readonly fetchSize = new FetchSize()
   #position: number | undefined
-  #bytesPerOffset = 0
 
   constructor(place: Place) {
     this.topic = place.topic
@@ -69,7 +70,7 @@ export class PartitionBuffer implements Place {
 
   /** The size limit for the next fetch. */
   wantedBytes(maxBytes: number): number {
-    return Math.min(maxBytes, bytesBeforeGap(this.skipped, this.fetchOffset!, this.#bytesPerOffset))
+    return Math.min(maxBytes, this.fetchSize.before(this.skipped, this.fetchOffset!))
   }
 
   /** Sets the offset that the reader needs next. */
@@ -109,7 +110,7 @@ export class PartitionBuffer implements Place {
       const records = length * COPY_RATIO < fetched.buffer.byteLength ? Buffer.from(view) : view
       this.chunks.push({ fromOffset, endOffset, records, aborted })
       this.bytes += length
-      this.#bytesPerOffset = length / (endOffset - fromOffset)
+      this.fetchSize.noteResponse(length, endOffset - fromOffset)
       this.fetchOffset = endOffset
       // Epochs never decrease within a log, so most responses need no second pass.
       const epoch = epochOf(records, lastAt)

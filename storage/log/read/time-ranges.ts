@@ -2,7 +2,7 @@
 // segment with later records is read once, on demand, and the bounds of its blocks are kept in memory. Appends therefore
 // cost nothing more, and it does not matter which program has written the segment.
 import { ignoreFailure } from '../../../protocol/failure.ts'
-import { lastOffset, sizeInBytes } from '../../../protocol/records/batch.ts'
+import { baseOffset, lastOffset, sizeInBytes } from '../../../protocol/records/batch.ts'
 import {
   BoundsReader,
   EMPTY_BOUNDS,
@@ -117,7 +117,12 @@ async function scan(log: LogState, segment: Segment, known: SegmentBlocks, mustS
   try {
     for await (const { buffer } of soundSlices({ log, segment, fd }, check, { memory })) {
       for (const at of positionsIn(buffer)) {
-        const block = blockWithRoom(known.blocks, segment)
+        // A reader need not wait for an open transaction if it can skip everything from there on.
+        const block = blockWithRoom(
+          known.blocks,
+          segment,
+          baseOffset(buffer, at) === log.producers.firstUndecidedOffset
+        )
         block.bounds = joinBounds(block.bounds, reader.boundsOf(buffer, at))
         block.to = lastOffset(buffer, at) + 1
         block.bytes += sizeInBytes(buffer, at)
@@ -131,9 +136,10 @@ async function scan(log: LogState, segment: Segment, known: SegmentBlocks, mustS
   }
 }
 
-function blockWithRoom(blocks: Block[], segment: Segment): Block {
+function blockWithRoom(blocks: Block[], segment: Segment, beginsAnew: boolean): Block {
   const last = blocks.at(-1)
-  if (last && last.bytes < Math.max(BLOCK_BYTES_MIN, segment.sizeInBytes / BLOCKS_PER_SEGMENT)) return last
+  if (last && !beginsAnew && last.bytes < Math.max(BLOCK_BYTES_MIN, segment.sizeInBytes / BLOCKS_PER_SEGMENT))
+    return last
   const from = last?.to ?? segment.baseOffset
   const block = { from, to: from, bytes: 0, bounds: EMPTY_BOUNDS }
   blocks.push(block)

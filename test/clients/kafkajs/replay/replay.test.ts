@@ -102,6 +102,7 @@ test('a replay waits for an open transaction, or on request ends before it and c
   const transaction = await (await stage.producer({ transactionalId: topic, idempotent: true })).transaction()
   await transaction.send({ topic, messages: [{ value: '2' }] })
   await put(3)
+  t.strictSame(await values({ to: at(2) }), ['1'], 'an earlier time is not held back')
   const waiting = values()
   await t.rejects(values({ stallTimeout: 1 }), { code: 'ERR_REPLAY_STALLED' })
   const whole = replay({ openTransactions: 'stop' })
