@@ -42,7 +42,7 @@ export interface Selection {
 
 interface SelectOptions {
   readonly readsHeaders: boolean
-  readonly cuts: 'all' | 'small parts' | 'none'
+  readonly cuts: 'all' | 'small parts'
 }
 
 export class BatchSelector {
@@ -95,7 +95,7 @@ export class BatchSelector {
           read.bytes += bytes
           read.batches++
         }
-        const part = isAcquired && cuts !== 'none' ? this.#cut(piece.subarray(at, at + bytes), acquisition, cuts) : null
+        const part = isAcquired ? this.#cut(piece.subarray(at, at + bytes), acquisition, cuts) : null
         if (!isAcquired || part !== null) {
           if (at > selectedFrom) add(piece.subarray(selectedFrom, at))
           if (part !== null) add(part)

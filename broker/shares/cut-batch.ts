@@ -1,4 +1,4 @@
-// Removes the records that a member has not acquired from a batch, as compaction would. With order or delays, a batch is
+// Removes the records that a member has not acquired from a batch, as compaction would. A large batch is often
 // delivered in many small parts, and would otherwise be sent whole for each.
 import * as batch from '../../protocol/records/batch.ts'
 import { compress } from '../../protocol/records/compression.ts'

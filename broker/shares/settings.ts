@@ -15,6 +15,8 @@ const TRACKED_WITHOUT_PAGES = 10_000
 const UNIT_MS: Readonly<Record<string, number>> = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 }
 
 export interface ShareSettings extends Rules {
+  /** For workers, which cannot tell the leader's release otherwise. */
+  readonly keepsAttempts: true
   readonly offsetReset: string
   readonly isReadCommitted: boolean
   readonly deadLetterTopic: string
@@ -63,6 +65,7 @@ function settingsOf(config: GroupConfig, version: number, storesPages: boolean):
     backoffMaxMs: config.get('moldau.share.retry.backoff.max.ms'),
     obeysNotBefore: config.get('moldau.share.not.before.enable'),
     hasOwnBackoff: config.has('moldau.share.retry.backoff.ms'),
+    keepsAttempts: true,
     isOrdered: config.get('moldau.share.order') === 'key',
     isPaused: config.get('moldau.share.paused'),
     storesPages,

@@ -363,8 +363,7 @@ export class SharePartition implements Waiting {
     const aborted = settings.isReadCommitted ? abortFinderOf(this.partition, from, read) : null
     const isScattered = from < window.endOffset
     const acquisition = new Acquisition(window, from, demand, settings, this.time)
-    const unorderedCuts = isScattered ? 'small parts' : 'none'
-    const options = { readsHeaders: settings.obeysNotBefore, cuts: window.order ? 'all' : unorderedCuts } as const
+    const options = { readsHeaders: settings.obeysNotBefore, cuts: window.order ? 'all' : 'small parts' } as const
     const selection = this.#selector.select(read.records, acquisition, aborted, options)
     const { ranges, count, isIsolated } = acquisition
     return count === 0 ? null : { ...selection, ranges, count, isIsolated, isScattered }

@@ -7,7 +7,7 @@ import type { Delivery } from './lock.ts'
 /** Called when the lock has ended. If it was lost, the worker does not know what the leader has stored. */
 export function discardWarning({ job, lock }: Delivery, isLost: boolean): MoldauError | null {
   const { hasDeadLetters, deliveryLimit, derived } = lock.rules
-  if (hasDeadLetters || lock.outcome === 'accept') return null
+  if (hasDeadLetters || lock.outcome === 'accept' || (lock.keepsAttempt && lock.rules.keepsAttempts)) return null
   if (lock.outcome !== 'reject' && job.deliveryCount < deliveryLimit) return null
   const verb = isLost || derived?.isGuess ? 'may be' : 'is'
   const cause = lock.outcome === 'reject' ? 'reject()' : `${job.deliveryCount} attempts`

@@ -24,6 +24,8 @@ export interface Job extends TopicRecord {
 export interface ReleaseOptions {
   /** The job is not delivered again for this long, whatever the group's backoff is. */
   readonly delayMs?: number | undefined
+  /** With false, the job is postponed by `delayMs` and this delivery does not count, as is right for a rate limit. */
+  readonly usesAttempt?: boolean | undefined
 }
 
 export interface Queue extends AsyncIterable<Job> {

@@ -48,7 +48,7 @@ export function errorText(error: unknown): string {
 /** Any value can be an error. Likely misspellings count as options, so that they fail instead of losing their delay. */
 function isReleaseOptions(value: unknown): value is ReleaseOptions {
   const names = isObject(value) ? Object.keys(value).filter(each => each !== 'error') : []
-  return names.length === 1 && (names[0] === 'delayMs' || names[0] === 'delay')
+  return names.includes('usesAttempt') || (names.length === 1 && (names[0] === 'delayMs' || names[0] === 'delay'))
 }
 
 export class Lock {
@@ -66,6 +66,8 @@ export class Lock {
   /** Why the job was released or rejected; empty if the application has not said it. */
   workerError = ''
   delay: Delay | null = null
+  /** True if the release is not to count as a delivery. */
+  keepsAttempt = false
   /** If the leader cannot delay a released record, the worker renews the lock until this time, and releases it then. */
   postponedUntilMs: number | null = null
   readonly #lost = new AbortController()
@@ -170,8 +172,14 @@ export class Lock {
   }
 
   async #release(cause: unknown, options: ReleaseOptions = {}): Promise<void> {
-    checkOptions(options, { delayMs: DURATION })
-    const { delayMs } = options
+    checkOptions(options, {
+      delayMs: DURATION,
+      usesAttempt: { expected: 'true or false', allows: value => typeof value === 'boolean' }
+    })
+    const { delayMs, usesAttempt = true } = options
+    if (!usesAttempt && !delayMs)
+      throw usageError('usesAttempt: false needs a delayMs above 0, or the job would repeat without a pause')
+    if (this.isOpen) this.keepsAttempt = !usesAttempt
     await this.#acknowledge(
       'release',
       cause,

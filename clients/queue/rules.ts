@@ -11,6 +11,8 @@ export interface Rules {
   readonly hasDeadLetters: boolean
   readonly obeysNotBefore: boolean
   readonly isOrdered: boolean
+  /** Whether a job can be released without using an attempt. */
+  readonly keepsAttempts?: boolean
   /** Present if the leader has not sent the rules. Such a leader also ignores the delay of a release. */
   readonly derived?: {
     /** True if the settings could not be read, so that the rules are Kafka's defaults. */

@@ -289,11 +289,12 @@ export class Session implements LeaderState {
   }
 }
 
-function batchOf({ range, acknowledgement, workerError, delay }: Lock) {
+function batchOf({ range, acknowledgement, workerError, delay, keepsAttempt }: Lock) {
   return {
     ...range,
     acknowledgeTypes: [ACKNOWLEDGE_TYPES[acknowledgement]],
     workerError,
+    keepsAttempt,
     delayMs: delay?.isDefault === false ? delay.ms : -1,
     defaultDelayMs: delay?.isDefault ? delay.ms : -1
   }

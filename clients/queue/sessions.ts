@@ -33,6 +33,11 @@ export class Sessions {
     return this.#all.every(each => !each.isBusy && each.locks.all.every(lock => lock.postponedUntilMs !== null))
   }
 
+  /** True if no request is in flight, and every outcome is confirmed. */
+  get isSettled(): boolean {
+    return this.#all.every(each => !each.isBusy && each.locks.all.every(lock => lock.acknowledgement === 'renew'))
+  }
+
   get #all(): readonly Session[] {
     return [...this.#sessions.values()]
   }

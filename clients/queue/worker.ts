@@ -3,13 +3,14 @@
 import { type Clock, keepingAlive, systemClock, systemRandom } from '../../broker/runtime/clock.ts'
 import { escapeControls } from '../../protocol/control-characters.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { pause } from '../pause.ts'
 import { isDenied } from '../remote/denied.ts'
 import { Remote } from '../remote/remote.ts'
 import type { Job } from './job.ts'
 import { JobRunner } from './job-runner.ts'
 import { discardWarning, earlyWarning } from './job-warnings.ts'
 import { LastingFailures } from './lasting-failures.ts'
-import type { Delivery } from './lock.ts'
+import type { Delivery, SharePartition } from './lock.ts'
 import { Membership } from './membership.ts'
 import { type QueueOptions, usageError } from './options.ts'
 import { connectionOf, prepareGroup } from './preparation.ts'
@@ -23,6 +24,11 @@ const LAST_REQUESTS_MS = 3000
 /** The maximum time for which an isolated job pauses fetching, so that a long job does not leave the worker's other
  *  capacity unused. */
 const ISOLATION_MS = 10_000
+/** How long an isolated job waits for the requests in flight. A long poll ends sooner. */
+const SETTLING_MS = 1000
+/** After handlers have blocked the event loop for this long, acknowledgements and renewals get a pause to be sent. */
+const BLOCKED_MS = 200
+const PAUSE_MS = 10
 
 export class Worker {
   readonly #topics: readonly string[]
@@ -41,6 +47,10 @@ export class Worker {
   /** The number of jobs that may have crashed earlier workers. The worker does not fetch while there are any, because
    *  a crash would also use up deliveries of the other records. */
   #isolated = 0
+  /** The partition of these jobs. */
+  #isolatedSource: SharePartition | null = null
+  /** When the event loop was last known to turn. */
+  #turnMs = 0
   #hasReportedPostponing = false
   #wantsJob = false
   #isStopping = false
@@ -101,6 +111,11 @@ export class Worker {
     this.#lifetime = keepingAlive(this.#live())
     try {
       for (let next = await this.#next(); next !== undefined; next = await this.#next()) {
+        if (next.isIsolated) await this.#until(() => this.#sessions!.isSettled, SETTLING_MS)
+        if (performance.now() - this.#turnMs > BLOCKED_MS) {
+          await pause(PAUSE_MS)
+          this.#turnMs = performance.now()
+        }
         if (next.lock.isOpen) yield next
       }
     } finally {
@@ -123,6 +138,14 @@ export class Worker {
   }
 
   #receive(delivery: Delivery): void {
+    const { lock } = delivery
+    this.#turnMs = performance.now()
+    // Each leader isolates only among its own records, and the fetches from several leaders overlap.
+    if (this.#isolated > 0 && lock.source !== this.#isolatedSource && lock.rules.keepsAttempts) {
+      lock.keepsAttempt = true
+      lock.settle('release')
+      return
+    }
     this.#fetched.push(delivery)
     const early = this.#o.delays === false ? null : earlyWarning(delivery, Date.now())
     if (early !== null) this.#warn(early)
@@ -133,6 +156,13 @@ export class Worker {
   #reportEnd(delivery: Delivery, isLost: boolean): void {
     const discard = discardWarning(delivery, isLost)
     if (discard !== null) this.#warn(discard)
+    if (delivery.lock.keepsAttempt && !delivery.lock.rules.keepsAttempts)
+      this.#warn(
+        new MoldauError(
+          'ERR_UNSUPPORTED_VERSION',
+          `${delivery.lock.title}: this broker counts every release as an attempt`
+        )
+      )
     if (delivery.lock.postponedUntilMs === null || this.#hasReportedPostponing) return
     this.#hasReportedPostponing = true
     const message = 'the broker cannot delay a released job, so this worker keeps such jobs locked until they are due'
@@ -141,6 +171,7 @@ export class Worker {
 
   #isolate(delivery: Delivery): void {
     this.#isolated++
+    this.#isolatedSource = delivery.lock.source
     let hasEnded = false
     void delivery.lock.ended.then(() => {
       hasEnded = true
@@ -202,7 +233,8 @@ export class Worker {
   }
 
   async #finish(sessions: Sessions): Promise<void> {
-    await this.#until(() => sessions.hasNoWork && this.#inWork === 0, this.#o.stopTimeoutMs ?? STOP_TIMEOUT_MS)
+    const { jobTimeoutMs = 0, stopTimeoutMs = Math.max(STOP_TIMEOUT_MS, jobTimeoutMs) } = this.#o
+    await this.#until(() => sessions.hasNoWork && this.#inWork === 0, stopTimeoutMs)
     sessions.releaseOpen()
     sessions.releasePostponed()
     await this.#until(() => sessions.isIdle, LAST_REQUESTS_MS)

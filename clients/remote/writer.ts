@@ -140,6 +140,11 @@ export class RecordWriter {
     while (!holds() && this.#failure === null && this.#queuedBytes > 0) await this.#progress()
   }
 
+  /** The next records are divided by the present number of partitions. */
+  forgetTopics(): void {
+    this.#topics.clear()
+  }
+
   #progress(): Promise<void> {
     return new Promise(resolve => this.#wake.push(resolve))
   }

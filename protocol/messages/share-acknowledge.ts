@@ -32,7 +32,9 @@ export const shareAcknowledge = api({
           /** moldau's own: the released records are not delivered for this long, whatever the group's backoff is. */
           delayMs: i64.tag(1001, 1).default(-1),
           /** moldau's own: the backoff for the released records if the group has no setting for it. */
-          defaultDelayMs: i64.tag(1002, 1).default(-1)
+          defaultDelayMs: i64.tag(1002, 1).default(-1),
+          /** moldau's own: this delivery of the released records does not count. */
+          keepsAttempt: bool.tag(1003, 1)
         })
       })
     })

@@ -78,7 +78,9 @@ export const shareFetch = api({
       deliveryLimit: i16,
       hasDeadLetters: bool,
       obeysNotBefore: bool,
-      isOrdered: bool
+      isOrdered: bool,
+      /** The leader obeys `keepsAttempt` in ShareAcknowledge. */
+      keepsAttempts: bool.tag(1010, 1)
     }).tag(1000, 1)
   }
 })

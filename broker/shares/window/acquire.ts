@@ -60,8 +60,9 @@ export function nextOffset(window: Window, rules: Rules, from: Offset = 0): Offs
  * use up the delivery attempts of other records.
  */
 export function isolationLimit({ deliveryCount, deliverySize }: Waiting, { deliveryLimit }: Rules): number {
-  if (deliverySize === 0 || deliveryCount < Math.max(2, Math.ceil(deliveryLimit / 2))) return NEVER
-  return deliveryCount >= deliveryLimit - 1 ? 1 : Math.max(1, Math.floor(deliverySize / 2))
+  if (deliverySize === 0) return NEVER
+  if (deliveryCount >= deliveryLimit - 1) return 1
+  return deliveryCount < Math.ceil(deliveryLimit / 2) ? NEVER : Math.max(1, Math.floor(deliverySize / 2))
 }
 
 /** Acquires records for one member from consecutive batches. Nothing else may change the window meanwhile. */

@@ -56,7 +56,7 @@ function rangeToShare(
   nowMs: TimestampMs
 ): Range<Delayed> | null {
   const { first, last, status } = window.ranges.from(offset - 1)
-  if (status.kind !== 'delayed' || status.deliveryCount > 0) return null
+  if (status.kind !== 'delayed' || status.cause !== 'header') return null
   if (offset - first >= SHARED_RECORDS_MAX || status.bytes >= SHARED_BYTES_MAX) return null
   const isSoon = Math.min(status.notBeforeMs, notBeforeMs) <= nowMs + SOON_MS
   return isSoon && status.notBeforeMs !== notBeforeMs ? null : { first, last, status }

@@ -6,7 +6,7 @@ import type { ParkedKey } from './page-format.ts'
 import type { Pages } from './pages.ts'
 import { ParkedKeys } from './parked-keys.ts'
 import type { RangeList } from './range-list.ts'
-import { BLOCKED, isUnlocked, NEVER, type Rules, type Status, UNDELIVERED } from './status.ts'
+import { BLOCKED, hasHistory, isUnlocked, NEVER, type Rules, type Status, UNDELIVERED } from './status.ts'
 
 /** A shorter list is refilled, so that the next record is ready when the head is finished. */
 const LISTED_MIN = 2
@@ -77,7 +77,7 @@ export class KeyOrder {
       this.#ranges.set(offset, offset, null)
       this.#park({ key, first: offset, last: offset, count: 1 })
     } else if (!isParked && !this.#list(offset, key) && isUnlocked(status)) {
-      if (status.deliveryCount > 0) this.#earlierStatus.set(offset, status)
+      if (hasHistory(status)) this.#earlierStatus.set(offset, status)
       this.#ranges.set(offset, offset, BLOCKED)
     }
   }

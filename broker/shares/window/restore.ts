@@ -57,7 +57,7 @@ function statusOf(batch: StateBatch, rules: Rules): Status | null {
     // The cause is not stored, so it is inferred from the delivery count.
     return { kind: 'archiving', deliveryCount, cause: deliveryCount >= rules.deliveryLimit ? 'exhausted' : 'rejected' }
   }
-  if (deliveryCount <= 0) return UNDELIVERED
+  if (deliveryCount <= 0 && !isOwnDelay) return UNDELIVERED
   const deliverySize = isOwnDelay ? 0 : batch.lastOffset - batch.firstOffset + 1
   const cause = isOwnDelay ? 'worker' : 'backoff'
   if (notBeforeMs > 0) return { kind: 'delayed', deliveryCount, deliverySize, cause, notBeforeMs, bytes: 0 }

@@ -109,6 +109,7 @@ export interface Range<S extends Status | null = Status> {
 export interface WorkerDelays {
   readonly delayMs?: number
   readonly defaultDelayMs?: number
+  readonly keepsAttempt?: boolean
 }
 
 /** The status of all records that were never delivered and are not known to be delayed. */
@@ -117,6 +118,11 @@ export const BLOCKED: Blocked = { kind: 'blocked', deliveryCount: 0 }
 
 export function waiting(deliveryCount: number, deliverySize: number): Waiting {
   return deliveryCount === 0 ? UNDELIVERED : { kind: 'waiting', deliveryCount, deliverySize }
+}
+
+/** Whether the status says more than the record does. A worker can postpone a record without using a delivery. */
+export function hasHistory(status: Status): boolean {
+  return status.deliveryCount > 0 || (status.kind === 'delayed' && status.cause === 'worker')
 }
 
 /** Whether no member, write or dead letter depends on the status. */
@@ -146,17 +152,17 @@ export function retry(
   event: 'released' | 'expired',
   rules: Rules,
   { nowMs }: Time,
-  { delayMs = -1, defaultDelayMs = -1 }: WorkerDelays = {}
+  { delayMs = -1, defaultDelayMs = -1, keepsAttempt = false }: WorkerDelays = {}
 ): Changing {
-  const { deliveryCount } = from
-  if (deliveryCount >= rules.deliveryLimit) return giveUp(from, 'exhausted', rules, event)
+  const deliveryCount = from.deliveryCount - (keepsAttempt ? 1 : 0)
+  if (!keepsAttempt && deliveryCount >= rules.deliveryLimit) return giveUp(from, 'exhausted', rules, event)
   const deliverySize = delayMs >= 0 || defaultDelayMs >= 0 ? 0 : from.deliverySize
   const after = (pauseMs: number, cause: Delayed['cause']): Changing => {
     if (pauseMs === 0) return change(from, waiting(deliveryCount, deliverySize), event)
     const notBeforeMs = Math.ceil(nowMs + pauseMs)
     return change(from, { kind: 'delayed', deliveryCount, deliverySize, cause, notBeforeMs, bytes: 0 }, event)
   }
-  if (delayMs >= 0) return after(Math.min(delayMs, DELAY_MS_MAX), 'worker')
+  if (delayMs >= 0 || keepsAttempt) return after(Math.min(Math.max(0, delayMs), DELAY_MS_MAX), 'worker')
   if (defaultDelayMs >= 0 && !rules.hasOwnBackoff) return after(Math.min(defaultDelayMs, rules.backoffMaxMs), 'worker')
   return after(backoffMs(deliveryCount, rules.backoffMs, rules.backoffMaxMs), 'backoff')
 }

@@ -4,6 +4,7 @@ import type { Offset, TimestampMs } from '../../../protocol/types.ts'
 import type { Discards, StateBatch, StateContent, StateWrite } from '../state/persister.ts'
 import {
   type Changing,
+  hasHistory,
   NEVER,
   type Range,
   type Rules,
@@ -90,7 +91,7 @@ function batchesOf(window: Window, startOffset: Offset, includesUnchanged: boole
     }
     if ((hasNewlyFinished || includesUnchanged || first > window.skippedFrom) && finishedFrom < first)
       batches.push({ firstOffset: finishedFrom, lastOffset: first - 1, ...finished })
-    if ((current.kind === 'changing' || includesUnchanged) && status.deliveryCount > 0)
+    if ((current.kind === 'changing' || includesUnchanged) && hasHistory(status))
       batches.push(batchOf({ first, last, status }))
     hasNewlyFinished = false
     finishedFrom = last + 1

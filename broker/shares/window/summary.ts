@@ -1,6 +1,6 @@
 // Totals and minimums over ranges of a window. An offset or a time is NEVER if no range provides a value for it.
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
-import { NEVER, type Range, UNDELIVERED } from './status.ts'
+import { hasHistory, NEVER, type Range, UNDELIVERED } from './status.ts'
 
 export class Summary {
   /** The offset of the first record that is neither finished nor about to be finished by a pending write. */
@@ -28,7 +28,7 @@ export class Summary {
 
   add({ first, last, status }: Readonly<Range>): void {
     const size = last === NEVER ? 0 : last - first + 1
-    if (status.deliveryCount > 0) this.delivered += size
+    if (hasHistory(status)) this.delivered += size
     if (status.kind !== 'changing' || status.to !== null) this.firstActive = Math.min(this.firstActive, first)
     if (status.kind === 'delayed') {
       this.delayed += size

@@ -19,12 +19,12 @@ interface Call {
 interface Producer {
   readonly remote: Remote
   readonly writer: RecordWriter
-  readonly openedMs: number
+  describedMs: number
   readonly delays: DelayCheck
 }
 
-/** A producer is replaced at this age, so that it finds added partitions. The default of Java's metadata.max.age.ms. */
-const PRODUCER_AGE_MS = 300_000
+/** After partitions were added, writers disagree about the partition of a key for this long. */
+const METADATA_AGE_MS = 1000
 /** A leader reads a whole batch to deliver one of its jobs. */
 const BATCH_BYTES = 32 * 1024
 
@@ -60,10 +60,9 @@ export class JobWriter {
     this.#writing = this.#waiting.splice(0)
     if (this.#writing.length === 0) return
     try {
-      if (performance.now() - (this.#producer?.openedMs ?? 0) > PRODUCER_AGE_MS) this.#disconnect()
       this.#producer ??= await this.#connect()
       await this.#refuseUnkeptDelays(this.#producer)
-      await this.#write(this.#producer.writer)
+      await this.#write(this.#producer)
     } catch (error) {
       // The waiting calls fail too, because their jobs would otherwise be stored without the earlier jobs of their keys.
       for (const call of [...this.#writing, ...this.#waiting.splice(0)]) call.reject(error)
@@ -72,7 +71,12 @@ export class JobWriter {
     this.#writing = []
   }
 
-  async #write(writer: RecordWriter): Promise<void> {
+  async #write(producer: Producer): Promise<void> {
+    const { writer } = producer
+    if (performance.now() - producer.describedMs > METADATA_AGE_MS) {
+      producer.describedMs = performance.now()
+      writer.forgetTopics()
+    }
     try {
       for (const [origin, { records }] of this.#writing.entries()) {
         for (const record of records) await writer.write({ ...record, origin })
@@ -103,7 +107,7 @@ export class JobWriter {
         },
         onTooLarge: error => this.#writing[error.origin as number]?.reject(error)
       })
-      return { remote, writer, openedMs: performance.now(), delays: new DelayCheck(remote, this.#o) }
+      return { remote, writer, describedMs: performance.now(), delays: new DelayCheck(remote, this.#o) }
     } catch (error) {
       remote.close()
       throw error

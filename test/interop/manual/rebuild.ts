@@ -1,5 +1,7 @@
-// The scene of docs/building/rebuild.md: its programs against PostgreSQL, killed after each of their statements.
+// The scene of docs/building/rebuild.md: its programs against PostgreSQL, killed after each of their statements. The
+// database also serves for the SQL of the page on ordered queues.
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { guidePackages } from '../frame/cache.ts'
 import { type Scene, startBroker } from './stage.ts'
@@ -37,6 +39,45 @@ const open = await pay('100000')
 process.once('SIGINT', () => open.commit().then(() => process.exit()))
 setInterval(() => {}, 1000)
 console.log('is open')`
+
+/** Runs the statement of docs/reference/ordered-queues.md across added partitions and a redrive. */
+const GUARD = `import { execSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { queue } from 'moldau/queue'
+import pg from 'pg'
+const database = new pg.Pool({ host: 'localhost', user: 'postgres' })
+await database.query("CREATE TABLE orders AS SELECT id, '' AS status, 0 AS version FROM generate_series(0, 7) id")
+async function add(status, version) {
+  const writer = queue('orders', { group: 'shop' })
+  await writer.addAll([...'01234567'].map(key => ({ key, value: JSON.stringify([status, version]) })))
+  await writer.close()
+}
+async function work({ fails }) {
+  let left = 8
+  for await (const job of queue('orders', { group: 'shop', order: 'key', deadLetters: true })) {
+    if (!fails) await database.query(readFileSync('guard.sql', 'utf8'), [...JSON.parse(job.text), Number(job.key)])
+    await (fails ? job.reject() : job.accept())
+    if (--left === 0) break
+  }
+}
+await add('paid', 1)
+await work({ fails: true })
+await add('packed', 2)
+await work({})
+execSync('moldau topic alter orders --partitions 4')
+await add('shipped', 3)
+await work({})
+execSync('moldau group redrive shop')
+await work({})
+await database.end()`
+
+async function checkGuard(terminal: Terminal): Promise<void> {
+  const page = readFileSync(new URL('../../../../docs/reference/ordered-queues.md', import.meta.url), 'utf8')
+  terminal.write('guard.sql', [/```sql\n(.*?)```/s.exec(page)![1]!])
+  terminal.write('guard.mjs', [GUARD])
+  await terminal.run('moldau topic create orders -p 1 && node guard.mjs')
+  assert.equal(await terminal.run(`${SQL} 'SELECT DISTINCT status FROM orders'`), 'shipped\n')
+}
 
 async function killAfter(terminal: Terminal, program: string, statement: string): Promise<void> {
   const output = await terminal.run(`AFTER='${statement}' node --import ./kill.mjs ${program} || echo "exit $?"`)
@@ -87,6 +128,7 @@ export const REBUILD: Scene = {
   async after(terminal) {
     assert.equal(await terminal.run(`${SQL} 'SELECT * FROM totals ORDER BY 1'`), 'ada|1500\nbob|750\n')
     await rebuildUnderFaults(terminal)
+    await checkGuard(terminal)
     await terminal.stop('database')
   }
 }
