@@ -2,7 +2,7 @@
 import type { Codec } from '../../protocol/records/batch.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { TimestampMs } from '../../protocol/types.ts'
-import { isWithin, type OffsetRange } from '../ranges.ts'
+import { isWithin, type OffsetRange, type Times } from '../ranges.ts'
 import type { Filter } from '../records/filter/filter.ts'
 import { type ReadRecords, readSpans, type Span } from '../remote/reader.ts'
 import type { Remote } from '../remote/remote.ts'
@@ -80,6 +80,13 @@ async function lastRead(remote: Remote, span: BoundedSpan): Promise<ReadRecords 
     for await (const read of readSpans(remote, [{ ...span, from }])) last = read
     if (last !== null || from === span.from) return last
   }
+}
+
+/** The filters that select these times within a range of offsets. */
+export function timeFilters({ since, before }: Times): string[] {
+  return Object.entries({ '>=': since, '<': before })
+    .filter(([, time]) => Number.isFinite(time))
+    .map(([operator, time]) => `timestamp${operator}${time}`)
 }
 
 /** A filter, and the decoder for the keys and values that it looks into. */

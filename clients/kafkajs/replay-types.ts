@@ -43,7 +43,7 @@ export interface ReplayOptions {
   allowMissing?: boolean | 'uncertain' | undefined
   /** Closes the replay, which then throws the signal's reason. */
   signal?: AbortSignal | undefined
-  /** The replay fails after waiting this long for records of its range. Default: 60 s, and no limit with `follow`. */
+  /** The replay fails after waiting this long for records of its range. Default: 75 s, and no limit with `follow`. */
   stallTimeout?: number | undefined
   /** The limit for prefetched records. Default: 32 MiB. */
   maxBufferedBytes?: number | undefined

@@ -4,9 +4,8 @@ import type { Command } from 'commander'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { Copy } from '../../admin/replay-copy.ts'
-import { countMatches, type Part, preview, rangesOf, tryFilter } from '../../admin/replay-plan.ts'
+import { countMatches, type Part, preview, rangesOf, timeFilters, tryFilter } from '../../admin/replay-plan.ts'
 import { createInOtherCluster, createLike, whenKnown } from '../../admin/topics.ts'
-import type { Times } from '../../ranges.ts'
 import { FILTERS_HELP, Filter } from '../../records/filter/filter.ts'
 import { parseRate, type Rate } from '../../records/rate.ts'
 import { timeText } from '../../records/record-format.ts'
@@ -247,16 +246,10 @@ function noteRest(copy: Copy): void {
     each.startsWith('--registry=') || all[at - 1] === '--registry' ? each.replace(/\/\/[^/]*@/g, '//LOGIN@') : each
   )
   for (const { partition, from, to, times } of rest) {
-    const range = ['-p', `${partition}`, '--from', `${from}`, '--to', `${to}`, ...(times ? filterArguments(times) : [])]
+    const range = ['-p', `${partition}`, '--from', `${from}`, '--to', `${to}`, ...(times ? timeFilters(times).flatMap(each => ['--filter', each]) : [])]
     const words = typed.toSpliced(flagsEnd(typed), 0, ...range)
     note(`  moldau ${words.map(each => shellWord(each)).join(' ')}`)
   }
-}
-
-function filterArguments({ since, before }: Times): string[] {
-  return Object.entries({ '>=': since, '<': before })
-    .filter(([, time]) => Number.isFinite(time))
-    .flatMap(([operator, time]) => ['--filter', `timestamp${operator}${time}`])
 }
 
 /** Whatever follows `--` is a name. */

@@ -8,7 +8,8 @@ import { startFor } from './coverage.ts'
 import { byPartition, isObject, isPartition, limitsOf, type NamedLimit } from './limits.ts'
 import { type Position, parsePosition } from './position.ts'
 
-const STALL_TIMEOUT_MS = 60_000
+/** Outlasts a transaction whose producer has died: 60 s by default, and up to 10 s until the coordinator notices. */
+const STALL_TIMEOUT_MS = 75_000
 const BUFFERED_BYTES = 32 * 1024 * 1024
 /** Every option, with its values if it has only a few. */
 const CHOICES: Record<keyof ReplayOptions, readonly unknown[] | null> = {

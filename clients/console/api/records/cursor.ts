@@ -1,5 +1,5 @@
 // The cursor with which a page asks for more records. It encodes the order, the block size and the offset ranges that
-// remain to be searched: `newest:256:0@10-20,3@0-7`. A range with times ends in `~SINCE~BEFORE`.
+// remain to be searched: `newest:256:0@10-20,3@0-7`. If the first range ends in `~SINCE~BEFORE`, these times apply to all.
 import { MoldauError } from '../../../../protocol/failure.ts'
 import type { Order, Range } from './search.ts'
 
@@ -13,7 +13,8 @@ export interface Position {
 const RANGE = /^(\d{1,9})@(\d{1,15})-(\d{1,15})(?:~(-?\d{1,16}|-Infinity)~(-?\d{1,16}|Infinity))?$/
 
 export function cursorText({ order, block, ranges }: Position): string {
-  return `${order}:${block}:${ranges.map(rangeText).join(',')}`
+  const texts = ranges.map((each, at) => rangeText(at === 0 ? each : { ...each, times: undefined }))
+  return `${order}:${block}:${texts.join(',')}`
 }
 
 /** Throws ERR_USAGE if the text was not produced by `cursorText`. */

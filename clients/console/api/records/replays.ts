@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { Copy } from '../../../admin/replay-copy.ts'
-import type { Part } from '../../../admin/replay-plan.ts'
+import { type Part, timeFilters } from '../../../admin/replay-plan.ts'
 import { deletionWarnings } from '../../../remote/spans.ts'
 import type { Replay } from '../../contract/contract.ts'
 
@@ -99,7 +99,7 @@ export class Replays {
       copied: copy.written,
       notes: state === 'running' ? [] : copy.filter.notes().map(each => each.text),
       warnings: [...job.warnings, ...deletionWarnings(copy.deleted)],
-      rest: rest.map(({ partition, from, to }) => ({ partition, from, to }))
+      rest: rest.map(({ partition, from, to, times }) => ({ partition, from, to, ...(times && { filters: timeFilters(times) }) }))
     }
   }
 }

@@ -30,7 +30,7 @@ export class ExportFile {
     this.#topic = topic
     this.#question = question
     this.#format = format
-    this.#rest = listed && rangesAround(listed)
+    this.#rest = listed && rangesAround(listed).map(each => each + timesAround(listed))
   }
 
   get isAtEnd(): boolean {
@@ -81,4 +81,10 @@ function rangesAround(records: readonly RecordView[]): readonly string[] {
   return [...ranges]
     .sort(([a], [b]) => a - b)
     .map(([partition, { first, last }]) => `${partition}@${first}-${last + 1}`)
+}
+
+/** Records of other times can lie between those that a search by time has listed. */
+function timesAround(listed: readonly RecordView[]): string {
+  const timestamps = listed.map(each => each.timestamp)
+  return timestamps.every(Number.isSafeInteger) ? `~${Math.min(...timestamps)}~${Math.max(...timestamps) + 1}` : ''
 }
