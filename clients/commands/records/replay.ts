@@ -246,7 +246,15 @@ function noteRest(copy: Copy): void {
     each.startsWith('--registry=') || all[at - 1] === '--registry' ? each.replace(/\/\/[^/]*@/g, '//LOGIN@') : each
   )
   for (const { partition, from, to, times } of rest) {
-    const range = ['-p', `${partition}`, '--from', `${from}`, '--to', `${to}`, ...(times ? timeFilters(times).flatMap(each => ['--filter', each]) : [])]
+    const range = [
+      '-p',
+      `${partition}`,
+      '--from',
+      `${from}`,
+      '--to',
+      `${to}`,
+      ...(times ? timeFilters(times).flatMap(each => ['--filter', each]) : [])
+    ]
     const words = typed.toSpliced(flagsEnd(typed), 0, ...range)
     note(`  moldau ${words.map(each => shellWord(each)).join(' ')}`)
   }

@@ -361,9 +361,12 @@ export const Replay = Type.Object({
   notes: Type.Optional(Type.Array(Type.String(), { description: 'At the end: what the records lack for the filters' })),
   first: nullable(timestamp('The time of the first record')),
   last: nullable(timestamp('The time of the last record')),
-  rest: Type.Array(Type.Object({ partition: count(), from: count(), to: count(), filters: Type.Optional(Type.Array(Type.String())) }), {
-    description: 'The ranges that are not copied yet, with the filters that select the requested times'
-  })
+  rest: Type.Array(
+    Type.Object({ partition: count(), from: count(), to: count(), filters: Type.Optional(Type.Array(Type.String())) }),
+    {
+      description: 'The ranges that are not copied yet, with the filters that select the requested times'
+    }
+  )
 })
 
 export const RunningReplays = Type.Array(

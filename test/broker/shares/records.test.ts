@@ -130,7 +130,7 @@ test('empty batches and offsets removed by compaction count as finished without 
   )
   const selection = new BatchSelector({ warn() {} }).select([Buffer.concat(batches)], acquisition, null, {
     readsHeaders: false,
-    cuts: 'none'
+    cuts: 'small parts'
   })
   t.strictSame(selection.records, [batches[0], batches[2]])
   t.equal(textOf(acquisition.ranges), '5-7#1 20-20#1')

@@ -190,6 +190,36 @@ test("a worker's delay overrides the group's backoff, and its default delay appl
   }
 })
 
+test('a postponed record keeps its attempts, also in the last one and across leader changes', async t => {
+  for (const isOrdered of [false, true]) {
+    const model = new Model(1, { deliveryLimit: 2, isOrdered }, 1)
+    model.keyOf = () => 'a'
+    t.equal(model.take(1), '0-0#1')
+    for (const [keepsAttempt, next] of [
+      [true, 1],
+      [true, 1],
+      [false, 2],
+      [true, 2]
+    ] as const) {
+      model.acknowledge(0, 0, RELEASE, 'a', { delayMs: 700, keepsAttempt })
+      model.write()
+      model.changeLeader()
+      model.advance(699)
+      t.equal(model.take(1), '')
+      model.advance(1)
+      t.equal(model.take(1), `0-0#${next}`)
+    }
+  }
+})
+
+test('with two attempts, the records of a crashed member get their last one alone', async t => {
+  const model = new Model(10, { deliveryLimit: 2 })
+  model.take(10)
+  releaseMember(model.window, 'a', model.rules, model.time)
+  model.write()
+  t.equal(model.take(10), '0-0#2')
+})
+
 test('records that fail without a dead letter are counted across leader changes', async t => {
   const model = new Model(20)
   for (let round = 0; round < 2; round++) {

@@ -99,7 +99,12 @@ export class Replays {
       copied: copy.written,
       notes: state === 'running' ? [] : copy.filter.notes().map(each => each.text),
       warnings: [...job.warnings, ...deletionWarnings(copy.deleted)],
-      rest: rest.map(({ partition, from, to, times }) => ({ partition, from, to, ...(times && { filters: timeFilters(times) }) }))
+      rest: rest.map(({ partition, from, to, times }) => ({
+        partition,
+        from,
+        to,
+        ...(times && { filters: timeFilters(times) })
+      }))
     }
   }
 }

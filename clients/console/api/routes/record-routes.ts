@@ -78,7 +78,8 @@ export const recordRoutes: readonly Route[] = [
       format: Type.Optional(Type.Enum(['jsonl', 'csv'])),
       range: Type.Optional(
         Type.Array(Type.String(), {
-          description: 'In place of from, to and partition: 0@10-20 is offsets 10 to 19 of partition 0. If the first ends in ~SINCE~BEFORE, only those timestamps count'
+          description:
+            'In place of from, to and partition: 0@10-20 is offsets 10 to 19 of partition 0. If the first ends in ~SINCE~BEFORE, only those timestamps count'
         })
       )
     }),
