@@ -27,7 +27,8 @@ import {
   MOVES_MIRRORS,
   mayDropRegistration,
   ORDERS_QUEUES,
-  REPLACES_TOPICS
+  REPLACES_TOPICS,
+  REWINDS_QUEUES
 } from '../../replication/metadata/programs.ts'
 import type { Health } from '../health/health.ts'
 import type { Sickness } from '../partitions/damaged-logs.ts'
@@ -341,6 +342,7 @@ export class Registration {
       KEEPS_TOPICS,
       ORDERS_QUEUES,
       REPLACES_TOPICS,
+      REWINDS_QUEUES,
       ...(health ? [KNOWS_HEALTH] : [])
     ]
     return {

@@ -24,6 +24,7 @@ export type GroupSources = Pick<
 
 interface Group {
   readonly id: string
+  readonly isQueue: boolean
   readonly members: number
   readonly offsets: readonly Committed[]
   readonly troubles: readonly Trouble[]
@@ -136,7 +137,14 @@ function waitAtMost(ms: number, work: Promise<unknown>): Promise<unknown> {
 async function groupOf({ groupId: id, groupType }: ListedGroup, sources: GroupSources): Promise<Group> {
   const positions = await (groupType === 'share' ? startOffsets : committedOffsets)(id, sources)
   const offsets = positions.flatMap(each => measured(id, each, sources) ?? [])
-  return { id, members: sources.groups.sizeOf(id), offsets, troubles: [], isExcused: false }
+  return {
+    id,
+    isQueue: groupType === 'share',
+    members: sources.groups.sizeOf(id),
+    offsets,
+    troubles: [],
+    isExcused: false
+  }
 }
 
 function withVerdict(group: Group, verdict: Verdict | undefined, sources: GroupSources): Group {
@@ -233,6 +241,11 @@ export function* groupPieces(groups: readonly Group[]): Generator<string> {
     },
     all.filter(each => each.lagSeconds !== null),
     ({ labels, lagSeconds }) => `{${labels}} ${lagSeconds}\n`
+  )
+  yield* metricOf(
+    { name: 'moldau_share_start_offset', type: 'gauge', help: 'The first offset that a share group has not finished.' },
+    groups.flatMap(each => (each.isQueue ? each.offsets : [])),
+    ({ labels, offset }) => `{${labels}} ${offset}\n`
   )
   yield* troublePieces(groups)
 }

@@ -61,7 +61,7 @@ export function* sharePieces({ shares: { sessions, partitions } }: ShareSources)
     {
       name: 'moldau_share_last_discard_timestamp_seconds',
       type: 'gauge',
-      help: 'When a record last failed without a dead letter, 0 if none has.'
+      help: 'When a record last failed or was deleted without a dead letter, 0 if none has.'
     },
     all,
     ({ labels, discardMs }) => `{${labels}} ${discardMs / 1000}\n`

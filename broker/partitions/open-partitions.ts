@@ -3,7 +3,7 @@
 
 import { INTERNAL_TOPICS, ResourceType } from '../../protocol/constants.ts'
 import { isFailure } from '../../protocol/failure.ts'
-import type { TopicPartition, Uuid } from '../../protocol/types.ts'
+import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { haveMirrorsChanged, topicsAmong, writingMirrorOf } from '../../replication/metadata/mirror-state.ts'
@@ -44,7 +44,11 @@ export interface PartitionSize extends TopicPartition {
   readonly sizeInBytes: number
 }
 
+/** See `Log.deletableEnd`. */
+export type RetentionGuard = (partition: Partition, end: Offset, retry: () => void) => Offset
+
 export class OpenPartitions {
+  retentionGuard: RetentionGuard = (_partition, end) => end
   readonly #o: OpenPartitionsOptions
   readonly #byTopicId = new Map<Uuid, Map<number, Partition>>()
   /** Options that are the same for all partitions. */
@@ -153,6 +157,7 @@ export class OpenPartitions {
     // Keep the spread last. If an object literal starts with a spread and adds fields, V8 gives each object its own
     // hidden class. With many partitions, every access to the options would then miss the inline caches.
     const partition = new Partition({ topicId, log, highWatermark, ...this.#shared })
+    log.retentionGuard = (end, retry) => this.retentionGuard(partition, end, retry)
     partition.mirrorChanged(writingMirrorOf(this.#o.metadata.image, topicId))
     this.#applyClientRules(partition)
     const partitions = this.#byTopicId.get(topicId) ?? new Map<number, Partition>()

@@ -30,7 +30,7 @@ import { ReplicaFetchers, type ReplicationOptions } from './fetchers/replica-fet
 import { FullIsrMark } from './full-isr-mark.ts'
 import { KeptReplicas } from './kept-replicas.ts'
 import type { Located } from './located.ts'
-import { OpenPartitions, type PartitionSize } from './open-partitions.ts'
+import { OpenPartitions, type PartitionSize, type RetentionGuard } from './open-partitions.ts'
 import { OutdatedLogs } from './outdated-logs.ts'
 import { IsrUpdates } from './partition/isr-updates.ts'
 import type { Partition, ReplicaStore } from './partition/partition.ts'
@@ -190,6 +190,10 @@ export class Partitions {
       !this.#damaged.isRefused(topic.name, index) &&
       this.#options.catalog.online.length === this.#options.catalog.members.length
     return isAbsent && this.#open.mayWait(topic, index)
+  }
+
+  guardRetention(guard: RetentionGuard): void {
+    this.#open.retentionGuard = guard
   }
 
   useStore(store: ReplicaStore): void {

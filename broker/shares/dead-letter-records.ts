@@ -12,14 +12,21 @@ import type { Archiving } from './window/status.ts'
 /** The maximum size of one read, and of the keys and values that are copied from that read. */
 const COPY_BYTES = 512 * 1024
 /** Kafka's exact texts for the header that gives the cause, because consumers of dead letters may compare them. */
-const MESSAGES: Readonly<Record<Archiving['cause'], string>> = {
+export const MESSAGES: Readonly<Record<Cause, string>> = {
   rejected: 'Offset rejected by client.',
-  exhausted: 'Offset delivery count exceeded the threshold.'
+  exhausted: 'Offset delivery count exceeded the threshold.',
+  // Kafka does not have this cause.
+  retention: 'The retention of the topic ended before the job was finished.'
 }
+const FACT_PREFIX = '__dlq.errors.'
+/** Marks a dead letter that was too large with the copy of its record. The value is the size that it would have had. */
+const OMITTED_HEADER = 'moldau.omitted.bytes'
+
+type Cause = Archiving['cause'] | 'retention'
 
 export interface Letter {
   readonly offset: Offset
-  readonly status: Archiving
+  readonly status: Pick<Archiving, 'deliveryCount' | 'workerError'> & { readonly cause: Cause }
   /** Missing if the group does not copy records, or if the record is deleted or damaged. */
   original?: LogRecord
 }
@@ -76,14 +83,14 @@ function copyOriginals(piece: Buffer, at: number, letters: ReadonlyMap<Offset, L
   return bytes
 }
 
-/** Builds a batch of the first `count` letters. The batch exceeds `maxBytes` only if the first letter alone is too
- *  large. */
+/** Builds a batch of the first `count` letters. A letter that exceeds `maxBytes` on its own loses the whole copy of
+ *  its record, because a redrive would take a key without a value for a tombstone. */
 export function batchOfLetters(
   letters: readonly Letter[],
   source: Source,
   maxBytes: number,
   nowMs: TimestampMs
-): { batch: Buffer; count: number } {
+): { batch: Buffer; count: number; omittedBytes: number } {
   const records = letters.map(letter => recordOf(letter, source, nowMs))
   let batch = buildBatch({ records })
   while (batch.length > maxBytes && records.length > 1) {
@@ -93,7 +100,11 @@ export function batchOfLetters(
   // Compress the batch if it is too large: the original record may have fit into its own topic only because the record
   // was compressed.
   if (batch.length > maxBytes) batch = buildBatch({ records, compression: 'gzip' })
-  return { batch, count: records.length }
+  if (batch.length <= maxBytes) return { batch, count: records.length, omittedBytes: 0 }
+  const { offset, status } = letters[0]!
+  const bare = recordOf({ offset, status }, source, nowMs)
+  const headers = [...(bare.headers ?? []), { key: OMITTED_HEADER, value: Buffer.from(String(batch.length)) }]
+  return { batch: buildBatch({ records: [{ ...bare, headers }] }), count: 1, omittedBytes: batch.length }
 }
 
 function recordOf({ offset, status, original }: Letter, source: Source, timestamp: TimestampMs): RecordDraft {
@@ -106,10 +117,12 @@ function recordOf({ offset, status, original }: Letter, source: Source, timestam
     message: MESSAGES[status.cause]
   }
   const headers = Object.entries(facts).map(([name, value]) => ({
-    key: `__dlq.errors.${name}`,
+    key: FACT_PREFIX + name,
     value: Buffer.from(String(value))
   }))
   const { workerError } = status
   if (workerError !== undefined) headers.push({ key: WORKER_ERROR_HEADER, value: Buffer.from(workerError) })
-  return { timestamp, key: original?.key ?? null, value: original?.value ?? null, headers }
+  // The original can be a dead letter itself, whose headers describe another failure.
+  const kept = original?.headers.filter(({ key }) => !key.startsWith(FACT_PREFIX) && key !== WORKER_ERROR_HEADER) ?? []
+  return { timestamp, key: original?.key ?? null, value: original?.value ?? null, headers: [...kept, ...headers] }
 }

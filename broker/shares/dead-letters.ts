@@ -5,8 +5,11 @@ import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { Partition } from '../partitions/partition/partition.ts'
 import type { Timer } from '../runtime/clock.ts'
+import { abortFinderOf, isObsolete, SEARCH_BYTES } from './batches.ts'
 import { batchOfLetters, type Letter, withOriginals } from './dead-letter-records.ts'
-import type { DeadLetterTopics } from './dead-letter-topics.ts'
+import type { DeadLetterTopics, Destination } from './dead-letter-topics.ts'
+import { expiredLetters, finisherOf, firstUnlocked } from './expired-records.ts'
+import { keysIn } from './keys.ts'
 import type { ShareLogger, ShareParts } from './parts.ts'
 import type { ShareSettings } from './settings.ts'
 import { deadLettered } from './window/expiry.ts'
@@ -30,6 +33,10 @@ export interface DeadLetterOptions {
 export class DeadLetters {
   /** The number of attempts that have failed. */
   failures = 0
+  /** Retention waits to delete the records below this offset, so the unfinished ones become dead letters. */
+  expiredEnd: () => Offset = () => 0
+  /** Records below this offset must not be delivered, because their dead letters are being written. */
+  withheldEnd: Offset = 0
   readonly #o: DeadLetterOptions
   #failuresInRow = 0
   #pause: Timer | null = null
@@ -43,8 +50,9 @@ export class DeadLetters {
   /** Starts an attempt to write dead letters if any records are waiting for their dead letter. */
   send(window: Window): void {
     if (this.#isSending || this.#pause !== null) return
-    if (window.summary.archiving === 0) window.deadLetterFault = null
-    else if (this.#lettersFrom(window, 0).length > 0) void this.#attempt(window)
+    if (this.#hasExpired(window)) void this.#attempt(window)
+    else if (window.summary.archiving === 0) window.deadLetterFault = null
+    else if (this.#failedLetters(window).length > 0) void this.#attempt(window)
   }
 
   endPause(): void {
@@ -66,6 +74,7 @@ export class DeadLetters {
       return error.message
     })
     this.#isSending = false
+    this.withheldEnd = 0
     if (this.#isClosed) return
     window.deadLetterFault = reason === null ? null : `${deadLetterTopic}: ${reason}`
     this.#failuresInRow = reason === null ? 0 : this.#failuresInRow + 1
@@ -80,54 +89,86 @@ export class DeadLetters {
     onChange()
   }
 
-  /** Returns the reason for a failure, or null. A letter that is too large does not stop the letters after it. */
+  /** Returns the reason for a failure, or null. */
   async #sendAll(window: Window): Promise<string | null> {
-    const { parts, groupId, partition, deadLetterTopics } = this.#o
-    const { deadLetterTopic, copiesRecord } = this.#o.settings()
-    const source = { groupId, ...partition.topicPartition }
-    const destination = await deadLetterTopics.destination(deadLetterTopic, source.partition)
+    const { partition, deadLetterTopics, settings } = this.#o
+    const destination = await deadLetterTopics.destination(
+      settings().deadLetterTopic,
+      partition.topicPartition.partition
+    )
     if (typeof destination === 'string') return destination
-    // Stop at the current end of the window, so that this attempt ends even if members keep rejecting records. The next
-    // attempt handles later records.
-    const { endOffset } = window
-    let tooLarge: string | null = null
-    for (let from = 0; from < endOffset; ) {
-      let letters = this.#lettersFrom(window, from)
-      if (letters.length > 0 && copiesRecord) letters = await withOriginals(partition, parts.tiering.reads, letters)
-      if (letters.length === 0 || this.#isClosed) break
+    const failure = await this.#write(destination, this.#failedLetters(window), written => {
+      for (const { offset } of written) deadLettered(window, offset)
+    })
+    return failure ?? (this.#hasExpired(window) ? await this.#sendExpired(window, destination) : null)
+  }
+
+  #hasExpired(window: Window): boolean {
+    const end = this.expiredEnd()
+    return end > 0 && this.#o.settings().hasDeadLetters && firstUnlocked(window) < end
+  }
+
+  /** Handles as many expired records as one read covers. */
+  async #sendExpired(window: Window, destination: Destination): Promise<string | null> {
+    const { parts, partition, settings } = this.#o
+    const from = firstUnlocked(window)
+    if (from < partition.logStartOffset) return null
+    const options = { upto: partition.lastStableOffset, maxBytes: SEARCH_BYTES, minOneMessage: true }
+    const read = await parts.tiering.reads.readEitherTier(partition, from, options)
+    if (this.#isClosed || isObsolete(partition, from, read)) return null
+    const keys = keysIn(read.records, from, settings().isReadCommitted ? abortFinderOf(partition, from, read) : null)
+    if (keys.end === from) return `the log has no batch at offset ${from}`
+    const scanned = { ...keys, end: Math.min(keys.end, this.expiredEnd()) }
+    const finishBefore = finisherOf(window, scanned)
+    this.withheldEnd = scanned.end
+    const failure = await this.#write(destination, expiredLetters(window, scanned), written => {
+      window.totals.deadLettered += written.length
+      finishBefore(written.at(-1)!.offset + 1)
+    })
+    if (failure === null) finishBefore(scanned.end)
+    return failure
+  }
+
+  async #write(
+    destination: Destination,
+    all: readonly Letter[],
+    onWritten: (letters: readonly Letter[]) => void
+  ): Promise<string | null> {
+    const { parts, groupId, partition, deadLetterTopics, settings, logger } = this.#o
+    const source = { groupId, ...partition.topicPartition }
+    for (let at = 0; at < all.length; ) {
+      // The copies keep the original records from accumulating in `all`.
+      let letters = all.slice(at, at + LETTERS_MAX).map(each => ({ ...each }))
+      if (settings().copiesRecord) letters = await withOriginals(partition, parts.tiering.reads, letters)
+      if (this.#isClosed) break
       const nowMs = Math.floor(parts.dataClock.nowMs())
-      const { batch, count } = batchOfLetters(letters, source, destination.maxBatchBytes, nowMs)
-      from = letters[count - 1]!.offset + 1
-      if (batch.length > destination.maxBatchBytes) {
-        tooLarge ??= `the dead letter of offset ${from - 1} has ${batch.length} bytes; raise max.message.bytes`
-        // Yield to the event loop, because compressing many oversized letters in one turn would delay other requests.
-        await new Promise<void>(resolve => parts.clock.endOfTurn(resolve))
-        continue
-      }
+      const { batch, count, omittedBytes } = batchOfLetters(letters, source, destination.maxBatchBytes, nowMs)
       const failure = await deadLetterTopics.append(destination, batch)
       if (failure !== null) return failure
-      for (const { offset } of letters.slice(0, count)) deadLettered(window, offset)
+      if (omittedBytes > 0) logger.warn({ offset: letters[0]!.offset, bytes: omittedBytes }, 'dead-letter-too-large')
+      onWritten(letters.slice(0, count))
+      at += count
       this.#o.onChange()
     }
-    return tooLarge
+    return null
   }
 
   /**
-   * Returns the pending dead letters from `from` up to the high watermark. On a new leader, the high watermark can
+   * Returns the first pending dead letters, up to the high watermark. On a new leader, the high watermark can
    * still be below records that were already delivered, and these records cannot be read until the high watermark
    * advances.
    */
-  #lettersFrom(window: Window, from: Offset): Letter[] {
+  #failedLetters(window: Window): Letter[] {
     const letters: Letter[] = []
     const { highWatermark } = this.#o.partition
     const addUntilFull = ({ first, last, status }: Range): boolean => {
       if (status.kind !== 'archiving') return false
-      for (let offset = Math.max(from, first); offset <= last; offset++) {
+      for (let offset = first; offset <= last; offset++) {
         if (offset >= highWatermark || letters.push({ offset, status }) >= LETTERS_MAX) return true
       }
       return false
     }
-    window.ranges.find(each => each.archiving > 0, addUntilFull, from)
+    window.ranges.find(each => each.archiving > 0, addUntilFull)
     return letters
   }
 }

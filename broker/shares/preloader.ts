@@ -1,13 +1,14 @@
 // Loads the share partitions of groups with dead letters when this broker becomes their leader. Otherwise a dead letter
 // that the previous leader has not written would wait for the next fetch, and the workers may be gone. Those of
 // paused groups are loaded too, so that the pause has its metric.
-import { INTERNAL_TOPICS, ResourceType, SHARE_GROUP_STATE } from '../../protocol/constants.ts'
+import { INTERNAL_TOPICS, SHARE_GROUP_STATE } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { LeaderEpoch } from '../../protocol/types.ts'
 import { DONE } from '../../replication/controller/decision.ts'
 import type { Partition } from '../partitions/partition/partition.ts'
 import type { Timer } from '../runtime/clock.ts'
 import type { ShareParts } from './parts.ts'
+import { configuredGroups } from './settings.ts'
 import type { SharePartitions } from './share-partitions.ts'
 
 /** The pause before a search, in which more leaderships can arrive, and between attempts. */
@@ -55,10 +56,9 @@ export class Preloader {
     this.#timer = null
     this.#isWanted = false
     this.#isSearching = true
-    const groupIds = [...this.#parts.metadata.image.configResources()]
-      .filter(({ resourceType }) => resourceType === ResourceType.GROUP)
-      .map(({ resourceName }) => resourceName)
-      .filter(groupId => this.#shares.settingsOf(groupId).hasDeadLetters || this.#shares.settingsOf(groupId).isPaused)
+    const groupIds = configuredGroups(this.#parts).filter(
+      groupId => this.#shares.settingsOf(groupId).hasDeadLetters || this.#shares.settingsOf(groupId).isPaused
+    )
     const pausedBefore = this.#paused
     this.#paused = new Set(groupIds.filter(groupId => this.#shares.settingsOf(groupId).isPaused))
     const led = groupIds.length === 0 ? [] : this.#led()

@@ -1,4 +1,5 @@
 // The share group settings that a partition leader applies, and the offset at which a new group starts.
+import { ResourceType } from '../../protocol/constants.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { nodeWithout, ORDERS_QUEUES } from '../../replication/metadata/programs.ts'
 import { type GroupConfig, groupConfigs } from '../config/group-config.ts'
@@ -25,6 +26,13 @@ export interface ShareSettings extends Rules {
 
 export function shareVersion({ metadata }: Pick<ShareParts, 'metadata'>): number {
   return metadata.image.features.get('share.version') ?? 0
+}
+
+/** The groups that have settings of their own. */
+export function configuredGroups({ metadata }: Pick<ShareParts, 'metadata'>): string[] {
+  return [...metadata.image.configResources()]
+    .filter(({ resourceType }) => resourceType === ResourceType.GROUP)
+    .map(({ resourceName }) => resourceName)
 }
 
 /** Returns a lookup function. The lookup gives the same object until the metadata or the broker's settings change. */

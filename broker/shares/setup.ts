@@ -1,6 +1,7 @@
 // Creates the part of a broker that delivers records to the members of share groups.
 import type { ShareParts } from './parts.ts'
 import { Preloader } from './preloader.ts'
+import { RetentionHolds } from './retention-holds.ts'
 import { ShareSessions } from './sessions.ts'
 import { shareVersion } from './settings.ts'
 import { SharePartitions } from './share-partitions.ts'
@@ -16,6 +17,7 @@ export interface Shares {
 export function setUpShares(parts: ShareParts): Shares {
   const partitions = new SharePartitions(parts)
   const preloader = new Preloader(parts, partitions)
+  const holds = new RetentionHolds(parts, partitions)
   const sessions = new ShareSessions(
     () => parts.config.get('group.share.max.share.sessions'),
     parts.limits['share-sessions'],
@@ -30,6 +32,7 @@ export function setUpShares(parts: ShareParts): Shares {
     sessions,
     close() {
       preloader.close()
+      holds.close()
       partitions.close()
       sessions.closeAll()
     }

@@ -81,6 +81,8 @@ export class SharePartition implements Waiting {
   idleChecks = 0
   /** Only one fetch reads from the disk at a time, because a second fetch would read the same records. */
   isReading = false
+  /** The number of unfinished records that were deleted, and of which no worker has been told. */
+  unreportedDeletions = 0
   readonly #o: SharePartitionOptions
   readonly #leaderEpoch: LeaderEpoch
   readonly #selector: BatchSelector
@@ -336,6 +338,9 @@ export class SharePartition implements Waiting {
     if (startOffset >= logStartOffset) return
     const records = window.skipBefore(logStartOffset)
     if (records === 0) return
+    const count = (window.discards?.count ?? 0) + records
+    window.discards = { count, offset: logStartOffset - 1, timeMs: Math.floor(this.time.nowMs) }
+    this.unreportedDeletions += records
     this.#o.archived.deleted += records
     this.#o.logger.warn({ records, startOffset, logStartOffset }, 'share-records-deleted')
   }
@@ -344,7 +349,7 @@ export class SharePartition implements Waiting {
     const { window } = this.stored
     if (window === null) return NEVER
     this.#followLogStart(window)
-    const from = nextOffset(window, this.#o.settings(), least)
+    const from = nextOffset(window, this.#o.settings(), Math.max(least, this.deadLetters.withheldEnd))
     const upto = this.readableEnd
     if (from === this.#storeWait?.from || this.#isDamaged(from)) return NEVER
     return from >= upto || (this.#empty?.from === from && this.#empty.upto === upto) ? NEVER : from
@@ -359,7 +364,7 @@ export class SharePartition implements Waiting {
 
   #deliver(from: Offset, read: Read, demand: ReadDemand, settings: ShareSettings): Delivery | null {
     const { window } = this.stored
-    if (window === null || !this.isCurrent || !demand.isWanted()) return null
+    if (window === null || !this.isCurrent || !demand.isWanted() || from < this.deadLetters.withheldEnd) return null
     const aborted = settings.isReadCommitted ? abortFinderOf(this.partition, from, read) : null
     const isScattered = from < window.endOffset
     const acquisition = new Acquisition(window, from, demand, settings, this.time)

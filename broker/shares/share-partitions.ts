@@ -5,6 +5,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { NEEDS_MORE_MEMORY } from '../../protocol/memory-limit.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { DONE, type Outcome, refused } from '../../replication/controller/decision.ts'
+import { nodeWithout, REWINDS_QUEUES } from '../../replication/metadata/programs.ts'
 import type { Partition } from '../partitions/partition/partition.ts'
 import type { Timer } from '../runtime/clock.ts'
 import { QuietPeriods } from '../runtime/quiet-periods.ts'
@@ -29,6 +30,7 @@ const LARGE_BYTES = 8 * SHARE_PARTITION_BYTES
 export interface Description extends Partial<ReturnType<typeof describeWindow>> {
   readonly errorCode?: number
   readonly countedSinceMs?: number
+  readonly canRewind?: boolean
   readonly stall?: string
   readonly stalledMs?: number
   readonly stallOffset?: number
@@ -106,6 +108,7 @@ export class SharePartitions {
     return await this.#withWindow(groupId, partition, (window, { stall, readableEnd, time, createdMs }) => ({
       ...describeWindow(window, readableEnd, time),
       countedSinceMs: createdMs,
+      canRewind: nodeWithout(REWINDS_QUEUES, this.#parts.metadata.image, []) === null,
       ...(stall && { stall: stall.reason, stalledMs: stall.forMs, stallOffset: stall.offset }),
       ...(withErrors && { lastErrors: window.lastErrors.list() })
     }))

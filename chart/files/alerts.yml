@@ -197,7 +197,17 @@ groups:
         expr: time() - (max by (job, namespace, consumergroup, topic) (max_over_time(moldau_share_last_discard_timestamp_seconds[1h])) > 0) < 3600 unless on (job, namespace, consumergroup) moldau_group_alerts_disabled
         labels: { severity: warning }
         annotations:
-          summary: Group {{ $labels.consumergroup }} has discarded a failed job of {{ $labels.topic }} in the last hour. Give it a dead-letter topic.
+          summary: Group {{ $labels.consumergroup }} has discarded a failed or deleted job of {{ $labels.topic }} in the last hour. Give it a dead-letter topic.
+      - alert: MoldauQueueLostJobs
+        expr: >-
+          count by (job, namespace, consumergroup, topic) (
+            moldau_share_start_offset{consumergroup!~".*[.]redrive"} < on (job, namespace, topic, partition) group_left
+            max by (job, namespace, topic, partition) (kafka_topic_partition_oldest_offset)
+          ) unless on (job, namespace, consumergroup) moldau_group_alerts_disabled
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Jobs of {{ $labels.topic }} were deleted before group {{ $labels.consumergroup }} finished them. `moldau doctor` counts them.
       - alert: MoldauQueueStalled
         expr: >-
           max by (job, namespace, consumergroup, topic, reason)
@@ -210,7 +220,7 @@ groups:
         expr: max by (job, namespace, consumergroup) (moldau_share_stalled_seconds{reason="paused"}) > 3600 unless on (job, namespace, consumergroup) moldau_group_alerts_disabled
         labels: { severity: warning }
         annotations:
-          summary: Group {{ $labels.consumergroup }} has been paused for over an hour, and retention still deletes its jobs. Run `moldau group resume`.
+          summary: Group {{ $labels.consumergroup }} has been paused for over an hour, and retention still applies to its jobs. Run `moldau group resume`.
       - alert: MoldauShareSessionsRefused
         expr: rate(moldau_share_sessions_refused_total[5m]) > 0
         for: 10m

@@ -17,6 +17,8 @@ import { spansOf } from '../remote/spans.ts'
 import { keyOf, offsetsAt } from '../remote/topics.ts'
 import { ledPartitions, partitionsOf, timesAt } from './group-positions.ts'
 import { partitionsIn, type TopicChoice } from './partitions/choice.ts'
+import { earlierJobs } from './queue-seek.ts'
+import { discardText, jobsText } from './unfinished-jobs.ts'
 
 /** A distance from the committed offset. */
 export type Shift =
@@ -29,7 +31,9 @@ export interface SeekTarget {
   readonly to?: Place | undefined
   readonly by?: Shift | undefined
   readonly topic?: readonly TopicChoice[] | undefined
-  /** Called if `to` lies before the start or after the end of the logs. */
+  /** A queue discards its unfinished jobs before `to`, even if that is a time to which it goes back. */
+  readonly discard?: boolean | undefined
+  /** Called if `to` lies before the start or after the end of the logs, or after unfinished jobs of a queue. */
   readonly onWarnings?: (warnings: readonly string[]) => void
 }
 
@@ -37,6 +41,8 @@ export interface Move extends TopicPartition {
   /** The committed offset; null if there is none. */
   readonly from: Offset | null
   readonly to: Offset
+  /** What happens to the unfinished jobs before `to`. Set in all moves of a queue that has such jobs. */
+  readonly earlierJobs?: 'kept' | 'discarded'
 }
 
 /** In ListOffsets, this timestamp stands for the record with the largest timestamp. */
@@ -73,12 +79,19 @@ export async function planSeek(remote: Remote, info: GroupInfo, target: SeekTarg
   const placed = by === undefined ? await spansOf(remote, partitions, { from: to as Place, exact: false }) : null
   if (placed?.warnings.length) target.onWarnings?.(placed.warnings)
   const targets = placed?.spans.map(each => each.from) ?? (await shifted(remote, positions, by as Shift))
-  return bounds.map((each, index) => ({
+  const moves = bounds.map((each, index) => ({
     topic: each.topic,
     partition: each.partition,
     from: offsets.get(keyOf(each)) ?? null,
     to: targets[index] ?? each.end
   }))
+  if (info.type !== 'share') return moves
+  const { count, areKept } = await earlierJobs(remote, info.group, moves, to?.kind === 'time' && !target.discard)
+  if (count === 0) return moves
+  target.onWarnings?.([
+    areKept ? `queue ${info.group} keeps ${jobsText(count)} from before that time` : discardText(info.group, count)
+  ])
+  return moves.map(each => ({ ...each, earlierJobs: areKept ? 'kept' : 'discarded' }))
 }
 
 /** Returns the new offset of each partition. A duration is added to the time of the next record that the group would
@@ -117,7 +130,8 @@ export async function applySeek(remote: Remote, info: GroupInfo, moves: readonly
     await setShareOffsets(
       remote,
       info.group,
-      moves.map(each => ({ ...each, offset: each.to }))
+      moves.map(each => ({ ...each, offset: each.to })),
+      { isRewind: moves.some(each => each.earlierJobs === 'kept') }
     )
   } catch (error) {
     if (!hasErrorCode(error, ErrorCode.NON_EMPTY_GROUP)) throw error

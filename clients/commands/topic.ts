@@ -9,6 +9,7 @@ import { type Tiers, tiersOf } from '../admin/partitions/tiers.ts'
 import { ageText, bytesText, plural } from '../admin/quantities.ts'
 import { checkSettingNames } from '../admin/settings.ts'
 import { addPartitions, createEach, deleteEach } from '../admin/topics.ts'
+import { allJobsIn, discardWarnings } from '../admin/unfinished-jobs.ts'
 import { alterSettings, ofTopic, settingsOf } from '../remote/configs.ts'
 import { unlessDenied } from '../remote/denied.ts'
 import { boundsOf } from '../remote/places.ts'
@@ -25,6 +26,7 @@ import {
 } from './base/connection-flags.ts'
 import { topicLosses } from './base/losses.ts'
 import { note, printJson, printLine, printTable } from './base/print.ts'
+import { noteWarnings } from './base/record-flags.ts'
 import { collectSettings, collectWords, type TypedSetting } from './base/settings-text.ts'
 import { defineTopicMove } from './cluster/moves.ts'
 import { definePurge, defineUndelete, listDeleted, PURGE_NOTE, purgeJustDeleted } from './deleted-topics.ts'
@@ -258,6 +260,7 @@ async function remove(typed: readonly string[], flags: DeleteFlags): Promise<voi
     if (names.length === 0) return
     // Reports an unknown name before anything is deleted.
     const topics = await topicsOf(remote, names)
+    noteWarnings(await discardWarnings(remote, allJobsIn(names)))
     await confirm(flags, () => topicLosses(remote, topics, flags))
     const toPurge = flags.purge ? (await remote.metadata(names)).topics : []
     const mirrors = await mirrorsOfTopics(remote)

@@ -2,6 +2,8 @@
 
 import { MoldauError } from '../../protocol/failure.ts'
 import { notBeforeOf } from '../../protocol/not-before.ts'
+import type { TopicPartition } from '../../protocol/types.ts'
+import { plural } from '../admin/quantities.ts'
 import type { Delivery } from './lock.ts'
 
 /** Called when the lock has ended. If it was lost, the worker does not know what the leader has stored. */
@@ -14,6 +16,11 @@ export function discardWarning({ job, lock }: Delivery, isLost: boolean): Moldau
   const reason = lock.workerError === '' ? '' : ` (${lock.workerError})`
   const message = `the job ${verb} discarded after ${cause}${reason}; the option 'deadLetters' keeps such jobs`
   return new MoldauError('ERR_JOB_DISCARDED', `${lock.title}: ${message}`)
+}
+
+export function deletionWarning({ topic, partition }: TopicPartition, count: number): MoldauError {
+  const message = `retention or a trim has deleted up to ${plural(count, 'unfinished job')} of ${topic}:${partition}`
+  return new MoldauError('ERR_JOB_DISCARDED', `${message}; the option 'deadLetters' keeps jobs that outlast retention`)
 }
 
 /** If the leader obeys the header, its clock decides, and the worker's clock may differ. */

@@ -1,6 +1,7 @@
 // A share session: the connection on which a worker fetches from one leader and sends acknowledgements to that leader.
 // It has at most one request in flight, because each request carries the next epoch. The leader releases the session's
 // locks when the connection ends.
+
 import type { Address, Network } from '../../broker/net/network.ts'
 import type { Clock } from '../../broker/runtime/clock.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -18,6 +19,7 @@ import { transportOf } from '../remote/transport.ts'
 import { acquiredIn } from './acquired.ts'
 import { fetchIntervalMs, type LeaderState } from './fetch-plan.ts'
 import { type Acknowledgements, HeldLocks, partitionKey, RETRY_MS, sourceKey } from './held-locks.ts'
+import { deletionWarning } from './job-warnings.ts'
 import { type Delivery, Lock, type SharePartition } from './lock.ts'
 import type { Rules } from './rules.ts'
 
@@ -235,6 +237,7 @@ export class Session implements LeaderState {
       this.locks.fetchFailed(source, fetched)
       this.#o.onFailure(partitionError(source, fetched))
     }
+    if (fetched.deletedRecords > 0) this.#o.onWarning(deletionWarning(source, fetched.deletedRecords))
     for (const part of acquiredIn(fetched.records ?? Buffer.alloc(0), fetched.acquiredRecords)) {
       this.emptyFetches = 0
       this.#lockMs = lockMs

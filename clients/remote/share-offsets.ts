@@ -50,12 +50,12 @@ export async function shareOffsets(
 
 /** Creates the group if it does not exist. For these partitions, the group forgets the delivery counts and which
  *  records are finished. Fails with NON_EMPTY_GROUP while the group has members, unless `isInitial` is set and the
- *  coordinator knows that field. */
+ *  coordinator knows that field. With `isRewind`, the records below the offsets keep their state. */
 export async function setShareOffsets(
   remote: Requests,
   groupId: string,
   offsets: readonly Pick<ShareOffset, 'topic' | 'partition' | 'offset' | 'finished'>[],
-  { isInitial = false } = {}
+  { isInitial = false, isRewind = false } = {}
 ): Promise<void> {
   const topics = [...groupedBy(offsets, each => each.topic)].map(([topicName, partitions]) => ({
     topicName,
@@ -69,7 +69,7 @@ export async function setShareOffsets(
     const response = await remote.toCoordinator(
       groupId,
       alterShareGroupOffsets,
-      { groupId, topics, isInitial },
+      { groupId, topics, isInitial, isRewind },
       each => each.errorCode
     )
     if (response.errorCode !== ErrorCode.NONE) {

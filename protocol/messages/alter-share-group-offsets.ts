@@ -21,7 +21,9 @@ export const alterShareGroupOffsets = api({
       })
     }),
     /** moldau's own: the group may have members. In that case, topics that it already reads are left as they are. */
-    isInitial: bool.tag(1000, 0)
+    isInitial: bool.tag(1000, 0),
+    /** moldau's own: the records below the offsets keep their state. Requires `canRewind` of ListOffsets. */
+    isRewind: bool.tag(1001, 0)
   },
   response: {
     throttleTimeMs: i32,

@@ -1,6 +1,6 @@
 // InitializeShareGroupState, API key 83 (KIP-932).
 
-import { api, array, i16, i32, i64, text, uuid } from '../schema.ts'
+import { api, array, bool, i16, i32, i64, text, uuid } from '../schema.ts'
 
 /** Creates the durable state of share partitions. */
 export const initializeShareGroupState = api({
@@ -16,7 +16,9 @@ export const initializeShareGroupState = api({
       partitions: array({
         partition: i32,
         stateEpoch: i32,
-        startOffset: i64
+        startOffset: i64,
+        /** moldau's own: the records below `startOffset` keep their state. */
+        isRewind: bool.tag(1000, 0)
       })
     })
   },

@@ -70,10 +70,12 @@ const sharePartitions = array({
   stalledMs: i64.tag(1003, 6),
   /** The first record that contributes to the stall, or -1. */
   stallOffset: i64.tag(1004, 6).default(-1),
-  /** The records that have failed without a dead letter since the last offset reset. Unlike the totals, this is stored. */
+  /** The records that have ended without a dead letter since the last offset reset. Unlike the totals, this is stored. */
   discards: array({ count: i64, offset: i64, timeMs: i64 }).tag(1005, 6),
   /** What workers have last reported about up to 250 unfinished records. Empty without Read on the topic. */
-  lastErrors: array({ offset: i64, error: text }).tag(1010, 6)
+  lastErrors: array({ offset: i64, error: text }).tag(1010, 6),
+  /** All brokers know `isRewind` of AlterShareGroupOffsets. */
+  canRewind: bool.tag(1020, 6)
 })
 
 /** What a reader of a time range needs to know about one partition. */

@@ -35,7 +35,7 @@ export const shareFetch = api({
       topicId: uuid,
       partitions: array(i32)
     }),
-    /** moldau's own: asks for `groupRules` and `isIsolated`. */
+    /** moldau's own: asks for `groupRules`, `isIsolated` and `deletedRecords`. */
     wantsRules: bool.tag(1000, 1),
     /** moldau's own: the member wants no records unless the leader orders them by key. */
     requiresOrder: bool.tag(1001, 1)
@@ -64,7 +64,9 @@ export const shareFetch = api({
           deliveryCount: i16
         }),
         /** These records are delivered on their own, because they may have crashed earlier members. */
-        isIsolated: bool.tag(1000, 1)
+        isIsolated: bool.tag(1000, 1),
+        /** The number of unfinished records that were deleted from the log. One member is told of them. */
+        deletedRecords: i64.tag(1001, 1)
       })
     }),
     nodeEndpoints: array({

@@ -85,6 +85,8 @@ export const KNOWS_KAFKAJS = mark('moldau.knows.kafkajs')
 export const CHECKS_STAMPS = mark('moldau.checks.stamps')
 /** The node knows ordered and paused share groups, and the pages of a share state. */
 export const ORDERS_QUEUES = mark('moldau.orders.queues')
+/** The broker can reset the offsets of a share group and keep the state of earlier records. */
+export const REWINDS_QUEUES = mark('moldau.rewinds.queues')
 /** The node knows the entries of replacements.ts. */
 export const REPLACES_TOPICS = mark('moldau.replaces.topics')
 

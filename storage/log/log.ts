@@ -65,6 +65,8 @@ export class Log {
   isLed = true
   /** Called when retention has removed segments, which may have moved the log start offset. */
   onRetention: (() => void) | null = null
+  /** Can delay retention: see `deletableEnd`. */
+  retentionGuard: ((end: Offset, retry: () => void) => Offset) | null = null
   readonly #truncation: Truncation
   #syncedListeners: OffsetListener[] = []
   readonly #writtenListeners: OffsetListener[] = []
@@ -392,9 +394,17 @@ export class Log {
 
   /** Removes the oldest segments by log start offset, size and age, and returns how many were removed. */
   deleteOldSegments(highWatermark: Offset, nowMs: TimestampMs, expiryMs = nowMs): number {
-    const count = deleteOldSegments(this.state, highWatermark, nowMs, expiryMs)
+    const retry = () => this.deleteOldSegments(highWatermark, nowMs, expiryMs)
+    const count = deleteOldSegments(this.state, highWatermark, nowMs, expiryMs, end => this.deletableEnd(end, retry))
     if (count > 0) this.onRetention?.()
     return count
+  }
+
+  /** How far retention may move the log start offset towards `end`. `retry` may be called when more is allowed. Nothing
+   *  is held back on a disk that is short of space. */
+  deletableEnd(end: Offset, retry: () => void): Offset {
+    if (this.retentionGuard === null || end <= this.logStartOffset || this.state.options.diskSpace.wasLow) return end
+    return this.retentionGuard(end, retry)
   }
 
   /** The segment that retention deletes next; null if the log has no records. */

@@ -35,15 +35,22 @@ export function advanceLogStartOffset(log: LogState, to: Offset): void {
 }
 
 /** Removes the oldest segments by log start offset, size and age, and returns how many were removed. The age of a
- *  segment is used only if checkAges has verified that age. Ages are measured at `expiryMs`. */
-export function deleteOldSegments(log: LogState, highWatermark: Offset, nowMs: TimestampMs, expiryMs = nowMs): number {
+ *  segment is used only if checkAges has verified that age. Ages are measured at `expiryMs`. `deletableEnd` can
+ *  lower the new log start offset. */
+export function deleteOldSegments(
+  log: LogState,
+  highWatermark: Offset,
+  nowMs: TimestampMs,
+  expiryMs = nowMs,
+  deletableEnd = (end: Offset): Offset => end
+): number {
   if (log.isOffline || log.truncation.isRunning || log.isUnmade) return 0
   const { segments, logStartOffset, logEndOffset } = log
   log.writer.write()
   const stableOffset = lastStableOffset(log, highWatermark)
   const view = { segments, logStartOffset, logEndOffset, stableOffset, nowMs: expiryMs }
   const due = countDeletable(view, log.config)
-  const count = log.config.tiering ? Math.min(due, countDispensable(log, view)) : due
+  const count = log.config.tiering ? Math.min(due, countDispensable(log, view)) : countAllowed(view, due, deletableEnd)
   // The active segment of a tiered log is closed even if it has to stay, so that a quiet topic reaches the store.
   if (count === segments.count || (due === segments.count && log.config.tiering?.copies)) roll(log, nowMs)
   if (count === 0 || log.isOffline) return 0
@@ -59,6 +66,15 @@ export function deleteOldSegments(log: LogState, highWatermark: Offset, nowMs: T
 function countDeletable(view: RetentionView, config: LogConfig): number {
   const byStart = countWhile(view, (_, end) => end <= view.logStartOffset)
   return Math.max(byStart, countExpired(view, config), countBeyondSize(view, localRetentionBytes(config)))
+}
+
+function countAllowed(view: RetentionView, due: number, deletableEnd: (end: Offset) => Offset): number {
+  if (due === 0) return 0
+  const upto = deletableEnd(view.segments.at(due)?.baseOffset ?? view.logEndOffset)
+  return Math.min(
+    due,
+    countWhile(view, (_, end) => end <= upto)
+  )
 }
 
 /** How many segments of a tiered log are below the log start offset, or in the store. */

@@ -25,6 +25,7 @@ import { FaultyFiles as Recorder } from '../storage/catalog/fixture.ts'
 export interface Record {
   readonly key?: string | null
   readonly value: string | Buffer | null
+  readonly headers?: readonly { key: string; value: Buffer }[]
   readonly timestamp?: number
 }
 
@@ -89,7 +90,8 @@ export class TestBroker {
   async produce(topic: string, records: readonly Record[], draft: Partial<BatchDraft> = {}, acks = -1) {
     const batch = buildBatch({
       ...draft,
-      records: records.map(({ key = null, value, timestamp = this.clock.nowMs() }) => ({
+      records: records.map(({ key = null, value, headers = [], timestamp = this.clock.nowMs() }) => ({
+        headers,
         timestamp,
         key: key === null ? null : Buffer.from(key),
         value: typeof value === 'string' ? Buffer.from(value) : value

@@ -56,7 +56,9 @@ export function alterOffsets(
     )
   return begin<ResponseDraft<Alter>>(group, context, async job => {
     const asked = Array.from(starts, ([topic, offsets]) => ({ topic, offsets }))
-    const failures = await (request.isInitial ? setInitial(group, job, asked) : initialize(group, job, asked, 'reset'))
+    const failures = await (request.isInitial
+      ? setInitial(group, job, asked)
+      : initialize(group, job, asked, 'reset', request.isRewind))
     if (failures instanceof Refusal) return failures
     const responses = checked.map(topic => ({
       ...topic,

@@ -78,7 +78,8 @@ export async function initialize(
   group: ShareGroupState,
   job: Job,
   starts: readonly TopicStart[],
-  cause: 'subscription' | 'reset'
+  cause: 'subscription' | 'reset',
+  isRewind = false
 ): Promise<Failures | Refusal> {
   const { persister } = job
   const deleting = new Set(group.lists.deletingTopics.map(({ topicId }) => topicId))
@@ -122,7 +123,7 @@ export async function initialize(
   })
   if (stateEpoch instanceof Refusal) return stateEpoch
   await callForEach(job, keys, failures, ({ startOffset, ...key }) =>
-    persister.initialize(key, { stateEpoch, startOffset })
+    persister.initialize(key, { stateEpoch, startOffset, isRewind })
   )
   return job.run(({ topics }) => {
     const done = remaining().filter(({ topicId }) => topics.byId.has(topicId))

@@ -82,7 +82,7 @@ async function answer(
   const acknowledged = pending.length === 0 ? [] : await Promise.all(pending)
   const fetched: Fetched = poll === null ? new Map() : await poll.begin(pending.length > 0)
   count(fetched, services)
-  const response = responseOf(listPartitions(acknowledged, fetched, request), member, context, services)
+  const response = responseOf(listPartitions(acknowledged, fetched, request, session), member, context, services)
   return request.wantsRules
     ? { ...response, groupRules: [services.shares.partitions.settingsOf(member.groupId)] }
     : response
@@ -140,12 +140,18 @@ function emptyPartition({ topicId, partitionIndex }: PartitionId, acknowledged: 
     acknowledgeErrorMessage: acknowledged.errorMessage,
     records: [] as Buffer[],
     acquiredRecords: [] as AcquiredRange[],
-    isIsolated: false
+    isIsolated: false,
+    deletedRecords: 0
   }
 }
 
-/** Lists the partitions that have acknowledgements, records or an error. */
-function listPartitions(acknowledged: readonly Acknowledged[], fetched: Fetched, { wantsRules }: Request) {
+/** Lists the partitions that have acknowledgements, records, deletions or an error. */
+function listPartitions(
+  acknowledged: readonly Acknowledged[],
+  fetched: Fetched,
+  { wantsRules }: Request,
+  { targets }: Session
+) {
   const listed = new Map(
     acknowledged.map(each => [partitionKey(each.topicId, each.partitionIndex), emptyPartition(each, each)])
   )
@@ -159,6 +165,13 @@ function listPartitions(acknowledged: readonly Acknowledged[], fetched: Fetched,
       partition.acquiredRecords = result.ranges
       partition.isIsolated = wantsRules && result.isIsolated
     }
+  }
+  if (!wantsRules) return listed.values()
+  for (const target of targets.values()) {
+    if (!target.share?.unreportedDeletions) continue
+    const partition = listed.get(target.key) ?? emptyPartition(target, DONE)
+    listed.set(target.key, { ...partition, deletedRecords: target.share.unreportedDeletions })
+    target.share.unreportedDeletions = 0
   }
   return listed.values()
 }

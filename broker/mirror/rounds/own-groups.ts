@@ -118,7 +118,7 @@ export async function shareGroupOf(
         })
       )
       const begun = await o.groups.ask(ShareGroup, groupId, true, (group, context) =>
-        alterOffsets(group, context, { groupId, topics, isInitial: false })
+        alterOffsets(group, context, { groupId, topics, isInitial: false, isRewind: false })
       )
       if (begun instanceof Refusal) return begun.errorCode
       const { errorCode, responses = [] } = await begun.response

@@ -3,9 +3,11 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { LeaderEpoch, Offset, TimestampMs } from '../../../protocol/types.ts'
 import type { Decision } from '../../runtime/machine.ts'
+import type { StateBatch, StateContent, StateWrite } from '../window/stored-form.ts'
 import { DONE, failure, type Operation, type OperationResult } from './operations.ts'
-import type { SharePartitionKey, StateBatch, StateContent, StateStart, StateWrite } from './persister.ts'
+import type { Initialization, SharePartitionKey } from './persister.ts'
 import { type Change, type ShareState, updated } from './records.ts'
+import { rewound } from './rewind.ts'
 
 export interface Facts {
   readonly nowMs: TimestampMs
@@ -39,7 +41,7 @@ export function decide(key: SharePartitionKey, state: ShareState | null, operati
 function initialize(
   key: SharePartitionKey,
   state: ShareState | null,
-  { stateEpoch, startOffset }: StateStart,
+  { stateEpoch, startOffset, isRewind }: Initialization,
   facts: Facts
 ): Decided {
   if (stateEpoch < 0) return invalid('the state epoch is negative')
@@ -56,7 +58,8 @@ function initialize(
     leaderEpoch: state?.leaderEpoch ?? 0,
     startOffset,
     deliveryCompleteCount: startOffset < 0 ? -1 : 0,
-    stateBatches: []
+    stateBatches: [],
+    ...(isRewind && state && rewound(state, startOffset))
   }
   return { records: [{ key, next }], response: DONE }
 }

@@ -2,11 +2,12 @@
 // coordinator pass to each other.
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import type { LeaderEpoch } from '../../../protocol/types.ts'
-import type { SharePartitionKey, StateResult, StateStart, StateWrite } from './persister.ts'
+import type { StateWrite } from '../window/stored-form.ts'
+import type { Initialization, SharePartitionKey, StateResult } from './persister.ts'
 
 /** `fields` are the per-partition fields of the operation's request. */
 export type Operation =
-  | { readonly kind: 'initialize'; readonly fields: StateStart }
+  | { readonly kind: 'initialize'; readonly fields: Initialization }
   | { readonly kind: 'read'; readonly fields: { readonly leaderEpoch: LeaderEpoch } }
   | { readonly kind: 'write'; readonly fields: StateWrite }
   | { readonly kind: 'delete' | 'summary'; readonly fields?: undefined }

@@ -5,8 +5,9 @@ import type { LeaderEpoch } from '../../../protocol/types.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import { QuietPeriods } from '../../runtime/quiet-periods.ts'
+import type { StateWrite } from '../window/stored-form.ts'
 import { coordinatorKeyOf, failure, type Operation, type OperationResult } from './operations.ts'
-import type { Persister, SharePartitionKey, StateStart, StateWrite } from './persister.ts'
+import type { Initialization, Persister, SharePartitionKey } from './persister.ts'
 
 export interface PersisterOptions {
   readonly clock: Clock
@@ -51,7 +52,7 @@ export class OrderedPersister implements Persister {
     this.#quiet = new QuietPeriods(options.clock)
   }
 
-  initialize(key: SharePartitionKey, fields: StateStart): Promise<OperationResult> {
+  initialize(key: SharePartitionKey, fields: Initialization): Promise<OperationResult> {
     return this.#call(key, { kind: 'initialize', fields })
   }
 

@@ -1,6 +1,6 @@
-// Applies a write to the pages of a share partition. The coordinator does not look into them.
+// Applies a write to the pages of a share partition. The coordinator looks into them only for a rewind.
 import { firstIndexNotBefore } from '../../../protocol/search.ts'
-import type { StatePage, StatePages } from './persister.ts'
+import type { StatePage, StatePages } from '../window/stored-form.ts'
 
 /** Ordered by id. */
 export type StoredPages = Partial<Omit<StatePages, 'pagesBase'>>

@@ -3,9 +3,10 @@
 import { decodeShareRecord, encodeShareRecord, type ShareRecord } from '../../../protocol/cluster/share-log.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
+import type { StateContent, StateWrite } from '../window/stored-form.ts'
 import { combine } from './batches.ts'
 import { pagesAfter } from './pages.ts'
-import type { SharePartitionKey, StateContent, StateWrite } from './persister.ts'
+import type { SharePartitionKey } from './persister.ts'
 
 export interface ShareState extends StateWrite {
   readonly key: SharePartitionKey

@@ -1,7 +1,6 @@
 // Converts the changes of a window into a write to the share coordinator. A small window is stored in Kafka's batches,
 // which every broker can read, and any other in pages.
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
-import type { Discards, StateBatch, StateContent, StateWrite } from '../state/persister.ts'
 import {
   type Changing,
   hasHistory,
@@ -12,6 +11,7 @@ import {
   type StoredStatus,
   storedStatusOf
 } from './status.ts'
+import type { Discards, StateBatch, StateContent, StateWrite } from './stored-form.ts'
 import type { Summary } from './summary.ts'
 import type { Window } from './window.ts'
 

@@ -119,7 +119,7 @@ export class PartitionUploads {
     const ranges = [...withFirstSegments(remote, listed), ...this.#local.from(this.#pendingOffset(remote))]
     const { logStartOffset, lastStableOffset: stableOffset } = partition
     const view = { ranges, logStartOffset, stableOffset, nowMs: expiryMs(this.#o.dataClock) }
-    const start = retainedStart(view, partition.log.config)
+    const start = partition.log.deletableEnd(retainedStart(view, partition.log.config), () => this.#retain(listed))
     if (start > logStartOffset) partition.deleteRecordsBefore(start)
   }
 

@@ -80,7 +80,7 @@ function paused(group: string, { isPaused, partitions }: ConfiguredQueue): Findi
   const forMs = Math.max(0, ...partitions.map(({ stall }) => (stall?.reason === 'paused' ? stall.forMs : 0)))
   const held = partitions.reduce((sum, each) => sum + each.waiting + each.blocked, 0)
   const state = forMs < 1000 ? 'is paused' : `has been paused for at least ${ageText(forMs)}`
-  const advice = `'${commandText(['group', 'resume'], [group])}' continues delivery; retention also deletes jobs during a pause`
+  const advice = `'${commandText(['group', 'resume'], [group])}' continues delivery; retention continues during a pause`
   return [{ level: 'warning', text: `group ${group} ${state}, with ${plural(held, 'job')} held back`, advice }]
 }
 
@@ -136,8 +136,8 @@ function discards(group: string, { partitions }: ConfiguredQueue, nowMs: number)
   return [
     {
       level: 'warning',
-      text: `group ${group} has discarded ${plural(count, 'failed job')} without a dead letter, most recently ${last}`,
-      advice: `'${commandText(['group', 'configure'], [group], ['--dead-letters'])}' keeps later failures; discarded jobs stay in their topic until retention deletes them; this warning ends an hour after the last discard`
+      text: `group ${group} has discarded ${plural(count, 'failed or deleted job')} without a dead letter, most recently ${last}`,
+      advice: `'${commandText(['group', 'configure'], [group], ['--dead-letters'])}' keeps jobs that fail or outlast retention; failed jobs stay in their topic until retention deletes them; this warning ends an hour after the last discard`
     }
   ]
 }

@@ -58,11 +58,12 @@ function onlyCompacted(topic: string): MoldauError {
   return new MoldauError('ERR_REQUEST_FAILED', `topic ${topic} is only compacted; to allow trimming: ${advice}`)
 }
 
-/** Returns the groups that have not read all the records that would go, as far as this user may see them. */
+/** Returns the consumer groups that have not read all the records that would go, as far as this user may see them. */
 export async function unreadBy(remote: Remote, trims: readonly Trim[]): Promise<readonly Unread[]> {
   const byPartition = new Map(trims.map(each => [keyOf(each), each]))
   const groups = await unlessDenied(listedGroups(remote), [])
-  return groups.flatMap(({ group, committed }) => {
+  return groups.flatMap(({ group, type, committed }) => {
+    if (type === 'share') return []
     const records = committed.reduce((sum, position) => {
       const trim = byPartition.get(keyOf(position))
       return trim === undefined ? sum : sum + Math.max(0, trim.to - Math.max(trim.from, position.offset))

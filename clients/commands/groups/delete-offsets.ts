@@ -1,8 +1,10 @@
 // moldau group delete-offsets: makes a group forget a topic that it has stopped reading.
+
 import type { Command } from 'commander'
 import { chosenPositions, deleteOffsets } from '../../admin/group-changes.ts'
 import { parseTopicChoice, type TopicChoice } from '../../admin/partitions/choice.ts'
 import { plural } from '../../admin/quantities.ts'
+import { allJobsIn, discardWarnings } from '../../admin/unfinished-jobs.ts'
 import { knownGroup } from '../../remote/groups.ts'
 import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
 import {
@@ -14,7 +16,7 @@ import {
   withRemote
 } from '../base/connection-flags.ts'
 import { printable, printJson, printLine, printTable } from '../base/print.ts'
-import { parsedList } from '../base/record-flags.ts'
+import { noteWarnings, parsedList } from '../base/record-flags.ts'
 
 export function defineDeleteOffsets(command: Command): void {
   withOutput(withConnection(command))
@@ -34,6 +36,8 @@ async function remove(
     const info = await knownGroup(remote, name)
     const positions = await chosenPositions(remote, info, choices)
     const offsets = `${plural(positions.length, 'offset')} of group ${printable(name)}`
+    if (info.type === 'share')
+      noteWarnings(await discardWarnings(remote, allJobsIn(choices.map(each => each.topic)), [name]))
     await confirm(flags, () => ({ lines: [], question: `Delete ${offsets} from ${clusterText(remote, flags)}?` }))
     await deleteOffsets(remote, info, positions)
     // With these figures, `moldau group seek` can undo the deletion.

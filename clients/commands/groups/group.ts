@@ -1,9 +1,11 @@
 // moldau group: list and delete. The other subcommands have files of their own.
+
 import { type Command, Option } from 'commander'
 import { deleteGroup } from '../../admin/group-changes.ts'
 import { endsOf } from '../../admin/group-positions.ts'
 import { examinedGroups } from '../../admin/group-troubles/verdicts.ts'
 import { kindsOf } from '../../admin/group-troubles/wording.ts'
+import { ALL_JOBS, discardWarnings } from '../../admin/unfinished-jobs.ts'
 import { GROUP_TYPES, type GroupInfo, type GroupType } from '../../remote/group-types.ts'
 import { knownGroup, lagOf } from '../../remote/groups.ts'
 import { keyOf } from '../../remote/topics.ts'
@@ -18,6 +20,7 @@ import {
 } from '../base/connection-flags.ts'
 import { groupLosses } from '../base/losses.ts'
 import { printable, printJson, printLine, printTable } from '../base/print.ts'
+import { noteWarnings } from '../base/record-flags.ts'
 import { defineConfigure } from './configure.ts'
 import { defineDeleteOffsets } from './delete-offsets.ts'
 import { defineDescribe } from './describe.ts'
@@ -80,6 +83,8 @@ async function remove(names: readonly string[], flags: ConnectionFlags & Confirm
     const groups: GroupInfo[] = []
     // All names are checked first, so that an unknown name is reported before anything is deleted.
     for (const name of names) groups.push(await knownGroup(remote, name))
+    const queues = groups.filter(each => each.type === 'share' && each.members.length === 0).map(each => each.group)
+    noteWarnings(await discardWarnings(remote, () => ALL_JOBS, queues))
     await confirm(flags, () => groupLosses(remote, groups, flags))
     for (const info of groups) {
       await deleteGroup(remote, info)

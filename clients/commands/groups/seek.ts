@@ -8,6 +8,7 @@ import type { Place } from '../../ranges.ts'
 import type { GroupInfo } from '../../remote/group-types.ts'
 import { groupInfo, knownGroup } from '../../remote/groups.ts'
 import type { Remote } from '../../remote/remote.ts'
+import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,
@@ -18,7 +19,8 @@ import {
 import { note, printJson, printLine, printTable } from '../base/print.ts'
 import { noteWarnings, PLACES_HELP, parsed, parsedList, parsePlaceOf } from '../base/record-flags.ts'
 
-interface Flags extends ConnectionFlags, OutputFlags {
+interface Flags extends ConnectionFlags, OutputFlags, ConfirmFlags {
+  readonly discard?: boolean
   readonly to?: Place
   readonly by?: Shift
   readonly topic?: readonly TopicChoice[]
@@ -36,6 +38,9 @@ offset.
 A running group continues from the new offsets within seconds; its members need
 no restart. Only moldau can do this. On Apache Kafka, stop the members first.
 The members of a share group must always be stopped first.
+
+A queue that goes back to a time keeps its unfinished jobs from before that
+time. Any other seek counts the unfinished jobs that it discards.
 
 Examples:
   moldau group seek billing --to 2026-12-18T09:00
@@ -55,7 +60,9 @@ export function defineSeek(command: Command): void {
     )
     .option('--create', 'create the group if it does not exist, so that its first members start there')
     .option('--queue', 'with --create: the group is a queue (share group)')
+    .option('--discard', 'for a queue: discard the unfinished jobs before the time')
     .option('--dry-run', 'only show what would change')
+    .addOption(yesOption())
     .addHelpText('after', HELP)
     .action(seek)
 }
@@ -73,6 +80,8 @@ async function seek(name: string, flags: Flags, command: Command): Promise<void>
     const info = await groupToMove(remote, name, flags)
     const moves = await planSeek(remote, info, { ...flags, onWarnings: noteWarnings })
     if (output === 'table') printMoves(moves)
+    if (!dryRun && moves.some(each => each.earlierJobs === 'discarded'))
+      await confirm(flags, () => ({ lines: [], question: 'Discard these jobs?' }))
     if (!dryRun) await applySeek(remote, info, moves)
     if (output === 'json') return printJson({ group: name, isChanged: !dryRun, partitions: moves })
     if (dryRun) return note('nothing was changed')
@@ -98,7 +107,8 @@ async function groupToMove(remote: Remote, name: string, { create, queue, to }: 
 }
 
 function printMoves(moves: readonly Move[]): void {
-  const cells = moves.map(({ topic, partition, from, to }) => {
+  const cells = moves.map(({ topic, partition, from, to, earlierJobs }) => {
+    if (earlierJobs === 'kept' && from !== null && to > from) return [topic, partition, from, to, 'earlier jobs kept']
     const difference = from === null ? null : to - from
     const text = difference === null || difference === 0 ? null : difference < 0 ? 'again' : 'skipped'
     return [topic, partition, from, to, text === null ? null : `${Math.abs(difference ?? 0)} ${text}`]

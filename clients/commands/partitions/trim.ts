@@ -1,7 +1,9 @@
 // moldau topic trim: deletes the records before an offset or a time.
+
 import type { Command } from 'commander'
 import { parseTopicChoice, type TopicChoice } from '../../admin/partitions/choice.ts'
 import { applyTrim, planTrim, type Trim, unreadBy } from '../../admin/partitions/trim.ts'
+import { discardedEndOf, discardWarnings } from '../../admin/unfinished-jobs.ts'
 import type { Place } from '../../ranges.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
@@ -15,7 +17,7 @@ import {
 } from '../base/connection-flags.ts'
 import { note, printable, printJson, printLine, printTable } from '../base/print.ts'
 import { recordsText } from '../base/progress.ts'
-import { PLACES_HELP, parsedList, parsePlaceOf } from '../base/record-flags.ts'
+import { noteWarnings, PLACES_HELP, parsedList, parsePlaceOf } from '../base/record-flags.ts'
 
 interface Flags extends ConnectionFlags, OutputFlags, ConfirmFlags {
   readonly before: Place
@@ -61,6 +63,7 @@ async function trim(choices: readonly TopicChoice[], flags: Flags): Promise<void
       ])
       printTable(['TOPIC', 'PARTITION', 'START', 'NEW START', 'DELETED', 'KEPT'], cells)
     }
+    if (count > 0) noteWarnings(await discardWarnings(remote, discardedEndOf(trims)))
     if (!dryRun && count > 0) {
       const question = `Delete ${recordsText(count)} from ${clusterText(remote, flags)}?`
       await confirm(flags, async () => ({ lines: await unreadLines(remote, trims), question }))

@@ -1,10 +1,14 @@
 // The queue of one run: producers and the workers of a share group. The seed chooses its plan, and when the dead-letter
 // topic and a further partition appear. At the end all jobs but those of a blocked key must be delivered, and after its
 // release the queue must become empty. Then its start offsets are reset, and the last records must be delivered again.
+// A topic with retention is also trimmed, and a queue with a blocked key is rewound before that key's release.
+
+import { HOLD_MS_MAX } from '../../../broker/shares/retention-holds.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterShareGroupOffsets } from '../../../protocol/messages/alter-share-group-offsets.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { pause } from '../../../storage/files/pause.ts'
+import { checkDeletedJobs } from '../checkers/groups/deleted-jobs.ts'
 import { Deliveries, type QueueClocks } from '../checkers/groups/deliveries.ts'
 import type { Job } from '../checkers/groups/job-order.ts'
 import { QueueWatch } from '../checkers/groups/queue-watch.ts'
@@ -21,7 +25,8 @@ import {
   JOBS_TOPIC,
   QUEUE_GROUP,
   readDeadLetters,
-  readJobs
+  readJobs,
+  trimBefore
 } from '../models/queue/jobs.ts'
 import { drawPlan, groupSettingsOf, OBEYS_HEADERS, type QueuePlan, TOPIC_SETTINGS } from '../models/queue/plan.ts'
 import type { WorkerParts } from '../models/queue/share-session.ts'
@@ -58,6 +63,9 @@ export class QueueWorkload {
   readonly #admin: Courier
   readonly #couriers: readonly Pick<WorkerParts, 'courier' | 'fetcher'>[]
   readonly #plan: QueuePlan
+  /** The acknowledged jobs, except those of transactions. */
+  readonly #written: Job[] = []
+  #beganMs = 0
   #round: Round | null = null
   #partitionCount = MAX_PARTITIONS - 1
   #obeysHeaders = true
@@ -83,13 +91,14 @@ export class QueueWorkload {
     const { dice, rest, newCourier, onFailed } = this.#o
     const admin = this.#admin
     const plan = this.#plan
+    this.#beganMs = admin.room.clock.monotonicMs()
     const writer = new JobWriter(admin, dice, plan)
     // Configures the queue before creating its topic, so that every broker that knows the topic also knows the
     // settings.
     await configureQueue(admin, groupSettingsOf(plan))
     await createOwnTopic(admin, JOBS_TOPIC, TOPIC_SETTINGS[plan.cleanup], this.#partitionCount)
     this.#round = this.#startWorkers()
-    if (plan.hasDelays) await writer.blockKey()
+    if (plan.hasDelays) this.#written.push(...(await writer.blockKey()))
     const transactions =
       plan.hasTransactions &&
       writer.writeTransactions(newCourier('queue-transactions'), rest, () => this.#isStopping).catch(onFailed)
@@ -103,7 +112,8 @@ export class QueueWorkload {
         isPaused = !isPaused
         await configureQueue(admin, { [PAUSED]: isPaused })
       }
-      await writer.write(dice.below(this.#partitionCount))
+      this.#written.push(...(await writer.write(dice.below(this.#partitionCount))))
+      if (plan.cleanup === 'retention' && dice.isOneIn(80)) await this.#trim(this.#written.at(-1)!)
       await pause(admin.room.clock, dice.below(500 * rest))
     }
     await transactions
@@ -123,12 +133,38 @@ export class QueueWorkload {
     const round = this.#round as Round
     const jobs = await readJobs(this.#admin, this.#partitionCount, each => this.watch.removalsOf(each).deletedEnd)
     await this.#demandProgress(round.deliveries, () => this.#undelivered(round.deliveries, jobs))
+    const last = await this.#rewound(round, jobs)
     this.#obeysHeaders = false
     await configureQueue(this.#admin, { [OBEYS_HEADERS]: false })
-    await this.#finish(round, jobs)
+    await this.#finish(last, jobs)
+    if (this.#plan.cleanup === 'retention') await this.#checkDeleted(round.deliveries)
     const repeated = jobs.filter(({ partition }) => partition === 0).slice(-REPEATED_RECORDS)
-    await demandSoon(this.#admin.room.clock, 'operations', () => this.#setBack(repeated[0]!.offset))
+    await demandSoon(this.#admin.room.clock, 'operations', () => this.#setBack(0, repeated[0]!.offset))
     await this.#finish(this.#startWorkers(), repeated)
+  }
+
+  async #trim(job: Job): Promise<void> {
+    this.watch.excuse(job.partition, job.offset)
+    await trimBefore(this.#admin, job)
+  }
+
+  /** Stops the workers, and rewinds to the end of the blocked key's partition. That must lose and repeat nothing. */
+  async #rewound(round: Round, jobs: readonly Job[]): Promise<Round> {
+    const blocked = jobs.find(each => each.recordKey === BLOCKED_KEY)
+    if (blocked === undefined) return round
+    const { partition, offset } = jobs.findLast(each => each.partition === blocked.partition)!
+    for (const each of round.workers) each.stop()
+    await round.running
+    await demandSoon(this.#admin.room.clock, 'operations', () => this.#setBack(partition, offset + 1, true))
+    return this.#startWorkers(round.deliveries)
+  }
+
+  async #checkDeleted(deliveries: Deliveries): Promise<void> {
+    if (this.#admin.room.clock.monotonicMs() - this.#beganMs >= HOLD_MS_MAX) {
+      for (let partition = 0; partition < this.#partitionCount; partition++) this.watch.excuse(partition, Infinity)
+    }
+    const letters = await readDeadLetters(this.#admin)
+    checkDeletedJobs(deliveries.unaccepted(this.#written), letters, each => this.watch.removalsOf(each))
   }
 
   async #undelivered(deliveries: Deliveries, jobs: readonly Job[]): Promise<string | null> {
@@ -147,10 +183,10 @@ export class QueueWorkload {
     }
   }
 
-  #startWorkers(): Round {
+  #startWorkers(earlier?: Deliveries): Round {
     const { dice, skewSince, onFailed } = this.#o
     const clocks = { nowMs: () => this.#admin.room.clock.nowMs(), skewSince }
-    const deliveries = new Deliveries(this.#plan, clocks, partition => this.watch.removalsOf(partition))
+    const deliveries = earlier ?? new Deliveries(this.#plan, clocks, partition => this.watch.removalsOf(partition))
     const shared = {
       deliveries,
       watch: this.watch,
@@ -182,12 +218,11 @@ export class QueueWorkload {
     return size === this.#partitionCount ? null : `the workers have ${size} of ${this.#partitionCount} partitions`
   }
 
-  /** Resets the start offset of the first partition. Returns null on success, and otherwise the reason for the
-   *  failure. */
-  async #setBack(startOffset: Offset): Promise<string | null> {
-    const topics = [{ topicName: JOBS_TOPIC, partitions: [{ partitionIndex: 0, startOffset }] }]
+  /** Resets the start offset of a partition. Returns null on success, and otherwise the reason for the failure. */
+  async #setBack(partitionIndex: number, startOffset: Offset, isRewind = false): Promise<string | null> {
+    const topics = [{ topicName: JOBS_TOPIC, partitions: [{ partitionIndex, startOffset }] }]
     const link = new CoordinatorLink(this.#admin, QUEUE_GROUP)
-    const response = await link.ask(alterShareGroupOffsets, 0, { groupId: QUEUE_GROUP, topics })
+    const response = await link.ask(alterShareGroupOffsets, 0, { groupId: QUEUE_GROUP, topics, isRewind })
     const errorCode = response?.errorCode || response?.responses[0]?.partitions[0]?.errorCode
     return errorCode === ErrorCode.NONE ? null : `resetting the queue's offsets failed: ${JSON.stringify(response)}`
   }

@@ -6,22 +6,11 @@ import { sharePieces } from '../../../broker/metrics/shares.ts'
 import { AcknowledgeType } from '../../../broker/shares/window/acknowledge.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
-import { batchesOf } from '../../../protocol/records/batch.ts'
-import { decodeRecords } from '../../../protocol/records/records.ts'
 import { shows } from '../../harness/shows.ts'
 import { eventually } from '../../harness/waiting.ts'
-import type { TestBroker } from '../broker-fixture.ts'
-import { queueOf } from './fixture.ts'
+import { COPYING, ENABLE, lettersOf, NAME, queueOf } from './fixture.ts'
 
 const { ACCEPT, RELEASE, REJECT } = AcknowledgeType
-const NAME = 'errors.deadletterqueue.topic.name'
-const ENABLE = 'errors.deadletterqueue.group.enable'
-const COPYING = { [NAME]: 'dlq.jobs', 'errors.deadletterqueue.copy.record.enable': 'true' }
-
-async function lettersOf(world: TestBroker) {
-  const bytes = (await world.fetch('dlq.jobs', 0)).records as Buffer
-  return [...batchesOf(bytes)].flatMap(at => [...decodeRecords(bytes, at)])
-}
 
 test('records that are rejected or reach the delivery limit are copied to a new dead-letter topic', async t => {
   const { world, worker, view } = await queueOf(
@@ -30,13 +19,20 @@ test('records that are rejected or reach the delivery limit are copied to a new 
     'errors.deadletterqueue.auto.create.topics.enable=true'
   )
   const a = await worker('a')
-  await world.produce('jobs', [{ key: 'k', value: 'rejected' }, { value: 'exhausted' }], { compression: 'lz4' })
+  const headers = ['trace', '__dlq.errors.group'].map(key => ({ key, value: Buffer.from('old') }))
+  await world.produce('jobs', [{ key: 'k', value: 'rejected', headers }, { value: 'exhausted' }], {
+    compression: 'lz4'
+  })
   await a.take()
   await a.acknowledge(0, 0, REJECT)
   t.equal(await a.take(a.acknowledging(1, 1, RELEASE)), '1-1#2')
   t.equal(await a.take(a.acknowledging(1, 1, RELEASE)), '')
   shows(t, await eventually(view, each => each.startOffset === 2), { rejected: 1, exhausted: 1, deadLettered: 2 })
   const letters = await lettersOf(world)
+  t.strictSame(
+    letters[0]?.headers.filter(each => String(each.value) === 'old').map(each => each.key),
+    ['trace']
+  )
   t.strictSame(
     letters.map(({ key, value }) => `${key} ${value}`),
     ['k rejected', 'null exhausted']
@@ -97,8 +93,8 @@ test('a record stays pending while its dead letter cannot be written, and later 
   t.equal(world.lines.filter(each => each.msg === 'dead-letters-not-written').length, 1)
 })
 
-test('an oversized dead letter blocks no others, and waits until it fits or dead letters are disabled', async t => {
-  const { world, worker, view, set } = await queueOf(t, COPYING)
+test('an oversized dead letter is written without the copy of its record', async t => {
+  const { world, worker, view } = await queueOf(t, COPYING)
   await world.create('dlq.jobs', { [ENABLE]: 'true', 'max.message.bytes': '1000' })
   const a = await worker('a')
   await world.produce(
@@ -107,17 +103,10 @@ test('an oversized dead letter blocks no others, and waits until it fits or dead
   )
   await a.take()
   await a.acknowledge(0, 3, REJECT)
-  shows(t, await eventually(view, each => each.deadLettered === 2), {
-    archiving: 2,
-    deadLetterFault: /offset 0 .* raise max.message.bytes/
-  })
-  await world.set(ResourceType.TOPIC, 'dlq.jobs', 'max.message.bytes', '3000')
-  await eventually(view, each => each.startOffset === 1)
-  await set(NAME, null)
-  await eventually(view, each => each.startOffset === 4)
+  shows(t, await eventually(view, each => each.startOffset === 4), { deadLettered: 4, deadLetterFault: '' })
   t.strictSame(
-    (await lettersOf(world)).map(each => each.value?.length),
-    [5000, 5, 2000]
+    (await lettersOf(world)).map(each => each.value?.length ?? each.headers.at(-1)?.key),
+    ['moldau.omitted.bytes', 'moldau.omitted.bytes', 5000, 5]
   )
 })
 

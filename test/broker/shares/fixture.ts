@@ -10,15 +10,26 @@ import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { shareAcknowledge } from '../../../protocol/messages/share-acknowledge.ts'
 import { shareFetch } from '../../../protocol/messages/share-fetch.ts'
+import { batchesOf } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { decodeRecords } from '../../../protocol/records/records.ts'
 import type { RequestDraft } from '../../../protocol/schema.ts'
 import { eventually } from '../../harness/waiting.ts'
-import { worldOf } from '../broker-fixture.ts'
+import { type TestBroker, worldOf } from '../broker-fixture.ts'
 import { textOf } from './model.ts'
 
 export const GROUP = 'billing'
 export const LONG = { maxWaitMs: 3_600_000 }
 type FetchDraft = RequestDraft<typeof shareFetch>
+
+export const NAME = 'errors.deadletterqueue.topic.name'
+export const ENABLE = 'errors.deadletterqueue.group.enable'
+export const COPYING = { [NAME]: 'dlq.jobs', 'errors.deadletterqueue.copy.record.enable': 'true' }
+
+export async function lettersOf(world: TestBroker) {
+  const bytes = (await world.fetch('dlq.jobs', 0)).records as Buffer
+  return [...batchesOf(bytes)].flatMap(at => [...decodeRecords(bytes, at)])
+}
 
 export class RawWorker {
   readonly client: Connection

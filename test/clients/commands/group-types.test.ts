@@ -79,7 +79,9 @@ test('moldau group configure, describe, redrive, seek and delete work on a share
     t.strictSame(await stage.take(1, 'reject'), ['2#1'])
     const finding = await until(async () => (await checkQueues(stage.remote))[0], 'the fault')
     t.match(finding.text, /the dead letters of group orders cannot be written: .*dlq.orders/)
-    t.equal(await output(broker, 'delete orders'), 'deleted orders\n')
+    const deleted = await output(broker, 'delete orders')
+    t.match(deleted, /^deleted orders$/m)
+    t.match(deleted, /this discards up to 5 unfinished jobs of queue orders/)
   })
 })
 
@@ -102,7 +104,7 @@ test('moldau group orders, pauses and resumes a queue, and shows blocked keys an
     await alterSettings(stage.remote, ofTopic('orders'), [{ name: 'cleanup.policy', value: 'compact' }], [])
     shows(t, await checkQueues(stage.remote), [
       { text: /paused.* 2 jobs held back/ },
-      { text: /discarded 1 failed job .* offset 0 of orders:0/ },
+      { text: /discarded 1 failed or deleted job .* offset 0 of orders:0/ },
       { text: /compacted topic orders/ }
     ])
     t.equal(await output(broker, 'resume orders'), 'resumed orders\n')

@@ -77,7 +77,7 @@ test('the queue page shows why jobs wait, and can retry, pause and resume', LONG
     await page.getByRole('row', { name: /in progress .* 2 of 5 .*<i>no route/ }).waitFor()
     await until(() => /retry-job.*orders/.exec(output()) ?? undefined, 'the audit event')
     await page.getByRole('img', { name: /Jobs per second. done: now/ }).waitFor()
-    await page.getByText('has discarded 1 failed job').waitFor()
+    await page.getByText('has discarded 1 failed or deleted job').waitFor()
     await page.getByRole('button', { name: 'Pause', exact: true }).click()
     await page.getByRole('button', { name: 'Pause delivery' }).click()
     const notice = page.getByText(/paused.*, with 1 job held back/)

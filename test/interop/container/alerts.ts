@@ -190,6 +190,14 @@ const SCENES: readonly Scene[] = [
     first: { [LAST_DISCARD]: '0 50 stale' },
     fires: ['MoldauQueueDiscardsJobs']
   },
+  {
+    name: 'deleted jobs of a queue without workers',
+    first: {
+      'moldau_share_start_offset{consumergroup="mail",topic="jobs",partition="0"}': always(3),
+      'kafka_topic_partition_oldest_offset{topic="jobs",partition="0"}': always(4)
+    },
+    fires: ['MoldauQueueLostJobs']
+  },
   { name: 'a queue without free locks', first: { [stall('locks')]: always(301) }, fires: ['MoldauQueueStalled'] },
   { name: 'a queue without memory', first: { [stall('memory')]: always(61) }, fires: ['MoldauQueueStalled'] },
   {

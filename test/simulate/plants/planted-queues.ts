@@ -121,6 +121,16 @@ const BUGS: readonly Plant[] = [
     changes: one(`${WINDOW}/pages.js`, 'Array.from(this.#changed,', 'Array.from([],')
   },
   {
+    name: 'queues: retention does not wait for dead letters',
+    expected: ['dead-letters'],
+    changes: one('broker/shares/retention-holds.js', 'startOffset < 0 || startOffset >= hold.end', 'true')
+  },
+  {
+    name: 'queues: a rewind discards the earlier jobs',
+    expected: ['queue-delivers', 'dead-letters'],
+    changes: one('broker/shares/state/rewind.js', 'startOffset < 0 || startOffset >= to', 'true')
+  },
+  {
     name: 'queues: a paused queue delivers',
     expected: ['queue-delay'],
     changes: one(`${WINDOW}/acquire.js`, 'rules.isPaused ?', 'false ?')

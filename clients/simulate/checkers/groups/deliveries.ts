@@ -24,6 +24,8 @@ export interface Delays {
 export interface Removals {
   deletedEnd: Offset
   compactedEnd: Offset
+  /** Below this offset, a leader has written dead letters because retention was due. */
+  expiredEnd?: Offset
 }
 
 export type Verdict = 'accept' | 'release' | 'reject' | 'renew'
@@ -52,6 +54,7 @@ export interface DeadLetter extends Job {
   readonly count: number
   /** By the broker's clock. */
   readonly writtenMs: number
+  readonly isExpired?: boolean
 }
 
 interface RecordHistory {
@@ -166,6 +169,10 @@ export class Deliveries {
     else if (hadLock) lock.untilMs = sentMs + this.#rules.lockMs
   }
 
+  unaccepted(jobs: readonly Job[]): Job[] {
+    return jobs.filter(({ key }) => !this.#records.get(key)?.possible.accept)
+  }
+
   /** The jobs of the log that are still owed their first delivery. */
   undelivered(jobs: readonly Job[], letters: readonly DeadLetter[]): Job[] {
     return this.#toAccept(jobs, letters).filter(({ key }) => !this.#records.has(key))
@@ -211,8 +218,8 @@ export class Deliveries {
   }
 
   #removedEnd({ partition }: Job): Offset {
-    const { deletedEnd, compactedEnd } = this.#removalsOf(partition)
-    return Math.max(deletedEnd, compactedEnd)
+    const { deletedEnd, compactedEnd, expiredEnd = 0 } = this.#removalsOf(partition)
+    return Math.max(deletedEnd, compactedEnd, expiredEnd)
   }
 
   #checkOrder(lock: Lock): void {
@@ -241,6 +248,8 @@ export class Deliveries {
     const isCopy = value === original || offset < this.#removedEnd(letter)
     demand(isCopy, 'dead-letters', () => `the dead letter of ${key} has ${value}, not ${original}`)
     const record = this.#records.get(key)
+    // After a failed write or an election, an expired job can still run.
+    if (letter.isExpired && offset < this.#removedEnd(letter)) return
     const isAccepted = record?.finished?.verdict === 'accept' && record.finished.hadLock
     demand(!isAccepted, 'dead-letters', () => `${key} has a dead letter although it was accepted`)
     demand(

@@ -4,10 +4,11 @@ import type { Services } from '../../../../broker/handlers/base/services.ts'
 import type { Partition } from '../../../../broker/partitions/partition/partition.ts'
 import type { Window } from '../../../../broker/shares/window/window.ts'
 import type { LeaderEpoch, Offset } from '../../../../protocol/types.ts'
+import type { Deletions } from './deleted-jobs.ts'
 import type { Removals } from './deliveries.ts'
 import type { Job } from './job-order.ts'
 
-interface SeenPartition extends Removals {
+interface SeenPartition extends Required<Removals>, Deletions {
   leaderEpoch: LeaderEpoch
   leaderId: number
   /** The current leader's. */
@@ -31,10 +32,14 @@ export class QueueWatch {
   /** Called after each event on the node. */
   look(nodeId: number, { partitions, shares }: Services): void {
     for (const each of partitions.all()) if (each.topicPartition.topic === this.#topic) this.#seeReplica(nodeId, each)
-    for (const { partition, stored } of shares.partitions.all()) {
+    for (const { partition, stored, deadLetters } of shares.partitions.all()) {
       const seen = this.#seen(partition.topicPartition.partition)
       if (seen.leaderId === nodeId) seen.window = stored.window
-      if (stored.window !== null) this.#seeWindow(stored.window)
+      seen.expiredEnd = Math.max(seen.expiredEnd, deadLetters.withheldEnd)
+      if (stored.window === null) continue
+      seen.firstOffset = Math.min(seen.firstOffset, stored.window.startOffset)
+      seen.reportedEnd = Math.max(seen.reportedEnd, (stored.window.discards?.offset ?? -1) + 1)
+      this.#seeWindow(stored.window)
     }
     if (!shares.partitions.settingsOf(this.#groupId).isPaused) this.#pauses.delete(nodeId)
     else if (!this.#pauses.has(nodeId)) this.#pauses.set(nodeId, Symbol('pause'))
@@ -60,18 +65,36 @@ export class QueueWatch {
     return this.#pauses.get(nodeId)
   }
 
-  removalsOf(partition: number): Removals {
+  removalsOf(partition: number): Removals & Deletions {
     return this.#seen(partition)
   }
 
+  /** Notes that the records below `end` may be deleted without dead letters. */
+  excuse(partition: number, end: Offset): void {
+    const seen = this.#seen(partition)
+    seen.forcedEnd = Math.max(seen.forcedEnd, end)
+  }
+
   #seen(partition: number): SeenPartition {
-    this.#partitions[partition] ??= { leaderEpoch: -1, leaderId: -1, window: null, deletedEnd: 0, compactedEnd: 0 }
+    this.#partitions[partition] ??= {
+      leaderEpoch: -1,
+      leaderId: -1,
+      window: null,
+      deletedEnd: 0,
+      compactedEnd: 0,
+      expiredEnd: 0,
+      forcedEnd: 0,
+      reportedEnd: 0,
+      firstOffset: Infinity
+    }
     return this.#partitions[partition]
   }
 
   #seeReplica(leaderId: number, { topicPartition, isLeader, leaderEpoch, log }: Partition): void {
     const seen = this.#seen(topicPartition.partition)
     if (isLeader && leaderEpoch > seen.leaderEpoch) Object.assign(seen, { leaderEpoch, leaderId, window: null })
+    if (log.logStartOffset > seen.deletedEnd && log.state.options.diskSpace.wasLow)
+      this.excuse(topicPartition.partition, log.logStartOffset)
     seen.deletedEnd = Math.max(seen.deletedEnd, log.logStartOffset)
     if (log.config.compacts) seen.compactedEnd = Math.max(seen.compactedEnd, this.#rewrittenEnd(log))
   }

@@ -1,6 +1,9 @@
 // The topics, settings and records of the queue under test, and the requests for the checks at the end of a run.
+
+import { MESSAGES } from '../../../../broker/shares/dead-letter-records.ts'
 import { ResourceType } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
+import { deleteRecords } from '../../../../protocol/messages/delete-records.ts'
 import { describeShareGroupOffsets } from '../../../../protocol/messages/describe-share-group-offsets.ts'
 import { fetch } from '../../../../protocol/messages/fetch.ts'
 import { incrementalAlterConfigs } from '../../../../protocol/messages/incremental-alter-configs.ts'
@@ -82,6 +85,13 @@ export function createDeadLetterTopic(courier: Courier): Promise<void> {
   return createOwnTopic(courier, DEAD_LETTER_TOPIC, { 'errors.deadletterqueue.group.enable': 'true' })
 }
 
+/** Makes one attempt to delete the records before a job. */
+export async function trimBefore(courier: Courier, { partition, offset }: Job): Promise<void> {
+  const leader = courier.leaderOf(JOBS_TOPIC, partition)
+  const topics = [{ name: JOBS_TOPIC, partitions: [{ partitionIndex: partition, offset }] }]
+  if (leader) await courier.ask(leader.nodeId, deleteRecords, 2, { topics, timeoutMs: 1000 }, RESPONSE_TIMEOUT_MS)
+}
+
 /** Returns null if the coordinator reports that every record is finished. Otherwise returns what is left. */
 export async function backlogOf(courier: Courier, partitionCount: number): Promise<string | null> {
   const topics = [{ topicName: JOBS_TOPIC, partitions: [...Array(partitionCount).keys()] }]
@@ -111,7 +121,8 @@ export async function readDeadLetters(courier: Courier): Promise<DeadLetter[]> {
   return (await readAll(courier, DEAD_LETTER_TOPIC, 0)).map(record => {
     const numberOf = (name: string): number => Number(headerOf(record, `__dlq.errors.${name}`))
     const job = jobOf(numberOf('partition'), { ...record, offset: numberOf('offset') })
-    return { ...job, count: numberOf('delivery.count'), writtenMs: record.timestamp }
+    const isExpired = headerOf(record, '__dlq.errors.message') === MESSAGES.retention
+    return { ...job, isExpired, count: numberOf('delivery.count'), writtenMs: record.timestamp }
   })
 }
 

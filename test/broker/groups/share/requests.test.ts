@@ -2,7 +2,8 @@
 
 import { test } from 'tap'
 import { failure } from '../../../../broker/shares/state/operations.ts'
-import type { Persister, SharePartitionKey, StateStart } from '../../../../broker/shares/state/persister.ts'
+import type { Persister, SharePartitionKey } from '../../../../broker/shares/state/persister.ts'
+import type { StateStart } from '../../../../broker/shares/window/stored-form.ts'
 import { LATEST } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { createPartitions } from '../../../../protocol/messages/create-partitions.ts'

@@ -7,7 +7,7 @@ import { offsetCommit } from '../../../../protocol/messages/offset-commit.ts'
 import { decodeRecords } from '../../../../protocol/records/records.ts'
 import { TestProducer } from '../../../harness/producer.ts'
 import { eventually } from '../../../harness/waiting.ts'
-import { GROUP, LONG, RawWorker } from '../../shares/fixture.ts'
+import { COPYING, ENABLE, GROUP, LONG, lettersOf, RawWorker } from '../../shares/fixture.ts'
 import { TIERED, tieredOf } from './fixture.ts'
 
 const REJECT = 3
@@ -91,4 +91,27 @@ test('the lag in seconds comes from the store, and the metrics do not wait for a
   t.strictSame(await lag(), { lag: 1, lagSeconds: null })
   hold.release()
   t.strictSame(await eventually(lag, each => each.lagSeconds !== null), { lag: 1, lagSeconds: 7 })
+})
+
+test('retention of the store waits for the dead letters of committed jobs', async t => {
+  const on = await tieredQueueOf(t, { ...COPYING, 'share.isolation.level': 'read_committed' })
+  const { world, tiering } = on
+  await world.create('dlq.jobs', { [ENABLE]: 'true' })
+  const producer = new TestProducer(await world.client(), 'writer', 2)
+  await producer.init()
+  for (const value of ['aborted', 'committed']) {
+    await producer.write('jobs', value)
+    await producer.finish(value === 'committed')
+  }
+  await on.offload('jobs')
+  await world.set(ResourceType.TOPIC, 'jobs', 'retention.bytes', '0')
+  await tiering.uploads.round()
+  await on.until(() => {
+    world.clock.advance(100)
+    return on.partitionOf('jobs').logStartOffset === 4
+  })
+  t.strictSame(
+    (await lettersOf(world)).map(each => String(each.value)),
+    ['committed']
+  )
 })

@@ -1,0 +1,93 @@
+// Counts the unfinished jobs that a seek, a trim or a deletion would discard. The counts are upper bounds, because they
+// count offsets.
+import { ErrorCode } from '../../protocol/errors.ts'
+import { ignoreFailure } from '../../protocol/failure.ts'
+import type { Offset, TopicPartition } from '../../protocol/types.ts'
+import { groupNames } from '../remote/groups.ts'
+import type { Remote } from '../remote/remote.ts'
+import { shareOffsets } from '../remote/share-offsets.ts'
+import { END, keyOf, type ListedOffset, listedOffsets } from '../remote/topics.ts'
+import { isProgressGroup } from './dead-letters.ts'
+import { ledPartitions } from './group-positions.ts'
+import { plural } from './quantities.ts'
+
+/** A leader lists the first ranges of each state, and may stop at this number. */
+const LISTED_RANGES = 250
+
+type View = ListedOffset['sharePartitions'][number]
+
+/** The offset before which a command discards the jobs of a partition: 0 for none, or `ALL_JOBS`. */
+export type DiscardedEnd = (partition: TopicPartition) => Offset
+export const ALL_JOBS = Number.POSITIVE_INFINITY
+
+export function allJobsIn(topics: readonly string[]): DiscardedEnd {
+  return ({ topic }) => (topics.includes(topic) ? ALL_JOBS : 0)
+}
+
+export function discardedEndOf(ends: readonly (TopicPartition & { readonly to: Offset })[]): DiscardedEnd {
+  const byKey = new Map(ends.map(each => [keyOf(each), each.to]))
+  return partition => byKey.get(keyOf(partition)) ?? 0
+}
+
+/** By `keyOf`. Only moldau brokers have such views. */
+export async function leaderViews(
+  remote: Remote,
+  group: string,
+  partitions: readonly TopicPartition[]
+): Promise<ReadonlyMap<string, View>> {
+  const views = new Map<string, View>()
+  if (partitions.length === 0) return views
+  const queries = (await ledPartitions(remote, partitions)).map(each => ({ ...each, timestamp: END }))
+  for (const each of await listedOffsets(remote, queries, { shareGroupId: group })) {
+    const [view] = each.sharePartitions
+    if (view?.errorCode === ErrorCode.NONE && view.endOffset >= 0) views.set(keyOf(each), view)
+  }
+  return views
+}
+
+export async function unfinishedJobs(remote: Remote, group: string, endOf: DiscardedEnd): Promise<number> {
+  if (isProgressGroup({ group, type: 'share' })) return 0
+  const positions = (await shareOffsets(remote, group)).filter(each => each.offset >= 0 && each.offset < endOf(each))
+  const views = await leaderViews(remote, group, positions)
+  const counts = positions.map(each => {
+    const view = views.get(keyOf(each))
+    return view ? unfinishedBefore(view, endOf(each)) : Math.min(each.lag ?? ALL_JOBS, endOf(each) - each.offset)
+  })
+  return counts.reduce((sum, each) => sum + each, 0)
+}
+
+function unfinishedBefore(view: View, end: Offset): number {
+  const { startOffset, endOffset, waiting, delayed, acquired, archiving, blocked, ranges } = view
+  let count = blocked
+  for (const [state, total] of Object.entries({ waiting, delayed, acquired, archiving })) {
+    const listed = ranges.filter(each => each.state === state && each.firstOffset < end)
+    const isIncomplete = listed.length >= LISTED_RANGES
+    let before = state === 'waiting' ? Math.max(0, end - endOffset) : 0
+    for (const each of listed) before += Math.max(0, Math.min(each.lastOffset + 1, end) - each.firstOffset)
+    count += isIncomplete ? total : Math.min(before, total)
+  }
+  return Math.max(0, Math.min(count, end - startOffset))
+}
+
+export function jobsText(count: number): string {
+  return count === ALL_JOBS ? 'any unfinished jobs' : `up to ${plural(count, 'unfinished job')}`
+}
+
+export function discardText(group: string, count: number): string {
+  return `this discards ${jobsText(count)} of queue ${group}, without dead letters`
+}
+
+/** One line for each of the queues that loses jobs; by default, all queues are examined. A queue that cannot be examined
+ *  is left out, because the command must also work in a damaged cluster, and without further permissions. */
+export async function discardWarnings(
+  remote: Remote,
+  endOf: DiscardedEnd,
+  queues?: readonly string[]
+): Promise<string[]> {
+  const groups = queues ?? (await groupNames(remote, 'share').catch(ignoreFailure)) ?? []
+  const lines = groups.toSorted().map(async group => {
+    const count = await unfinishedJobs(remote, group, endOf).catch(ignoreFailure)
+    return count ? [discardText(group, count)] : []
+  })
+  return (await Promise.all(lines)).flat()
+}
