@@ -161,11 +161,11 @@ async function lock(o: LogDirectoryOptions, directory: string): Promise<KeyStore
     if (stat !== null && !stat.isDirectory)
       throw new DirectoryRefusal('ERR_STORAGE', directory, 'it is a file, not a directory')
     const state = path.join(directory, o.isWithoutMetadata ? LOCK_DIRECTORY : STATE_DIRECTORY)
-    if (o.files.sizeOf(state) !== null) await syncParentIfUnformatted(o.files, directory)
     if (stat === null) await o.files.mkdir(directory, 'private')
     await o.files.mkdir(state)
     // The store is opened while the directory is still being synced. That is safe, because the store is only a cache.
-    const named = stat === null ? o.files.syncDirectory(path.dirname(directory)) : null
+    const named =
+      stat === null ? o.files.syncDirectory(path.dirname(directory)) : syncParentIfUnformatted(o.files, directory)
     const synced = Promise.all([named, o.files.syncDirectory(directory)])
     const [store, durable] = await Promise.allSettled([o.openKeyStore(state, path.join(directory, LOCK_FILE)), synced])
     if (store.status === 'rejected') throw store.reason
