@@ -84,7 +84,8 @@ class Tool {
 
   async vote(node: QuorumNode, o: VoteDraft = {}) {
     const { epoch = node.epoch, lastOffset = 0, lastOffsetEpoch = 0, preVote = false, voterId = node.id } = o
-    const partition = { partitionIndex: 0, replicaEpoch: epoch, replicaId: 2, lastOffset, lastOffsetEpoch, preVote }
+    const replicaId = node.id === 2 ? 1 : 2
+    const partition = { partitionIndex: 0, replicaEpoch: epoch, replicaId, lastOffset, lastOffsetEpoch, preVote }
     const topics = [{ topicName: o.topicName ?? METADATA_TOPIC, partitions: [partition] }]
     const link = await this.to(node)
     const response = await this.world.until(link.send(vote, 2, { clusterId: o.clusterId ?? null, voterId, topics }))
@@ -300,7 +301,7 @@ test("invalid Vote, BeginQuorumEpoch and EndQuorumEpoch requests get Kafka's err
     'no pre-vote while the leader is alive'
   )
   const link = await tool.to(follower)
-  const topics = (leaderEpoch: number, leaderId = 2) => [
+  const topics = (leaderEpoch: number, leaderId = leader.id) => [
     { topicName: METADATA_TOPIC, partitions: [{ partitionIndex: 0, leaderId, leaderEpoch }] }
   ]
   const begin = async (clusterId: string | null, leaderEpoch: number) => {

@@ -218,9 +218,9 @@ test('broker and group settings limit record locks, lock renewals, retry pauses 
   await set('moldau.share.retry.backoff.max.ms', '1000')
   await a.acknowledge(0, 99, RELEASE)
   world.clock.advance(1000)
-  t.equal(await a.take({ shareAcquireMode: 1 }), '0-99#2')
-  await a.acknowledge(0, 99, RELEASE)
-  shows(t, await view(), { exhausted: 100, startOffset: 100 })
+  t.equal(await a.take({ shareAcquireMode: 1 }), '0-0#2', 'a last attempt is delivered alone')
+  await a.acknowledge(0, 0, RELEASE)
+  shows(t, await view(), { exhausted: 1, startOffset: 1 })
 })
 
 test('the leader logs a warning if the start offset of a share group is above the log end offset', async t => {
