@@ -113,11 +113,12 @@ test('an oversized dead letter is written without the copy of its record', async
 test('records that a group gives up are logged once a minute, and all are counted', async t => {
   const { world, worker, view, add, admin, shares } = await queueOf(t, { 'share.delivery.count.limit': '2' })
   const a = await worker('a')
-  await add(3)
-  await a.take()
-  t.equal(await a.take(a.acknowledging(0, 2, RELEASE)), '0-2#2')
-  await a.acknowledge(0, 1, RELEASE)
-  await a.acknowledge(2, 2, RELEASE)
+  for (const offset of [0, 1, 2]) {
+    await add(1)
+    await a.take()
+    t.equal(await a.take(a.acknowledging(offset, offset, RELEASE)), `${offset}-${offset}#2`)
+    await a.acknowledge(offset, offset, RELEASE)
+  }
   await add(5)
   const topics = [{ name: 'jobs', partitions: [{ partitionIndex: 0, offset: 7 }] }]
   await admin.send(deleteRecords, 2, { topics, timeoutMs: 10_000 })
@@ -125,7 +126,7 @@ test('records that a group gives up are logged once a minute, and all are counte
   const logged = (event: string, ...fields: string[]) =>
     world.lines.filter(each => each.msg === event).map(line => fields.map(name => Reflect.get(line, name)))
   t.strictSame(logged('share-records-archived', 'groupId', 'topic', 'offsets', 'deadLetterTopic'), [
-    ['billing', 'jobs', ['0-1'], null]
+    ['billing', 'jobs', ['0-0'], null]
   ])
   t.strictSame(logged('share-records-deleted', 'records', 'logStartOffset'), [[4, 7]])
   t.strictSame([...sharePieces({ shares })].join('').match(/^moldau_share_archived.*/gm), [
