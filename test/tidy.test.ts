@@ -133,7 +133,17 @@ const ORDERS: Record<string, readonly string[]> = {
     'http',
     'start.ts'
   ],
-  'clients/console/api': ['records', 'moves', 'cluster', 'schemas', 'routes', 'callers.ts', 'json-size.ts', 'app.ts'],
+  'clients/console/api': [
+    'records',
+    'moves',
+    'cluster',
+    'schemas',
+    'jobs',
+    'routes',
+    'callers.ts',
+    'json-size.ts',
+    'app.ts'
+  ],
   'clients/console/page': [
     'text',
     'state',

@@ -40,6 +40,8 @@ export interface RedriveOptions {
   /** Only the dead letters with these ids. */
   readonly ids?: readonly string[] | undefined
   readonly examplesMax?: number | undefined
+  /** Called for each selected dead letter, also in a dry run. */
+  readonly onLetter?: (id: string, recovered: Recovered) => Promise<void>
   /** Ends the redrive after its current step. */
   readonly signal?: AbortSignal
 }
@@ -253,6 +255,7 @@ class Redrive {
     if (this.#info.type !== 'share' && this.#o.from === undefined && !this.#o.dryRun) await this.#refuseCopies(letters)
     for await (const recovered of recover(this.#remote, letters, this.#groupPartitions)) {
       this.#count(letterPartition, recovered)
+      await this.#o.onLetter?.(idOf(letterPartition, recovered.letter.record.offset), recovered)
       if (recovered.content === null) continue
       const { topic, partition } = recovered.letter
       const { key, value, headers } = recovered.content

@@ -5,6 +5,14 @@ import { count, Finding, nullable, Setting, SettingChanges, timestamp } from './
 /** One redrive request handles at most this many dead letters, so that it finishes before HTTP timeouts. */
 export const REDRIVE_MAX = 10_000
 
+const DeadLetters = Type.Object(
+  {
+    topic: nullable(Type.String()),
+    pending: nullable(count('Dead letters that have not been redriven yet'))
+  },
+  { description: 'For a share group, null without DescribeConfigs on it' }
+)
+
 const Queue = Type.Object(
   {
     partitions: Type.Array(
@@ -68,15 +76,7 @@ const Queue = Type.Object(
     isOrdered: Type.Boolean(),
     compactedTopics: Type.Array(Type.String(), { description: 'Only for an ordered queue' }),
     findings: Type.Array(Finding),
-    deadLetters: nullable(
-      Type.Object(
-        {
-          topic: nullable(Type.String()),
-          pending: nullable(count('Dead letters that have not been sent back yet'))
-        },
-        { description: 'Null without DescribeConfigs on the group' }
-      )
-    )
+    deadLetters: nullable(DeadLetters)
   },
   { description: 'Only for share groups' }
 )
@@ -127,6 +127,7 @@ export const Group = Type.Object({
   protocol: Type.String(),
   withoutLeader,
   queue: nullable(Queue),
+  deadLetters: nullable(DeadLetters),
   troubles: Type.Array(Trouble),
   settings: nullable(
     Type.Array(Setting, { description: 'The settings for this group type. Null without DescribeConfigs on the group' })
@@ -204,6 +205,11 @@ export const GroupChange = Type.Object(
 export const RedriveRequest = Type.Object(
   {
     max: Type.Optional(Type.Integer({ minimum: 1, maximum: REDRIVE_MAX })),
+    ids: Type.Optional(
+      Type.Array(Type.String(), { minItems: 1, maxItems: REDRIVE_MAX, description: 'Only these dead letters' })
+    ),
+    filters: Type.Optional(Type.Array(Type.String(), { description: 'Only the dead letters that match all of these' })),
+    from: Type.Optional(Type.String({ description: 'The dead-letter topic. By default, that of the group' })),
     dryRun: Type.Optional(Type.Boolean())
   },
   { additionalProperties: false }
@@ -213,7 +219,7 @@ export const RedriveResult = Type.Object({
   isChanged: Type.Boolean(),
   deadLetterTopic: Type.String(),
   sent: count('Records that were sent back, or would be in a dry run'),
-  fromCopies: count('Records that were sent without headers, because the original was deleted'),
+  fromCopies: count('Records that were sent from the copy in their dead letter, because the original was deleted'),
   unavailable: count('Dead letters whose record cannot be sent back'),
   remaining: count('Records in the dead-letter topic that are left for the next request'),
   examples: Type.Array(

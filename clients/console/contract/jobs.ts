@@ -1,4 +1,4 @@
-// What the routes for the single jobs of a group accept and return.
+// What the routes for the single jobs and dead letters of a group accept and return.
 import { type Static, Type } from 'typebox'
 import { Bytes, count, nullable, timestamp } from './contract.ts'
 
@@ -12,6 +12,8 @@ export const JOB_STATES = [
   'scheduled'
 ] as const
 
+const CONTENT = { key: nullable(Bytes), value: nullable(Bytes) }
+
 const Job = Type.Object({
   topic: Type.String(),
   partition: count(),
@@ -24,16 +26,29 @@ const Job = Type.Object({
   inProgressMs: nullable(count()),
   blocks: count('Later jobs of its key that wait for it. Known for up to 20 keys of each partition'),
   record: nullable(
-    Type.Object(
-      { key: nullable(Bytes), value: nullable(Bytes) },
-      { description: 'Null without Read on the topic, or if the record could not be read in time' }
-    )
+    Type.Object(CONTENT, { description: 'Null without Read on the topic, or if the record could not be read in time' })
   )
 })
 
 export const JobList = Type.Object({
   jobs: Type.Array(Job),
   hasMore: Type.Boolean({ description: 'True if jobs were left out because of `limit`' })
+})
+
+const DeadLetter = Type.Object({
+  id: Type.String({ description: 'PARTITION@OFFSET in the dead-letter topic' }),
+  topic: Type.String({ description: 'With partition and offset: the original record' }),
+  partition: count(),
+  offset: count(),
+  failedMs: timestamp('When the dead letter was written'),
+  attempts: count(),
+  reason: Type.String(),
+  record: nullable(Type.Object(CONTENT, { description: 'Null if the record cannot be redriven' }))
+})
+
+export const DeadLetterList = Type.Object({
+  deadLetters: Type.Array(DeadLetter),
+  hasMore: Type.Boolean({ description: 'True if the search has ended at `limit`, or has run out of time' })
 })
 
 export const JobPlace = Type.Object(
@@ -51,5 +66,7 @@ export const RetryResult = Type.Object({
 
 export type Job = Static<typeof Job>
 export type JobList = Static<typeof JobList>
+export type DeadLetter = Static<typeof DeadLetter>
+export type DeadLetterList = Static<typeof DeadLetterList>
 export type JobPlace = Static<typeof JobPlace>
 export type RetryResult = Static<typeof RetryResult>

@@ -117,4 +117,11 @@ test('a broker with security', LONG_IN_CHROMIUM, async t => {
     await page.getByLabel('Generated password').waitFor()
   })
   await visit(t, page, SECURED_VIEWS)
+
+  await page.goto(`${address}/#/security/quotas`)
+  await page.getByRole('button', { name: /^Change/ }).click()
+  await page.getByRole('dialog').getByRole('textbox').nth(1).fill('1MB')
+  const sent = page.waitForRequest(each => each.method() === 'PATCH')
+  await page.keyboard.press('Enter')
+  t.strictSame((await sent).postDataJSON().limits, { consumer_byte_rate: '1MB' }, 'only the changed limit is sent')
 })

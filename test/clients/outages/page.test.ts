@@ -65,6 +65,11 @@ test('a group is not shown as healthy while it cannot read, or while nobody know
     const ofGroup = await openPage(t, `${from(1).console}/#/groups/billing`)
     ofGroup.setDefaultTimeout(60_000)
     await ofGroup.getByText('cannot read 1 partition').waitFor()
+    const overview = await openPage(t, from(1).console)
+    const cause = overview.locator('.notice', { hasText: 'Broker 3 is down' })
+    await cause.getByRole('link', { name: 'Topic single' }).waitFor({ timeout: 60_000 })
+    t.equal(await overview.locator('.findings .notice').count(), 1, 'one stopped broker is one finding')
+    await overview.close()
     t.match(await (await fetch(`${from(1).console}/api/topics/single/records/export`)).text(), /"withoutLeader":\[\d\]/)
 
     // Without a controller the member could not leave, and would keep trying after the test.

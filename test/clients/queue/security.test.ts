@@ -79,7 +79,14 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
   for await (const job of open({})) {
     await until(async () => (await view(bob)).queue?.blockedKeys.find(each => each.key === '"secret"'), 'the key')
     shows(t, (await view(eve)).queue?.blockedKeys, [{ key: null, backlog: 1 }], 'keys need Read')
-    await job.accept()
+    await job.release('secret error', { delayMs: 60_000 })
     break
   }
+  const jobs = 'GET /api/groups/billing/jobs?state=backing+off'
+  const [failed] = JSON.parse((await ask(bob, jobs)).text).jobs
+  shows(t, failed, { lastError: 'secret error' })
+  shows(t, JSON.parse((await ask(eve, jobs)).text).jobs, [{ lastError: null, record: null }], 'errors need Read')
+  const place = { topic: 'orders', partition: 0, offset: failed.offset }
+  shows(t, await ask(eve, 'POST /api/groups/billing/retry', place), { status: 403 })
+  shows(t, await ask(bob, 'POST /api/groups/billing/retry', place), { text: '{"isChanged":true}' })
 })

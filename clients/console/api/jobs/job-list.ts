@@ -1,13 +1,13 @@
 // Chooses the jobs to show from the ranges of offsets that the leaders of a queue report. Pure.
 import type { LeaderView } from '../../../admin/queue-status.ts'
-import { JOB_STATES, type Job, type JobList } from '../../contract/jobs.ts'
+import type { Job, JobList } from '../../contract/jobs.ts'
 
 type Reported = LeaderView['ranges'][number]
 type Range = Partial<Reported> & Pick<Reported, 'firstOffset' | 'lastOffset' | 'state' | 'deliveryCount'>
 
 /** Returns up to `limit` jobs of each state, without their records. */
-export function chosenJobs(views: readonly LeaderView[], limit: number, only?: Job['state']): JobList {
-  const lists = (only === undefined ? JOB_STATES : [only]).map(state =>
+export function chosenJobs(views: readonly LeaderView[], limit: number, states: readonly Job['state'][]): JobList {
+  const lists = states.map(state =>
     views
       .flatMap(view => jobsIn(view, state, limit + 1).map((job, rank) => ({ job, rank })))
       // The rank lets the partitions take turns.
@@ -24,7 +24,12 @@ function byUrgency(a: Job, b: Job): number {
 /** The first `limit` jobs in a state, and those that block their keys. */
 function jobsIn(view: LeaderView, state: Job['state'], limit: number): Job[] {
   if (view.startOffset < 0) return []
-  const unexamined = { firstOffset: view.endOffset, lastOffset: view.highWatermark - 1, state: 'waiting', deliveryCount: 0 }
+  const unexamined = {
+    firstOffset: view.endOffset,
+    lastOffset: view.highWatermark - 1,
+    state: 'waiting',
+    deliveryCount: 0
+  }
   const jobs = new Map<number, Job>()
   for (const range of [...view.ranges, unexamined].filter(each => stateOf(each) === state)) {
     for (let offset = range.firstOffset; offset <= range.lastOffset && jobs.size < limit; offset++) {

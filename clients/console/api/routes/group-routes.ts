@@ -30,6 +30,7 @@ import type { ClusterAccess } from '../cluster/cluster.ts'
 import { describedSettings } from '../cluster/described-settings.ts'
 import { lagHistory } from '../cluster/history.ts'
 import { nullIfFailed } from '../cluster/one-broker.ts'
+import { filterOf } from '../records/filters.ts'
 import { Done, type Route, route } from './route.ts'
 
 const Named = Type.Object({ group: Type.String() })
@@ -145,14 +146,16 @@ export const groupRoutes: readonly Route[] = [
   route({
     method: 'POST',
     url: '/api/groups/:group/redrive',
-    summary: 'Send the dead letters of a share group back to their topics',
+    summary: 'Send the dead letters of a group back to their topics',
     needs:
       'Describe on group {group} and DescribeConfigs on it, Read on group {group}.redrive and on the dead-letter topic, and Read and Write on the original topics',
     params: Named,
     body: RedriveRequest,
     response: RedriveResult,
-    handle: async ({ params, body }, cluster) =>
-      await redrive(await cluster.remote(), params.group, { max: REDRIVE_MAX, ...body })
+    handle: async ({ params, body: { filters, ...options } }, cluster) => {
+      const search = { filter: filterOf(filters), decoder: cluster.schemas.decoder }
+      return await redrive(await cluster.remote(), params.group, { max: REDRIVE_MAX, ...options, search })
+    }
   })
 ]
 
@@ -185,6 +188,7 @@ async function groupView(name: string, cluster: ClusterAccess): Promise<Group> {
     withoutLeader: lags.groups.find(each => each.group === name)?.withoutLeader ?? 0,
     type: info.type,
     queue: info.queue,
+    deadLetters: info.deadLetters,
     troubles: [...info.troubles],
     settings: settings ? describedSettings('group', settings).filter(each => appliesTo(info.type, each.name)) : null,
     members: info.members.map(({ clientHost, partitions: assigned, ...member }) => {

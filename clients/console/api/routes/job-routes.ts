@@ -1,11 +1,14 @@
-// The routes for the single jobs of a group.
+// The routes for the single jobs and dead letters of a group.
 import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { leaderViews } from '../../../admin/queue-status.ts'
+import { ofGroup, settingsOf } from '../../../remote/configs.ts'
+import { unlessDenied } from '../../../remote/denied.ts'
 import { knownGroup } from '../../../remote/groups.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import { shareOffsets } from '../../../remote/share-offsets.ts'
-import { JOB_STATES, JobList, JobPlace, RetryResult } from '../../contract/jobs.ts'
+import { DeadLetterList, JOB_STATES, JobList, JobPlace, RetryResult } from '../../contract/jobs.ts'
+import { listedDeadLetters } from '../jobs/dead-letter-list.ts'
 import { chosenJobs } from '../jobs/job-list.ts'
 import { withRecords } from '../jobs/job-records.ts'
 import { retryJob } from '../jobs/retry-job.ts'
@@ -30,8 +33,17 @@ export const jobRoutes: readonly Route[] = [
       const remote = await cluster.remote()
       await checkHasJobs(remote, group)
       const views = await leaderViews(remote, group, await shareOffsets(remote, group), true)
-      const { jobs, hasMore } = chosenJobs(views, limit, state)
-      return { jobs: await withRecords(cluster, jobs), hasMore }
+      // A job that its leader reports as waiting may turn out to be scheduled.
+      const states = JOB_STATES.filter(
+        each => each === (state ?? each) || (state === 'scheduled' && each === 'waiting')
+      )
+      const chosen = chosenJobs(views, limit, states)
+      const jobs = await withRecords(cluster, chosen.jobs, await hasSchedules(remote, group))
+      const listed = (state ? [state] : JOB_STATES).map(each => jobs.filter(job => job.state === each))
+      return {
+        jobs: listed.flatMap(each => each.slice(0, limit)),
+        hasMore: chosen.hasMore || listed.some(each => each.length > limit)
+      }
     }
   }),
   route({
@@ -47,10 +59,31 @@ export const jobRoutes: readonly Route[] = [
       await checkHasJobs(remote, group)
       return await retryJob(remote, group, body)
     }
+  }),
+  route({
+    method: 'GET',
+    url: '/api/groups/:group/dead-letters',
+    summary: 'The first dead letters of a group that have not been redriven, with their reasons',
+    needs:
+      'Describe on group {group} and on group {group}.redrive, DescribeConfigs on a share group, and Read on the dead-letter topic and the original topics',
+    params: Named,
+    query: Type.Object({
+      filter: Type.Optional(Type.Array(Type.String())),
+      limit: Type.Optional(Type.Integer({ minimum: 1, maximum: 100 }))
+    }),
+    response: DeadLetterList,
+    handle: ({ params, query: { limit = LISTED, filter } }, cluster) =>
+      listedDeadLetters(cluster, params.group, limit, filter)
   })
 ]
 
 async function checkHasJobs(remote: Remote, group: string): Promise<void> {
   const { type } = await knownGroup(remote, group)
   if (type !== 'share') throw new MoldauError('ERR_USAGE', `${group} is a ${type} group; only share groups have jobs`)
+}
+
+/** A caller who may not read the setting is shown the schedules that the producers have asked for. */
+async function hasSchedules(remote: Remote, group: string): Promise<boolean> {
+  const [settings] = await unlessDenied(settingsOf(remote, [ofGroup(group)], ['moldau.share.not.before.enable']), [])
+  return settings?.[0]?.value?.trim().toLowerCase() !== 'false'
 }

@@ -30,8 +30,9 @@ export function Chart(props: ChartProps) {
     const element = place.current
     if (element === null) return
     const draw = (): void => {
+      const latest = plot.current?.data ?? data
       plot.current?.destroy()
-      plot.current = new uPlot(optionsFor(props, element.clientWidth), data, element)
+      plot.current = new uPlot(optionsFor(props, element.clientWidth), latest, element)
     }
     draw()
     const scheme = matchMedia('(prefers-color-scheme: dark)')
@@ -96,7 +97,11 @@ function optionsFor({ lines, format, steps }: ChartProps, width: number): uPlot.
     height: HEIGHT,
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false } },
-    scales: { y: { range: (_, _low, high) => [0, Math.max(high * 1.1, 1)] } },
+    scales: {
+      // Around a single point, uPlot would show several years.
+      x: { range: (_, first, last) => [first === last ? first - 10 : first, last] },
+      y: { range: (_, _low, high) => [0, Math.max(high * 1.1, 1)] }
+    },
     axes: [
       { ...axis, size: 28, space: 56, values: (_, splits) => splits.map(each => clock(each, splits)) },
       { ...axis, size: 72, values: (_, splits) => splits.map(format), ...(steps && { incrs: STEPS[steps] }) }

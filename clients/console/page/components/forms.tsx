@@ -61,7 +61,7 @@ export function useFields<Name extends string>(current: Readonly<Record<Name, st
   return {
     changes: Object.fromEntries(changed) as Partial<Record<Name, string>>,
     isChanged: changed.length > 0,
-    field: (name: Name) => ({
+    field: (name: Name): Pick<InputProps, 'value' | 'set'> => ({
       value: values[name],
       set: (value: string): void => setValues(before => ({ ...before, [name]: value }))
     })

@@ -13,23 +13,31 @@ import { type May, useRights } from '../state/rights.ts'
 import { goTo, linkTo } from '../state/router.ts'
 import { capital, count, duration, short, shortIds, time } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
+import { DeadLetterTable } from './dead-letters.tsx'
 import { State, Trend, typeText } from './groups.tsx'
 import { Jobs } from './jobs.tsx'
-import { JobsPerSecond, QueueFacts, QueuePartitions } from './queue.tsx'
-import { PauseDialog, RedriveDialog, RetriesDialog } from './queue-dialogs.tsx'
+import { DeadLetterFact, JobsPerSecond, QueueFacts, QueuePartitions } from './queue.tsx'
+import { PauseDialog, RetriesDialog } from './queue-dialogs.tsx'
+import { RedriveDialog, type Selection } from './redrive.tsx'
 import { SeekDialog } from './seek.tsx'
 
 const REFRESH_MS = 3000
 /** The rights on further topics of a group are not asked for, to keep the URL short. */
 const TOPICS_ASKED = 20
 
-type Action = 'seek' | 'delete' | 'retries' | 'redrive' | 'pause'
+type Action = 'seek' | 'delete' | 'retries' | 'pause' | { readonly redrive: Selection }
+
+interface PartProps {
+  readonly data: Group
+  readonly may: May
+  readonly open: (action: Action) => void
+}
 
 export function GroupPage({ group, bootstrap }: { group: string; bootstrap: string }) {
   const { data, error, reload } = useData<Group>(pathOf('group', group), REFRESH_MS)
   const [dialog, setDialog] = useState<Action | null>(null)
   const outage = useContext(OutageContext)
-  const deadLetterTopic = data?.queue?.deadLetters?.topic
+  const deadLetterTopic = data?.deadLetters?.topic
   const may = useRights([...topicsOf(data), ...(deadLetterTopic ? [deadLetterTopic] : [])], [group, `${group}.redrive`])
   const close = (): void => {
     setDialog(null)
@@ -43,7 +51,7 @@ export function GroupPage({ group, bootstrap }: { group: string; bootstrap: stri
       <Title text={group}>{data !== null && <Actions data={data} may={may} open={setDialog} />}</Title>
       {error !== null && <Problem text={error} />}
       <OutageContext.Provider value={error === null ? outage : 'total'}>
-        {data === null ? error === null && <Loading /> : <Details data={data} may={may} />}
+        {data === null ? error === null && <Loading /> : <Details data={data} may={may} open={setDialog} />}
       </OutageContext.Provider>
       {data !== null && data.type !== 'classic' && (
         <section>
@@ -58,7 +66,9 @@ export function GroupPage({ group, bootstrap }: { group: string; bootstrap: stri
         </section>
       )}
       {data !== null && dialog === 'retries' && <RetriesDialog data={data} bootstrap={bootstrap} onClose={close} />}
-      {data !== null && dialog === 'redrive' && <RedriveDialog data={data} bootstrap={bootstrap} onClose={close} />}
+      {data !== null && dialog !== null && typeof dialog === 'object' && (
+        <RedriveDialog data={data} selection={dialog.redrive} bootstrap={bootstrap} onClose={close} />
+      )}
       {data !== null && dialog === 'pause' && <PauseDialog data={data} bootstrap={bootstrap} onClose={close} />}
       {dialog === 'seek' && (
         <SeekDialog group={group} isQueue={data?.type === 'share'} bootstrap={bootstrap} onClose={close} />
@@ -72,21 +82,21 @@ function topicsOf(data: Group | null): readonly string[] {
   return [...new Set(data?.partitions.map(each => each.topic))].slice(0, TOPICS_ASKED)
 }
 
-function Actions({ data, may, open }: { data: Group; may: May; open: (action: Action) => void }) {
+function mayRedrive(data: Group, may: May): boolean {
+  const topic = data.deadLetters?.topic
+  if (!topic || !may.topic(topic, 'READ') || !may.group(`${data.group}.redrive`, 'READ')) return false
+  const topics = topicsOf(data)
+  if (topics.length === 0) return may.someTopic('WRITE')
+  return topics.some(each => may.topic(each, 'READ') && may.topic(each, 'WRITE'))
+}
+
+function Actions({ data, may, open }: PartProps) {
   const { group, queue, members } = data
   const topics = topicsOf(data)
-  const deadLetterTopic = queue?.deadLetters?.topic
-  const mayRedrive =
-    deadLetterTopic &&
-    may.topic(deadLetterTopic, 'READ') &&
-    may.group(`${group}.redrive`, 'READ') &&
-    (topics.length === 0
-      ? may.someTopic('WRITE')
-      : topics.some(each => may.topic(each, 'READ') && may.topic(each, 'WRITE')))
   const mayRead = topics.length === 0 ? may.someTopic('READ') : topics.some(each => may.topic(each, 'READ'))
   return (
     <>
-      {mayRedrive && <button onClick={() => open('redrive')}>Redrive dead letters</button>}
+      {mayRedrive(data, may) && <button onClick={() => open({ redrive: {} })}>Redrive dead letters</button>}
       {queue && may.group(group, 'ALTER_CONFIGS') && (
         <button onClick={() => open('pause')}>{queue.isPaused ? 'Resume' : 'Pause'}</button>
       )}
@@ -101,8 +111,10 @@ function Actions({ data, may, open }: { data: Group; may: May; open: (action: Ac
   )
 }
 
-function Details({ data, may }: { data: Group; may: May }) {
-  const { queue } = data
+function Details({ data, may, open }: PartProps) {
+  const { group, queue, deadLetters } = data
+  const pending = (deadLetters?.topic && may.topic(deadLetters.topic, 'READ') && deadLetters.pending) || 0
+  const redrive = mayRedrive(data, may) ? (selection: Selection) => open({ redrive: selection }) : null
   const progress = { ...data, isPaused: queue?.isPaused === true }
   return (
     <>
@@ -134,9 +146,11 @@ function Details({ data, may }: { data: Group; may: May }) {
             <State group={progress} /> <small>{data.protocol && `assignor: ${data.protocol}`}</small>
           </dd>
         </div>
+        {queue === null && deadLetters?.topic && <DeadLetterFact deadLetters={deadLetters} />}
       </dl>
       <Charts data={data} />
       {queue !== null && <Jobs data={data} may={may} />}
+      {pending > 0 && <DeadLetterTable group={group} pending={pending} redrive={redrive} />}
       <section>
         <h2>Partitions</h2>
         {queue === null ? <Partitions data={data} /> : <QueuePartitions queue={queue} />}

@@ -11,7 +11,7 @@ import { capital, duration, NONE, plural, time } from '../text/format.ts'
 import { ErrorText, placeText, RECORD_COLUMNS } from './job-cells.tsx'
 
 const REFRESH_MS = 3000
-const OF_EACH_STATE = 10
+const OF_EACH_STATE = 5
 const OF_ONE_STATE = 100
 
 const STATE_CLASSES: Readonly<Record<Job['state'], string>> = {
@@ -74,7 +74,7 @@ export function Jobs({ data: group, may }: { data: Group; may: May }) {
         <p class="muted">
           {state === ''
             ? `Up to ${limit} jobs of each state are shown. Select a state to see more.`
-            : `The first ${limit} jobs are shown.`}
+            : `The first ${limit} jobs were examined.`}
         </p>
       )}
     </section>

@@ -1,12 +1,10 @@
-// The dialogs of a queue: configure what happens to failed records, pause or resume, and send dead letters back.
+// The dialogs of a queue: configure what happens to failed jobs, and pause or resume.
 
-import { useEffect, useState } from 'preact/hooks'
-import type { Group, GroupChange, RedriveResult } from '../../contract/groups.ts'
+import { useState } from 'preact/hooks'
+import type { Group, GroupChange } from '../../contract/groups.ts'
 import { pathOf } from '../../contract/paths.ts'
-import { ActionDialog, Choice, ListStatus, TextField, useFields } from '../components/forms.tsx'
-import { type Column, Table, useAction } from '../components/ui.tsx'
+import { ActionDialog, Choice, TextField, useFields } from '../components/forms.tsx'
 import { request } from '../state/api.ts'
-import { count, plural } from '../text/format.ts'
 import { commandLine, flag } from '../text/terminal.ts'
 
 interface Props {
@@ -15,19 +13,11 @@ interface Props {
   readonly onClose: () => void
 }
 
-type Example = RedriveResult['examples'][number]
-
 const DELIVERIES = 'share.delivery.count.limit'
 const BACKOFF = 'moldau.share.retry.backoff.ms'
 const PAUSED = 'moldau.share.paused'
 const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
 const FAILED_RECORDS = { keep: 'Keep them as dead letters', skip: 'Discard them' }
-
-const COLUMNS: readonly Column<Example>[] = [
-  { name: 'Record', cell: each => `${each.topic}:${each.partition} at ${count(each.offset)}` },
-  { name: 'Reason', cell: each => each.reason },
-  { name: 'Value', isMinor: true, cell: each => (each.value === null ? 'unavailable' : <code>{each.value}</code>) }
-]
 
 /** An unset backoff is empty, because it differs from 0: it leaves the backoff to the workers. */
 function retriesOf({ settings }: Group) {
@@ -118,43 +108,5 @@ export function PauseDialog({ data: { group, queue }, bootstrap, onClose }: Prop
           : 'The workers finish the jobs that they hold, and receive no more. Producers and retention continue.'}
       </p>
     </ActionDialog>
-  )
-}
-
-export function RedriveDialog({ data: { group }, bootstrap, onClose }: Props) {
-  const [result, setResult] = useState<RedriveResult | null>(null)
-  const preview = useAction()
-  const send = async (body: object): Promise<void> => {
-    setResult(await request('POST', pathOf('group', group, '/redrive'), body))
-  }
-  useEffect(() => void preview.run(() => send({ dryRun: true })), [group])
-  // The limit keeps the redrive from sending more records than the preview has announced.
-  const max = result === null ? 0 : result.sent + result.unavailable
-  const isDone = result?.isChanged === true
-  return (
-    <ActionDialog
-      title={`Send the dead letters of ${group} back`}
-      verb={isDone ? 'Close' : `Send ${plural(result?.sent ?? 0, 'record')} back`}
-      isIncomplete={!isDone && max === 0}
-      command={commandLine(bootstrap, ['group', 'redrive', group])}
-      action={async () => (isDone ? onClose() : await send({ max }))}
-      onClose={onClose}
-    >
-      <ListStatus data={result} error={preview.error} />
-      {result !== null && <Result result={result} />}
-    </ActionDialog>
-  )
-}
-
-function Result({ result: { isChanged, sent, notes, examples } }: { result: RedriveResult }) {
-  const summary = isChanged ? `Sent ${plural(sent, 'record')} back.` : 'Nothing has changed yet.'
-  const keyOf = (each: Example): string => `${each.topic} ${each.partition} ${each.offset}`
-  return (
-    <>
-      <p class={isChanged ? 'notice ok' : 'notice'} role="status">
-        {[summary, ...notes].join(' ')}
-      </p>
-      {examples.length > 0 && <Table label="The first dead letters" columns={COLUMNS} rows={examples} keyOf={keyOf} />}
-    </>
   )
 }

@@ -64,14 +64,20 @@ export function QueueFacts({ queue: { partitions, deadLetters, isOrdered } }: { 
             <dd>{count(discarded)}</dd>
           </div>
         )}
-        <div>
-          <dt>Dead letters</dt>
-          <dd>
-            <DeadLetters deadLetters={deadLetters} />
-          </dd>
-        </div>
+        <DeadLetterFact deadLetters={deadLetters} />
       </dl>
     </>
+  )
+}
+
+export function DeadLetterFact({ deadLetters }: Pick<Queue, 'deadLetters'>) {
+  return (
+    <div>
+      <dt>Dead letters</dt>
+      <dd>
+        <DeadLetters deadLetters={deadLetters} />
+      </dd>
+    </div>
   )
 }
 

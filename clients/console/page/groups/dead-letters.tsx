@@ -1,0 +1,87 @@
+// The dead letters of a group of any type that wait for a redrive.
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { DeadLetter, DeadLetterList } from '../../contract/jobs.ts'
+import { pathOf } from '../../contract/paths.ts'
+import { ListStatus } from '../components/forms.tsx'
+import { type Column, Empty, inputOf, Table } from '../components/ui.tsx'
+import { ReadAsText } from '../records/filter-notices.tsx'
+import { queryText, useData } from '../state/api.ts'
+import { filtersOf } from '../text/conditions.ts'
+import { NONE, time } from '../text/format.ts'
+import { ErrorText, RECORD_COLUMNS } from './job-cells.tsx'
+import type { Selection } from './redrive.tsx'
+
+const REFRESH_MS = 30_000
+const SHOWN = 25
+
+const COLUMNS: readonly Column<DeadLetter>[] = [
+  ...RECORD_COLUMNS,
+  { name: 'Failed', cell: each => time(each.failedMs) },
+  { name: 'Attempts', isNumber: true, cell: each => each.attempts || NONE },
+  { name: 'Reason', cell: each => <ErrorText text={each.reason} /> }
+]
+
+interface Props {
+  readonly group: string
+  readonly pending: number
+  /** Null if the user may not redrive. */
+  readonly redrive: ((selection: Selection) => void) | null
+}
+
+export function DeadLetterTable({ group, pending, redrive }: Props) {
+  const [typed, setTyped] = useState('')
+  const [filter, setFilter] = useState('')
+  const filters = filtersOf(filter)
+  const path = pathOf('group', group, `/dead-letters${queryText({ filter: filters, limit: SHOWN })}`)
+  const { data, error, reload } = useData<DeadLetterList>(path, REFRESH_MS)
+  const known = useRef(pending)
+  useEffect(() => {
+    // Further dead letters do not change a full list, and must not restart a long search.
+    if (pending < known.current || (pending > known.current && known.current < SHOWN)) reload()
+    known.current = pending
+  }, [pending])
+  const search = (event: Event): void => {
+    event.preventDefault()
+    setFilter(typed.trim())
+  }
+  const button = ({ id, record }: DeadLetter) =>
+    redrive &&
+    record && (
+      <button class="small" onClick={() => redrive({ ids: [id] })}>
+        Redrive
+      </button>
+    )
+  const rows = data?.deadLetters ?? []
+  return (
+    <section class="jobs">
+      <h2>Dead letters</h2>
+      <form class="filter" role="search" aria-label="Dead letters" onSubmit={search}>
+        <input
+          type="search"
+          aria-label="Filter the dead letters"
+          placeholder="Text, or key=customer-1"
+          value={typed}
+          onInput={inputOf(setTyped)}
+        />
+        <button>Search</button>
+        {redrive && filter !== '' && rows.length > 0 && (
+          <button type="button" onClick={() => redrive({ filters })}>
+            Redrive all matches
+          </button>
+        )}
+      </form>
+      <ReadAsText search={filter} />
+      <ListStatus data={data} error={error} />
+      {data !== null && rows.length === 0 && <Empty title="No dead letter was found." />}
+      {rows.length > 0 && (
+        <Table
+          label="Dead letters"
+          columns={[...COLUMNS, { name: '', cell: button }]}
+          rows={rows}
+          keyOf={each => each.id}
+        />
+      )}
+      {data?.hasMore && <p class="muted">Only the first dead letters were examined.</p>}
+    </section>
+  )
+}

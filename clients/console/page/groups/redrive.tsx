@@ -1,0 +1,81 @@
+// The dialog that sends dead letters back to their topics, after a preview.
+import { useEffect, useState } from 'preact/hooks'
+import type { Group, RedriveResult } from '../../contract/groups.ts'
+import { pathOf } from '../../contract/paths.ts'
+import { ActionDialog, ListStatus } from '../components/forms.tsx'
+import { type Column, Table, useAction } from '../components/ui.tsx'
+import { request } from '../state/api.ts'
+import { plural } from '../text/format.ts'
+import { commandLine } from '../text/terminal.ts'
+import { placeText } from './job-cells.tsx'
+
+/** Empty for all dead letters. */
+export interface Selection {
+  readonly ids?: readonly string[]
+  readonly filters?: readonly string[]
+}
+
+interface Props {
+  readonly data: Group
+  readonly selection: Selection
+  readonly bootstrap: string
+  readonly onClose: () => void
+}
+
+type Example = RedriveResult['examples'][number]
+
+const COLUMNS: readonly Column<Example>[] = [
+  { name: 'Record', cell: placeText },
+  { name: 'Reason', cell: each => each.reason },
+  { name: 'Value', isMinor: true, cell: each => (each.value === null ? 'unavailable' : <code>{each.value}</code>) }
+]
+
+export function RedriveDialog({ data: { group, type, deadLetters }, selection, bootstrap, onClose }: Props) {
+  // No setting names the topic of a consumer group, so the user confirms the one of the preview.
+  const [from] = useState(type === 'share' ? undefined : (deadLetters?.topic ?? undefined))
+  const [result, setResult] = useState<RedriveResult | null>(null)
+  const preview = useAction()
+  const send = async (body: object): Promise<void> => {
+    setResult(await request('POST', pathOf('group', group, '/redrive'), { ...selection, from, ...body }))
+  }
+  useEffect(() => void preview.run(() => send({ dryRun: true })), [group])
+  // The limit keeps the redrive from sending more records than the preview has announced.
+  const max = result === null ? 0 : result.sent + result.unavailable
+  const isDone = result?.isChanged === true
+  return (
+    <ActionDialog
+      title={`Redrive dead letters of ${group}`}
+      verb={isDone ? 'Close' : `Redrive ${plural(result?.sent ?? 0, 'record')}`}
+      isIncomplete={!isDone && max === 0}
+      command={commandLine(bootstrap, ['group', 'redrive', group], {
+        '--id': selection.ids,
+        '--filter': selection.filters,
+        '--from': from
+      })}
+      action={async () => (isDone ? onClose() : await send({ max }))}
+      onClose={onClose}
+    >
+      <ListStatus data={result} error={preview.error} />
+      {from !== undefined && !isDone && (result?.fromCopies ?? 0) > 0 && (
+        <p class="notice warning">
+          Some records exist only in {from}. Continue only if this is the group's dead-letter topic.
+        </p>
+      )}
+      {result !== null && <Result result={result} />}
+    </ActionDialog>
+  )
+}
+
+function Result({ result: { isChanged, sent, notes, examples } }: { result: RedriveResult }) {
+  const summary = isChanged ? `Sent ${plural(sent, 'record')} back.` : 'Nothing has changed yet.'
+  return (
+    <>
+      <p class={isChanged ? 'notice ok' : 'notice'} role="status">
+        {[summary, ...notes].join(' ')}
+      </p>
+      {examples.length > 0 && (
+        <Table label="The first dead letters" columns={COLUMNS} rows={examples} keyOf={placeText} />
+      )}
+    </>
+  )
+}
