@@ -5,6 +5,7 @@ import { test } from 'tap'
 import { Metrics } from '../../broker/metrics/metrics.ts'
 import { LoopTurns } from '../../broker/runtime/loop-turns.ts'
 import { ResourceType } from '../../protocol/constants.ts'
+import { alterShareGroupOffsets } from '../../protocol/messages/alter-share-group-offsets.ts'
 import { deleteRecords } from '../../protocol/messages/delete-records.ts'
 import { incrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
 import { commit } from '../broker/http/commit.ts'
@@ -47,6 +48,10 @@ test('the dashboard and the alert rules use only metrics that exist', async t =>
     timeoutMs: 10_000
   })
   await commit(world, 'excused', 'orders', 0)
+  await (await world.client()).send(alterShareGroupOffsets, 0, {
+    groupId: 'mail',
+    topics: [{ topicName: 'orders', partitions: [{ partitionIndex: 0, startOffset: 0 }] }]
+  })
   const configs = [{ name: 'moldau.alerts.enable', value: 'false', configOperation: 0 }]
   await (await world.client()).send(incrementalAlterConfigs, 1, {
     resources: [{ resourceType: ResourceType.GROUP, resourceName: 'excused', configs }]
