@@ -151,3 +151,10 @@ test('a batch is cut with every codec, and a corrupt one is neither cut nor scan
     t.throws(() => keysIn([whole], 0, null), { code: 'ERR_CORRUPT_BATCH' })
   }
 })
+
+test('without order, the first delivery of a small part of a batch is cut too', async t => {
+  const { one, put } = await orderedQueueOf(t, { [ORDER]: 'none' })
+  await put(Array(500).fill(null))
+  const { records } = (await one.fetch({ ...LONG, shareAcquireMode: 1, maxRecords: 2 })).responses[0]!.partitions[0]!
+  t.equal([...decodeRecords(records!, 0)].length, 2)
+})

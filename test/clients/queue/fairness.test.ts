@@ -1,7 +1,9 @@
 // Jobs that succeed are not repeated or misplaced because of other jobs or of the worker.
 import { type Test, test } from 'tap'
+import { type Clock, systemClock } from '../../../broker/runtime/clock.ts'
 import { addPartitions } from '../../../clients/admin/topics.ts'
 import type { RunningBroker } from '../../../clients/index.ts'
+import { Worker } from '../../../clients/queue/worker.ts'
 import { startBroker } from '../../harness/brokers.ts'
 import { until } from '../../harness/waiting.ts'
 import { numbers, QUEUE_SETTINGS, Stage } from './stage.ts'
@@ -51,4 +53,18 @@ test('add() follows added partitions', t =>
     await t.resolves(
       until(() => add().then(async () => (await broker.records('orders')).some(each => each.partition > 0)))
     )
+  }))
+
+test('a shutdown waits as long as a job may take', t =>
+  withJobs(t, 1, async stage => {
+    const timeouts: number[] = []
+    const after: Clock['after'] = (ms, action) => {
+      timeouts.push(ms)
+      return systemClock.after(ms, action)
+    }
+    const worker = new Worker(['orders'], stage.options({ jobTimeoutMs: 123_000 }), { ...systemClock, after })
+    const { value: job } = await worker.jobs().next()
+    timeouts.length = 0
+    await Promise.all([worker.stop(), job?.accept()])
+    t.ok(timeouts.includes(123_000), String(timeouts))
   }))
