@@ -53,7 +53,7 @@ async function ofConsumers(
   const findings: Finding[] = []
   for (const group of named.filter(each => existing.includes(each)).sort())
     if (!(await isExcused(remote, group)))
-      findings.push(...(await unlessDenied(piledUp(remote, group, topics, 'classic'), [])))
+      findings.push(...aboutGroup(group, await unlessDenied(piledUp(remote, group, topics, 'classic'), [])))
   return findings
 }
 

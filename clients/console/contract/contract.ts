@@ -186,7 +186,12 @@ export const Topic = Type.Object({
   ),
   settings: nullable(Type.Array(Setting, { description: 'Null without DescribeConfigs on the topic' })),
   groups: Type.Array(
-    Type.Object({ group: Type.String(), lag: count('Records of this topic'), behindMs: nullable(count()) })
+    Type.Object({
+      group: Type.String(),
+      lag: count('Records of this topic'),
+      behindMs: nullable(count()),
+      isQueue: Type.Optional(Type.Boolean())
+    })
   )
 })
 

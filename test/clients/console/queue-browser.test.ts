@@ -94,6 +94,9 @@ test('the queue page shows why jobs wait, and can retry, pause and resume', LONG
     await page.getByRole('button', { name: 'Resume', exact: true }).click()
     await page.getByRole('button', { name: 'Resume delivery' }).click()
     await notice.waitFor({ state: 'detached' })
+    await page.goto(`${address}/#/topics/orders`)
+    await page.getByRole('button', { name: 'Delete' }).click()
+    await page.getByText('This discards up to 3 unfinished jobs of queue orders').waitFor()
   })
 })
 

@@ -31,7 +31,7 @@ export const jobRoutes: readonly Route[] = [
     response: JobList,
     handle: async ({ params: { group }, query: { state, limit = LISTED } }, cluster) => {
       const remote = await cluster.remote()
-      await checkHasJobs(remote, group)
+      if ((await knownGroup(remote, group)).type !== 'share') return { jobs: [], hasMore: false }
       const views = await leaderViews(remote, group, await shareOffsets(remote, group), true)
       // A job that its leader reports as waiting may turn out to be scheduled.
       const states = JOB_STATES.filter(
@@ -56,7 +56,9 @@ export const jobRoutes: readonly Route[] = [
     response: RetryResult,
     handle: async ({ params: { group }, body }, cluster) => {
       const remote = await cluster.remote()
-      await checkHasJobs(remote, group)
+      const { type } = await knownGroup(remote, group)
+      if (type !== 'share')
+        throw new MoldauError('ERR_USAGE', `${group} is a ${type} group; only share groups have jobs`)
       return await retryJob(remote, group, body)
     }
   }),
@@ -76,11 +78,6 @@ export const jobRoutes: readonly Route[] = [
       listedDeadLetters(cluster, params.group, limit, filter)
   })
 ]
-
-async function checkHasJobs(remote: Remote, group: string): Promise<void> {
-  const { type } = await knownGroup(remote, group)
-  if (type !== 'share') throw new MoldauError('ERR_USAGE', `${group} is a ${type} group; only share groups have jobs`)
-}
 
 /** A caller who may not read the setting is shown the schedules that the producers have asked for. */
 async function hasSchedules(remote: Remote, group: string): Promise<boolean> {

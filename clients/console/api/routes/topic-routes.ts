@@ -1,6 +1,7 @@
 // The routes under /api/topics: list the topics, describe one with its partitions and settings, and make changes.
 import { Type } from 'typebox'
 import { plainValue } from '../../../../broker/config/units.ts'
+import { isProgressGroup } from '../../../admin/dead-letters.ts'
 import { statusesOf } from '../../../admin/checks/observations.ts'
 import { tiersIn } from '../../../admin/partitions/tiers.ts'
 import { splitChanges } from '../../../admin/settings.ts'
@@ -209,9 +210,10 @@ async function topicView(name: string, cluster: ClusterAccess): Promise<Topic> {
     oldest,
     deletion: settings && segments && deletionOf(retentionOf(settings), segments, Date.now()),
     settings: settings && describedSettings('topic', settings),
-    groups: lags.groups.flatMap(({ group, topics }) => {
+    groups: lags.groups.flatMap(({ group, type, topics }) => {
       const here = topics.get(name)
-      return here === undefined ? [] : [{ group, ...here }]
+      const isQueue = type === 'share' && !isProgressGroup({ group, type })
+      return here === undefined ? [] : [{ group, ...here, ...(isQueue && { isQueue }) }]
     })
   }
 }

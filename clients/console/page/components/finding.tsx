@@ -54,3 +54,14 @@ function Advice({ text }: { text: string }) {
     </span>
   )
 }
+
+/** For a dialog that deletes a queue or its topic. The lag counts offsets, so it is an upper bound. */
+export function DiscardedJobs({ group, lag }: { group: string; lag: number | null }) {
+  if (lag === 0) return null
+  const jobs = lag === null ? 'any unfinished jobs' : `up to ${plural(lag, 'unfinished job')}`
+  return (
+    <FindingNotice
+      finding={{ level: 'warning', text: `this discards ${jobs} of queue ${group}, without dead letters` }}
+    />
+  )
+}

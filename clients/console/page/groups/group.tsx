@@ -4,7 +4,7 @@ import { useContext, useState } from 'preact/hooks'
 import type { Group } from '../../contract/groups.ts'
 import { pathOf } from '../../contract/paths.ts'
 import { Chart } from '../components/chart.tsx'
-import { FindingNotice } from '../components/finding.tsx'
+import { DiscardedJobs, FindingNotice } from '../components/finding.tsx'
 import { Settings } from '../components/settings.tsx'
 import { type Column, Dialog, Empty, Loading, Problem, Table, Terminal, Title, useAction } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
@@ -73,7 +73,7 @@ export function GroupPage({ group, bootstrap }: { group: string; bootstrap: stri
       {dialog === 'seek' && (
         <SeekDialog group={group} isQueue={data?.type === 'share'} bootstrap={bootstrap} onClose={close} />
       )}
-      {dialog === 'delete' && <Delete group={group} bootstrap={bootstrap} onClose={close} />}
+      {data !== null && dialog === 'delete' && <Delete data={data} bootstrap={bootstrap} onClose={close} />}
     </>
   )
 }
@@ -303,7 +303,8 @@ function Rebalances({ history }: Pick<Group, 'history'>) {
   )
 }
 
-function Delete({ group, bootstrap, onClose }: { group: string; bootstrap: string; onClose: () => void }) {
+function Delete({ data, bootstrap, onClose }: { data: Group; bootstrap: string; onClose: () => void }) {
+  const { group, queue, lag } = data
   const { isBusy, error, run } = useAction()
   const submit = (event: Event): void => {
     event.preventDefault()
@@ -319,6 +320,7 @@ function Delete({ group, bootstrap, onClose }: { group: string; bootstrap: strin
           This deletes the group with its committed offsets. Consumers that start again with this group id have no
           committed offsets. No record is deleted.
         </p>
+        {queue !== null && !group.endsWith('.redrive') && <DiscardedJobs group={group} lag={lag} />}
         {error !== null && <Problem text={error} />}
         <Terminal command={commandLine(bootstrap, ['group', 'delete', group])} />
         <footer>

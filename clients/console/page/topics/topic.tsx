@@ -2,6 +2,7 @@
 
 import { useState } from 'preact/hooks'
 import type { Topic } from '../../contract/contract.ts'
+import { DiscardedJobs } from '../components/finding.tsx'
 import { Settings } from '../components/settings.tsx'
 import { type Column, Dialog, Empty, Loading, Problem, Table, Terminal, Title, useAction } from '../components/ui.tsx'
 import { Messages } from '../records/messages.tsx'
@@ -89,7 +90,7 @@ export function TopicPage({ topic, place, bootstrap }: TopicProps) {
       )}
       {dialog === 'produce' && <Produce {...common} partitions={data?.partitions.length ?? 1} />}
       {dialog === 'replay' && <ReplayDialog {...common} />}
-      {dialog === 'delete' && <Delete {...common} />}
+      {dialog === 'delete' && <Delete {...common} groups={data?.groups ?? []} />}
     </>
   )
 }
@@ -188,7 +189,17 @@ function Groups({ data: { groups } }: { data: Topic }) {
   return <Table label="Groups" columns={GROUP_COLUMNS} rows={groups} keyOf={(each: GroupOfTopic) => each.group} />
 }
 
-function Delete({ topic, bootstrap, onClose }: { topic: string; bootstrap: string; onClose: () => void }) {
+function Delete({
+  topic,
+  groups,
+  bootstrap,
+  onClose
+}: {
+  topic: string
+  groups: Topic['groups']
+  bootstrap: string
+  onClose: () => void
+}) {
   const [typed, setTyped] = useState('')
   const { isBusy, error, run } = useAction()
   const submit = (event: Event): void => {
@@ -205,6 +216,7 @@ function Delete({ topic, bootstrap, onClose }: { topic: string; bootstrap: strin
           This deletes the topic with all its records. It can be undone only while the list of topics shows it as
           recently deleted.
         </p>
+        {groups.map(each => each.isQueue && <DiscardedJobs group={each.group} lag={each.lag} />)}
         <label class="field">
           <span>Type the name of the topic to confirm</span>
           <input
