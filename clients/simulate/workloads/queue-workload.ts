@@ -13,6 +13,7 @@ import { Deliveries, type QueueClocks } from '../checkers/groups/deliveries.ts'
 import type { Job } from '../checkers/groups/job-order.ts'
 import { QueueWatch } from '../checkers/groups/queue-watch.ts'
 import { demandSoon } from '../checkers/groups/settled.ts'
+import type { Tiers } from '../checkers/tiers/tiers.ts'
 import type { CommitListeners } from '../faults/at-commit.ts'
 import { CoordinatorLink } from '../models/coordinator-link.ts'
 import { addPartitions, createOwnTopic } from '../models/delivery.ts'
@@ -41,6 +42,7 @@ const PAUSED = 'moldau.share.paused'
 
 export interface QueueWorkloadOptions extends Pick<QueueClocks, 'skewSince'> {
   readonly dice: Dice
+  readonly tiers: Tiers | null
   /** The pauses of the producer are multiplied by this number. */
   readonly rest: number
   readonly newCourier: (name: string) => Courier
@@ -145,6 +147,7 @@ export class QueueWorkload {
 
   async #trim(job: Job): Promise<void> {
     this.watch.excuse(job.partition, job.offset)
+    this.#o.tiers?.trimming(JOBS_TOPIC, job.partition, job.offset)
     await trimBefore(this.#admin, job)
   }
 

@@ -321,6 +321,7 @@ export class Workload {
     const hasJumped = (ms: number): boolean => this.#world.nodes.some(node => node.hadWrongClockSince(ms - EPOCH_MS))
     const queue = new QueueWorkload({
       dice: this.#dice.of('queue'),
+      tiers: this.#tiers,
       rest: this.#rest,
       newCourier: name => this.#courier(name),
       skewSince: ms => (hasJumped(ms) ? Number.POSITIVE_INFINITY : 2 * SKEW_MS),

@@ -35,6 +35,13 @@ export class Tiers {
     return tiered
   }
 
+  /** Called before DeleteRecords is sent for a partition that has records. */
+  trimming(topic: string, partition: number, offset: number): void {
+    for (const each of this.#all.values()) {
+      if (each.name === `${topic}-${partition}`) each.deletedBelow = Math.max(each.deletedBelow, offset)
+    }
+  }
+
   /** Called after an event on that node. */
   look(node: SimNode): void {
     const { services, id, disk } = node
