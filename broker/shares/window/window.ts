@@ -75,8 +75,10 @@ export class Window {
   /** Changes offsets that are all in one range. The status null finishes them. */
   set(first: Offset, last: Offset, status: Status | null): void {
     this.#ranges.set(first, last, status)
-    if (status === null) this.lastErrors.remove(first, last)
-    if (status === null) this.order?.finished(first, last)
+    if (status === null) {
+      this.lastErrors.remove(first, last)
+      this.order?.finished(first, last)
+    }
   }
 
   /** Gives each range of the wanted chunks the status that `next` returns. The status null finishes the range. */

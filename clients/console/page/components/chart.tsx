@@ -99,7 +99,7 @@ function optionsFor({ lines, format, steps }: ChartProps, width: number): uPlot.
     cursor: { y: false, drag: { x: false, y: false } },
     scales: {
       // Around a single point, uPlot would show several years.
-      x: { range: (_, first, last) => [first === last ? first - 10 : first, last] },
+      x: { range: ({ data }, first, last) => (data[0].length === 1 ? [first - 10, first] : [first, last]) },
       y: { range: (_, _low, high) => [0, Math.max(high * 1.1, 1)] }
     },
     axes: [
