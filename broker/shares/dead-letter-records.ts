@@ -98,8 +98,11 @@ export function batchOfLetters(
     batch = buildBatch({ records })
   }
   // Compress the batch if it is too large: the original record may have fit into its own topic only because the record
-  // was compressed.
-  if (batch.length > maxBytes) batch = buildBatch({ records, compression: 'gzip' })
+  // was compressed. Retention can copy a whole backlog, whose added headers are nearly identical.
+  if (batch.length > maxBytes || letters[0]!.status.cause === 'retention') {
+    const compressed = buildBatch({ records, compression: 'gzip' })
+    if (compressed.length < batch.length) batch = compressed
+  }
   if (batch.length <= maxBytes) return { batch, count: records.length, omittedBytes: 0 }
   const { offset, status } = letters[0]!
   const bare = recordOf({ offset, status }, source, nowMs)

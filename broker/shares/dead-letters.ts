@@ -21,6 +21,7 @@ const FIRST_PAUSE_MS = 1000
 const PAUSE_MS_MAX = 30_000
 
 export interface DeadLetterOptions {
+  readonly onLoss: (window: Window, records: number, lastOffset: Offset) => void
   readonly parts: ShareParts
   readonly groupId: string
   readonly partition: Partition
@@ -35,6 +36,8 @@ export class DeadLetters {
   failures = 0
   /** Retention waits to delete the records below this offset, so the unfinished ones become dead letters. */
   expiredEnd: () => Offset = () => 0
+  /** Gets the size of each batch of such dead letters. */
+  onExpired: (bytes: number) => void = () => {}
   /** Records below this offset must not be delivered, because their dead letters are being written. */
   withheldEnd: Offset = 0
   readonly #o: DeadLetterOptions
@@ -121,10 +124,17 @@ export class DeadLetters {
     const scanned = { ...keys, end: Math.min(keys.end, this.expiredEnd()) }
     const finishBefore = finisherOf(window, scanned)
     this.withheldEnd = scanned.end
-    const failure = await this.#write(destination, expiredLetters(window, scanned), written => {
-      window.totals.deadLettered += written.length
-      finishBefore(written.at(-1)!.offset + 1)
-    })
+    const failure = await this.#write(
+      destination,
+      expiredLetters(window, scanned),
+      (written, { batch, omittedBytes }) => {
+        window.totals.deadLettered += written.length
+        this.onExpired(batch.length)
+        // Without its copy, nothing remains of the job.
+        if (omittedBytes > 0) this.#o.onLoss(window, 1, written[0]!.offset)
+        finishBefore(written.at(-1)!.offset + 1)
+      }
+    )
     if (failure === null) finishBefore(scanned.end)
     return failure
   }
@@ -132,7 +142,7 @@ export class DeadLetters {
   async #write(
     destination: Destination,
     all: readonly Letter[],
-    onWritten: (letters: readonly Letter[]) => void
+    onWritten: (letters: readonly Letter[], sent: { batch: Buffer; omittedBytes: number }) => void
   ): Promise<string | null> {
     const { parts, groupId, partition, deadLetterTopics, settings, logger } = this.#o
     const source = { groupId, ...partition.topicPartition }
@@ -146,7 +156,7 @@ export class DeadLetters {
       const failure = await deadLetterTopics.append(destination, batch)
       if (failure !== null) return failure
       if (omittedBytes > 0) logger.warn({ offset: letters[0]!.offset, bytes: omittedBytes }, 'dead-letter-too-large')
-      onWritten(letters.slice(0, count))
+      onWritten(letters.slice(0, count), { batch, omittedBytes })
       at += count
       this.#o.onChange()
     }

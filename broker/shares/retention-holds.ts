@@ -8,10 +8,19 @@ import type { Timer } from '../runtime/clock.ts'
 import type { ShareParts } from './parts.ts'
 import { configuredGroups } from './settings.ts'
 import type { SharePartitions } from './share-partitions.ts'
+import type { SharePartitionKey } from './state/persister.ts'
 
 /** After this time the records are deleted, and the unfinished ones count as discarded. */
 export const HOLD_MS_MAX = 3_600_000
 const POLL_MS = 1000
+const BUDGET_MS = 86_400_000
+export const BUDGET_BYTES_MIN = 64 * 1024 * 1024
+
+/** The bytes of a group's dead letters in a period. Without a limit, a forgotten queue would defeat retention.bytes. */
+interface Budget {
+  usedBytes: number
+  readonly untilMs: number
+}
 
 interface Hold {
   readonly end: Offset
@@ -27,6 +36,7 @@ export class RetentionHolds {
   readonly #parts: ShareParts
   readonly #shares: SharePartitions
   readonly #holds = new Map<Partition, Hold>()
+  readonly #budgets = new WeakMap<Partition, Map<string, Budget>>()
   #groupIds: readonly string[] | null = null
   #isClosed = false
 
@@ -105,15 +115,46 @@ export class RetentionHolds {
   /** Returns whether the group's stored state has passed the held records. If not, their dead letters are requested. */
   async #finish(groupId: string, partition: Partition, hold: Hold): Promise<boolean> {
     const key = { groupId, topicId: partition.topicId, partition: partition.topicPartition.partition }
-    const { errorCode, startOffset } = await this.#parts.persister.summary(key)
+    const { errorCode, startOffset, stateEpoch } = await this.#parts.persister.summary(key)
     if (errorCode !== ErrorCode.NONE || !this.#isDue(partition, hold)) return false
+    if (startOffset < 0 && stateEpoch === 0) return await this.#isUnread(key)
     if (startOffset < 0 || startOffset >= hold.end) return true
     const share = this.#shares.open(groupId, partition)
     if ('errorCode' in share) return false
     if (share.stored.window?.startOffset !== startOffset) await share.stored.verify()
-    share.deadLetters.expiredEnd = () => (this.#isDue(partition, hold) ? hold.end : 0)
+    const budget = this.#budgetOf(groupId, partition)
+    const { retentionBytes } = partition.log.config
+    const isSpent = (): boolean => retentionBytes >= 0 && budget.usedBytes >= Math.max(retentionBytes, BUDGET_BYTES_MIN)
+    share.deadLetters.expiredEnd = () => (this.#isDue(partition, hold) && !isSpent() ? hold.end : 0)
+    share.deadLetters.onExpired = bytes => {
+      budget.usedBytes += bytes
+    }
     share.wake()
+    return isSpent()
+  }
+
+  /**
+   * For a partition without a state: returns whether the group does not read its topic. Otherwise the partition was
+   * added while the group had no member, and gets the state that the next member would cause.
+   */
+  async #isUnread(key: SharePartitionKey): Promise<boolean> {
+    if (key.partition === 0) return true
+    const { persister } = this.#parts
+    const { errorCode, startOffset } = await persister.summary({ ...key, partition: 0 })
+    if (errorCode !== ErrorCode.NONE) return false
+    if (startOffset < 0) return true
+    // With the lowest epoch, any initialization by the group's coordinator takes precedence.
+    await persister.initialize(key, { stateEpoch: 1, startOffset: 0 })
     return false
+  }
+
+  #budgetOf(groupId: string, partition: Partition): Budget {
+    const nowMs = this.#parts.dataClock.monotonicMs()
+    const budgets = this.#budgets.get(partition) ?? new Map<string, Budget>()
+    for (const [id, { untilMs }] of budgets) if (untilMs <= nowMs) budgets.delete(id)
+    const budget = budgets.get(groupId) ?? { usedBytes: 0, untilMs: nowMs + BUDGET_MS }
+    this.#budgets.set(partition, budgets.set(groupId, budget))
+    return budget
   }
 }
 

@@ -38,7 +38,7 @@ export interface Archived {
 }
 
 export interface SharePartitionOptions
-  extends Omit<DeadLetterOptions, 'onChange'>,
+  extends Omit<DeadLetterOptions, 'onChange' | 'onLoss'>,
     Pick<StoredWindowOptions, 'versions'> {
   readonly archived: Archived
   /** Counts the window's memory, and tells it whether it may grow. */
@@ -109,7 +109,11 @@ export class SharePartition implements Waiting {
     this.createdMs = Math.floor(parts.dataClock.nowMs())
     this.#leaderEpoch = partition.leaderEpoch
     this.#selector = new BatchSelector(logger)
-    this.deadLetters = new DeadLetters({ ...o, onChange: () => this.wake() })
+    this.deadLetters = new DeadLetters({
+      onLoss: (...loss) => this.#noteLoss(...loss),
+      ...o,
+      onChange: () => this.wake()
+    })
     this.#scanner = new KeyScanner({ ...o, onChange: () => this.wake() })
     this.stored = new StoredWindow({
       key: { groupId, topicId: partition.topicId, partition: partition.topicPartition.partition },
@@ -338,11 +342,15 @@ export class SharePartition implements Waiting {
     if (startOffset >= logStartOffset) return
     const records = window.skipBefore(logStartOffset)
     if (records === 0) return
+    this.#noteLoss(window, records, logStartOffset - 1)
+    this.#o.logger.warn({ records, startOffset, logStartOffset }, 'share-records-deleted')
+  }
+
+  #noteLoss(window: Window, records: number, lastOffset: Offset): void {
     const count = (window.discards?.count ?? 0) + records
-    window.discards = { count, offset: logStartOffset - 1, timeMs: Math.floor(this.time.nowMs) }
+    window.discards = { count, offset: lastOffset, timeMs: Math.floor(this.time.nowMs) }
     this.unreportedDeletions += records
     this.#o.archived.deleted += records
-    this.#o.logger.warn({ records, startOffset, logStartOffset }, 'share-records-deleted')
   }
 
   #nextOffset(least: Offset = 0): Offset {

@@ -1,7 +1,7 @@
 // Deletes a group or its offsets, or changes its settings. Enabling dead letters changes settings of both the group and
 // the dead-letter topic.
 import { ErrorCode } from '../../protocol/errors.ts'
-import { MoldauError } from '../../protocol/failure.ts'
+import { ignoreFailure, MoldauError } from '../../protocol/failure.ts'
 import { deleteShareGroupOffsets } from '../../protocol/messages/delete-share-group-offsets.ts'
 import { alterSettings, ofGroup, ofTopic, settingsOf } from '../remote/configs.ts'
 import { unlessDenied } from '../remote/denied.ts'
@@ -21,6 +21,8 @@ export interface GroupChange {
   /** Enables dead letters with this topic. If the string is empty, the topic name is the cluster's dead-letter prefix
    *  followed by the group's name. */
   readonly deadLetterTopic?: string | undefined
+  /** A new dead-letter topic accepts the largest records of these topics. */
+  readonly topics?: readonly string[]
 }
 
 const PREFIX = 'errors.deadletterqueue.topic.name.prefix'
@@ -30,6 +32,9 @@ const TOPIC_SETTINGS = [{ name: 'errors.deadletterqueue.group.enable', value: 't
 /** The replication factor of a new dead-letter topic, capped at the number of brokers. The cluster's default is not
  *  used, because a dead letter may be the last copy of a record. */
 const REPLICAS = 3
+const MAX_BYTES = 'max.message.bytes'
+/** Room for the headers that a dead letter adds to its record. */
+const ADDED_BYTES = 8192
 
 export async function deleteGroup(remote: Remote, { group, members }: GroupInfo): Promise<void> {
   const { errorCode, errorMessage } = await requestGroupDeletion(remote, group)
@@ -101,7 +106,7 @@ export async function configureGroup(remote: Remote, group: string, change: Grou
   // Validates the settings first, so that an invalid value or a missing right fails before a topic is created.
   await alterSettings(remote, ofGroup(group), given.set, given.unset, { validateOnly: true })
   const topic = deadLetterTopic === undefined ? null : await checkedTopicName(remote, group, deadLetterTopic)
-  const lines = topic === null ? [] : [await prepareTopic(remote, topic)]
+  const lines = topic === null ? [] : [await prepareTopic(remote, topic, change.topics ?? [])]
   const { set, unset } =
     topic === null ? given : splitChanges({ [COPY]: 'true', ...settings, [DEAD_LETTER_TOPIC]: topic })
   await alterSettings(remote, ofGroup(group), set, unset)
@@ -123,13 +128,22 @@ async function checkedTopicName(remote: Remote, group: string, name: string): Pr
   )
 }
 
-async function prepareTopic(remote: Remote, name: string): Promise<string> {
+/** Empty if the limits of the topics are unknown. */
+async function sizeLimitFor(remote: Remote, topics: readonly string[]): Promise<{ name: string; value: string }[]> {
+  if (topics.length === 0) return []
+  const found = (await settingsOf(remote, topics.map(ofTopic), [MAX_BYTES]).catch(ignoreFailure)) ?? []
+  const largest = Math.max(...found.flat().map(each => Number(each.value)))
+  return largest > 0 ? [{ name: MAX_BYTES, value: String(Math.min(largest + ADDED_BYTES, 2 ** 31 - 1)) }] : []
+}
+
+async function prepareTopic(remote: Remote, name: string, sources: readonly string[]): Promise<string> {
   if ((await topicsOf(remote, null)).some(each => each.name === name)) {
     await alterSettings(remote, ofTopic(name), TOPIC_SETTINGS, [])
     return `allowed dead letters in topic ${name}`
   }
   const replicas = Math.min(REPLICAS, (await remote.metadata([])).brokers.length)
-  const [created] = await createEach(remote, [{ name, partitions: 1, replicas, settings: TOPIC_SETTINGS }])
+  const settings = [...TOPIC_SETTINGS, ...(await sizeLimitFor(remote, sources))]
+  const [created] = await createEach(remote, [{ name, partitions: 1, replicas, settings }])
   // Workers that start together all try to create the topic.
   if (created?.error && created.error.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS) throw created.error
   await whenKnown(remote, name)

@@ -89,7 +89,9 @@ export async function planSeek(remote: Remote, info: GroupInfo, target: SeekTarg
   const { count, areKept } = await earlierJobs(remote, info.group, moves, to?.kind === 'time' && !target.discard)
   if (count === 0) return moves
   target.onWarnings?.([
-    areKept ? `queue ${info.group} keeps ${jobsText(count)} from before that time` : discardText(info.group, count)
+    areKept
+      ? `queue ${info.group} keeps ${jobsText(count)} from before that time; --discard skips them`
+      : discardText(info.group, count)
   ])
   return moves.map(each => ({ ...each, earlierJobs: areKept ? 'kept' : 'discarded' }))
 }

@@ -28,14 +28,19 @@ const NEEDED_BROKER: Readonly<Record<PolicyOption, string>> = {
   order: 'moldau 0.5 or later'
 }
 
-export async function applyPolicy(remote: Remote, options: QueueOptions, warn: Warn): Promise<void> {
+export async function applyPolicy(
+  remote: Remote,
+  topics: readonly string[],
+  options: QueueOptions,
+  warn: Warn
+): Promise<void> {
   const given = (Object.keys(SETTING_OF_OPTION) as PolicyOption[]).filter(each => options[each] !== undefined)
   if (given.length === 0) return
   const views = await namingOptions(given, brokerViews(remote, options.group, WORKER_SETTINGS))
   const changed = given.filter(option => views.some(view => !matches(view, option, options)))
   if (changed.length === 0) return
   for (const option of changed) checkSupport(views, option)
-  await namingOptions(changed, change(remote, changed, options))
+  await namingOptions(changed, change(remote, topics, changed, options))
   for (const option of changed) {
     const before = views.find(view => !matches(view, option, options))?.settings.get(SETTING_OF_OPTION[option])
     if (!before?.isSetHere) continue
@@ -63,7 +68,12 @@ function checkSupport(views: readonly BrokerView[], option: PolicyOption): void 
   throw new MoldauError('ERR_UNSUPPORTED_VERSION', `${need}, but broker ${lacking.nodeId} has no setting ${name}`)
 }
 
-async function change(remote: Remote, changed: readonly PolicyOption[], options: QueueOptions): Promise<void> {
+async function change(
+  remote: Remote,
+  topics: readonly string[],
+  changed: readonly PolicyOption[],
+  options: QueueOptions
+): Promise<void> {
   const settings: Record<string, string | null> = {}
   let deadLetterTopic: string | undefined
   for (const option of changed) {
@@ -71,7 +81,7 @@ async function change(remote: Remote, changed: readonly PolicyOption[], options:
     else if (options.deadLetters === false) settings[DEAD_LETTER_TOPIC] = null
     else deadLetterTopic = options.deadLetters === true ? '' : options.deadLetters
   }
-  await configureGroup(remote, options.group, { settings, deadLetterTopic })
+  await configureGroup(remote, options.group, { settings, deadLetterTopic, topics })
 }
 
 /** A broker's refusal names a setting or a permission, but not the option that has caused the request. */

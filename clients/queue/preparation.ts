@@ -47,7 +47,7 @@ export async function prepareGroup(
 ): Promise<void> {
   await checkVersion(remote)
   const topics = await topicsOf(remote, names)
-  await applyPolicy(remote, options, warn)
+  await applyPolicy(remote, names, options, warn)
   if (options.order === 'key') await Promise.all(names.map(name => warnIfCompacted(remote, name, warn)))
   await setStarts(remote, await unreadTopics(remote, options.group, topics), options, warn)
 }

@@ -2,6 +2,7 @@
 // same thresholds for stalls and discards.
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { commandText } from '../../shell-command.ts'
+import { isProgressGroup } from '../dead-letters.ts'
 import { ageText, plural } from '../quantities.ts'
 import { type BrokerView, type ConfiguredQueue, ORDER, PAUSED } from '../queue-settings.ts'
 import type { Finding } from './finding.ts'
@@ -45,6 +46,7 @@ export function queueFindings(
   nowMs: number,
   stalls: 'all' | 'lasting'
 ): Finding[] {
+  if (isProgressGroup({ group, type: 'share' })) return []
   return [
     ...paused(group, queue),
     ...stalled(group, queue, stalls === 'all'),

@@ -132,7 +132,8 @@ function printQueue({ group, type, members, partitions }: GroupReport, queue: Qu
     if (refusal !== null) printLine(`dead letters cannot be written, so failed records stay in the queue: ${refusal}`)
   }
   const discarded = queue.partitions.reduce((sum, each) => sum + (each.discarded?.count ?? 0), 0)
-  if (discarded > 0) printLine(`discarded: ${plural(discarded, 'failed or deleted job')} without a dead letter`)
+  if (discarded > 0 && !isProgressGroup({ group, type }))
+    printLine(`discarded: ${plural(discarded, 'failed or deleted job')} without a dead letter`)
   if (queue.ranges.length > 0) printRanges(queue.ranges, members)
   if (queue.blockedKeys.length > 0) printBlockedKeys(queue.blockedKeys)
 }

@@ -178,6 +178,7 @@ export const SeekRequest = Type.Object(
     to: Type.Optional(Type.String({ description: 'A place: an offset, -10, a time, 2h, start or end' })),
     by: Type.Optional(Type.String({ description: 'A shift from the committed offsets: -100, -2h' })),
     topics: Type.Optional(Type.Array(Type.String({ description: 'orders, or orders:1 for one partition' }))),
+    discard: Type.Optional(Type.Boolean({ description: 'A queue discards its unfinished jobs before a time' })),
     dryRun: Type.Optional(Type.Boolean())
   },
   { additionalProperties: false }
@@ -188,7 +189,13 @@ export const SeekResult = Type.Object({
   isChanged: Type.Boolean(),
   members: count('Running members, which continue at the new position'),
   partitions: Type.Array(
-    Type.Object({ topic: Type.String(), partition: count(), from: nullable(count()), to: count() })
+    Type.Object({
+      topic: Type.String(),
+      partition: count(),
+      from: nullable(count()),
+      to: count(),
+      earlierJobs: Type.Optional(Type.String({ description: 'Unfinished jobs before `to`: kept or discarded' }))
+    })
   )
 })
 

@@ -1,6 +1,7 @@
 // Tests that retention turns unfinished jobs into dead letters, or reports their loss, and that a rewind keeps them.
+import { randomBytes } from 'node:crypto'
 import { type Test, test } from 'tap'
-import { HOLD_MS_MAX } from '../../../broker/shares/retention-holds.ts'
+import { BUDGET_BYTES_MIN, HOLD_MS_MAX } from '../../../broker/shares/retention-holds.ts'
 import { AcknowledgeType } from '../../../broker/shares/window/acknowledge.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { shows } from '../../harness/shows.ts'
@@ -25,7 +26,8 @@ async function expiringQueueOf(t: Test, settings: Record<string, string>, keys: 
   return {
     ...on,
     applyRetention: () => partition.log.deleteOldSegments(partition.highWatermark, world.clock.nowMs()),
-    untilDeleted: () => eventually(tick, start => start === keys.length),
+    untilDeleted: (end = keys.length) => eventually(tick, start => start === end),
+    tick,
     createTopic: () => world.create('dlq.jobs', { [ENABLE]: 'true' }),
     values: async () => (await lettersOf(world)).map(each => each.value).join(' ')
   }
@@ -55,6 +57,38 @@ test('blocked and parked jobs expire, but running ones only when they fail', asy
   await a.acknowledge(0, 0, RELEASE)
   await on.untilDeleted()
   t.equal(await on.values(), '2 3 4 5 7 0')
+})
+
+test('a partition that was added without a worker has dead letters too', async t => {
+  const on = await expiringQueueOf(t, COPYING, 'a')
+  await on.createTopic()
+  await on.persister.delete({ ...on.key, partition: 1 })
+  await on.add(3, 1)
+  const added = on.world.broker.services.partitions.locate('jobs', null, 1).partition!
+  added.log.deleteOldSegments(added.highWatermark, on.world.clock.nowMs())
+  await eventually(on.tick, () => added.logStartOffset === 3)
+  t.equal((await lettersOf(on.world)).length, 3)
+})
+
+test('a job that expires without its copy is reported as discarded', async t => {
+  const on = await expiringQueueOf(t, COPYING, 'a')
+  await on.world.create('dlq.jobs', { [ENABLE]: 'true', 'max.message.bytes': '1000' })
+  await on.world.produce('jobs', [{ key: 'b', value: randomBytes(2000).toString('base64') }])
+  on.applyRetention()
+  await on.untilDeleted(2)
+  shows(t, await on.view(), { discards: [{ count: 1, offset: 1 }] })
+})
+
+test('retention.bytes also limits the dead letters of expired jobs', async t => {
+  const on = await expiringQueueOf(t, COPYING, 'a')
+  await on.createTopic()
+  on.applyRetention()
+  await on.untilDeleted()
+  for (const share of on.shares.partitions.all()) share.deadLetters.onExpired(BUDGET_BYTES_MIN - 1_000_000)
+  for (const key of 'bcde') await on.world.produce('jobs', [{ key, value: randomBytes(600_000).toString('base64') }])
+  on.applyRetention()
+  await on.untilDeleted(5)
+  shows(t, await on.view(), { deadLettered: 3, discards: [{ count: 2 }] })
 })
 
 test('a longer retention saves the jobs whose dead letters are not written yet', async t => {

@@ -36,6 +36,11 @@ test('a rewind keeps a delayed job, other commands count it, and a worker report
     t.strictSame(await discardWarnings(remote, allJobsIn(['other'])), [])
 
     await applySeek(remote, info, await planSeek(remote, info, { to }))
+    t.match(
+      String(await warningsOf({ to: { ...to, timestamp: timestamp + 1 } })),
+      /keeps/,
+      'before a worker has fetched'
+    )
     t.strictSame(await stage.take(1), ['late#1'])
     await stage.finished(1)
 

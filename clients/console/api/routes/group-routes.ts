@@ -95,7 +95,7 @@ export const groupRoutes: readonly Route[] = [
     body: SeekRequest,
     response: SeekResult,
     handle: async ({ params: { group }, body }, cluster) => {
-      const { to, by, topics, dryRun = false } = body
+      const { to, by, topics, discard, dryRun = false } = body
       if ((to === undefined) === (by === undefined)) {
         throw new MoldauError('ERR_USAGE', 'give either `to` or `by`')
       }
@@ -106,7 +106,8 @@ export const groupRoutes: readonly Route[] = [
         onWarnings: each => warnings.push(...each),
         to: to === undefined ? undefined : parsePlace(to),
         by: by === undefined ? undefined : parseShift(by),
-        topic: topics?.map(parseTopicChoice)
+        topic: topics?.map(parseTopicChoice),
+        discard
       })
       if (!dryRun) await applySeek(remote, info, moves)
       return {

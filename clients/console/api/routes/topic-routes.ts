@@ -1,8 +1,8 @@
 // The routes under /api/topics: list the topics, describe one with its partitions and settings, and make changes.
 import { Type } from 'typebox'
 import { plainValue } from '../../../../broker/config/units.ts'
-import { isProgressGroup } from '../../../admin/dead-letters.ts'
 import { statusesOf } from '../../../admin/checks/observations.ts'
+import { isProgressGroup } from '../../../admin/dead-letters.ts'
 import { tiersIn } from '../../../admin/partitions/tiers.ts'
 import { splitChanges } from '../../../admin/settings.ts'
 import { addPartitions, createEach, deleteEach } from '../../../admin/topics.ts'

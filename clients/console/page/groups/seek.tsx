@@ -29,8 +29,9 @@ const COLUMNS: readonly Column<Moved>[] = [
   { name: 'Records', isNumber: true, cell: each => differenceText(each) }
 ]
 
-function differenceText({ from, to }: Moved): string {
+function differenceText({ from, to, earlierJobs }: Moved): string {
   if (from === null || from === to) return 'no change'
+  if (earlierJobs === 'kept' && from < to) return 'earlier jobs kept'
   return from > to ? `${count(from - to)} again` : `${count(to - from)} skipped`
 }
 

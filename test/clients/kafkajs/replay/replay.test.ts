@@ -6,6 +6,7 @@ import tap, { type Test, test } from 'tap'
 import { Kafka } from '../../../../clients/kafkajs/index.ts'
 import type { ReplayMessage, ReplayOptions } from '../../../../clients/kafkajs/types.ts'
 import { startBroker } from '../../../harness/brokers.ts'
+import { shows } from '../../../harness/shows.ts'
 import { until } from '../../../harness/waiting.ts'
 import { ADMIN, allow, startSecured } from '../../console/secured-console.ts'
 import { numbers, Stage, sorted } from '../stage.ts'
@@ -81,7 +82,7 @@ test('records that a partition has got and lost since a position are missing', a
   await stage.admin.createPartitions({ topicPartitions: [{ topic, count: 2 }] })
   await (await stage.producer()).put(['1'], 2)
   await stage.admin.deleteTopicRecords({ topic, partitions: [{ partition: 1, offset: '1' }] })
-  await t.rejects(values({ from: first.position }), {
+  shows(t, await values({ from: first.position }).catch(({ code, missing }) => ({ code, missing })), {
     code: 'ERR_REPLAY_MISSING',
     missing: [{ partition: 1, from: '0', to: '1' }]
   })
