@@ -13,7 +13,7 @@ const RETRY_MS = 1000
 
 type ReadKind = 'scan' | 'refill'
 
-type KeyScannerOptions = Omit<DeadLetterOptions, 'groupId' | 'deadLetterTopics'>
+type KeyScannerOptions = Omit<DeadLetterOptions, 'groupId' | 'deadLetterTopics' | 'onLoss'>
 
 export class KeyScanner {
   /** The number of records that the latest fetch has asked for. */

@@ -6,7 +6,7 @@ import { unlessDenied } from '../remote/denied.ts'
 import { readSpans, type Span } from '../remote/reader.ts'
 import type { Remote } from '../remote/remote.ts'
 import { keyOf } from '../remote/topics.ts'
-import { discardedEndOf, leaderViews, unfinishedJobs } from './unfinished-jobs.ts'
+import { discardedEndOf, unfinishedJobs, viewsByKey } from './unfinished-jobs.ts'
 
 const EXAMINED_RECORDS = 10_000
 
@@ -29,7 +29,7 @@ export async function earlierJobs(
 
 /** False if the seek only skips a backlog of jobs that wait for a worker, or if a broker cannot keep the jobs. */
 async function isRewind(remote: Remote, group: string, targets: readonly Target[]): Promise<boolean> {
-  const views = await leaderViews(remote, group, targets)
+  const views = await viewsByKey(remote, group, targets)
   if (![...views.values()].some(each => each.canRewind)) return false
   const distances = targets.map(each => each.to - (views.get(keyOf(each))?.endOffset ?? each.to))
   if (distances.some(each => each < 0) || distances.every(each => each === 0)) return true

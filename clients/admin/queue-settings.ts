@@ -13,7 +13,6 @@ export const PAUSED = 'moldau.share.paused'
 export interface ConfiguredQueue extends QueueStatus {
   readonly isPaused: boolean
   readonly isOrdered: boolean
-  /** Only for an ordered queue. */
   readonly compactedTopics: string[]
 }
 
@@ -31,7 +30,7 @@ export async function configuredQueue(
     settings?.some(each => each.name === name && each.value?.trim().toLowerCase() === value)
   const isPaused = has(PAUSED, 'true') ?? status.partitions.some(each => each.stall?.reason === 'paused')
   const isOrdered = has(ORDER, 'key') ?? status.partitions.some(each => each.blocked > 0)
-  const compactedTopics = isOrdered ? await compactedAmong(remote, status.partitions) : []
+  const compactedTopics = await compactedAmong(remote, status.partitions)
   return { ...status, isPaused, isOrdered, compactedTopics }
 }
 

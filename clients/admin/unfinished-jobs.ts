@@ -1,20 +1,17 @@
 // Counts the unfinished jobs that a seek, a trim or a deletion would discard. The counts are upper bounds, because they
 // count offsets.
-import { ErrorCode } from '../../protocol/errors.ts'
 import { ignoreFailure } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
 import { groupNames } from '../remote/groups.ts'
 import type { Remote } from '../remote/remote.ts'
 import { shareOffsets } from '../remote/share-offsets.ts'
-import { END, keyOf, type ListedOffset, listedOffsets } from '../remote/topics.ts'
+import { keyOf } from '../remote/topics.ts'
 import { isProgressGroup } from './dead-letters.ts'
-import { ledPartitions } from './group-positions.ts'
 import { plural } from './quantities.ts'
+import { type LeaderView, leaderViews } from './queue-status.ts'
 
 /** A leader lists the first ranges of each state, and may stop at this number. */
 const LISTED_RANGES = 250
-
-type View = ListedOffset['sharePartitions'][number]
 
 /** The offset before which a command discards the jobs of a partition: 0 for none, or `ALL_JOBS`. */
 export type DiscardedEnd = (partition: TopicPartition) => Offset
@@ -30,25 +27,19 @@ export function discardedEndOf(ends: readonly (TopicPartition & { readonly to: O
 }
 
 /** By `keyOf`. Only moldau brokers have such views. */
-export async function leaderViews(
+export async function viewsByKey(
   remote: Remote,
   group: string,
   partitions: readonly TopicPartition[]
-): Promise<ReadonlyMap<string, View>> {
-  const views = new Map<string, View>()
-  if (partitions.length === 0) return views
-  const queries = (await ledPartitions(remote, partitions)).map(each => ({ ...each, timestamp: END }))
-  for (const each of await listedOffsets(remote, queries, { shareGroupId: group })) {
-    const [view] = each.sharePartitions
-    if (view?.errorCode === ErrorCode.NONE && view.endOffset >= 0) views.set(keyOf(each), view)
-  }
-  return views
+): Promise<ReadonlyMap<string, LeaderView>> {
+  const views = partitions.length === 0 ? [] : await leaderViews(remote, group, partitions)
+  return new Map(views.filter(each => each.endOffset >= 0).map(each => [keyOf(each), each]))
 }
 
 export async function unfinishedJobs(remote: Remote, group: string, endOf: DiscardedEnd): Promise<number> {
   if (isProgressGroup({ group, type: 'share' })) return 0
   const positions = (await shareOffsets(remote, group)).filter(each => each.offset >= 0 && each.offset < endOf(each))
-  const views = await leaderViews(remote, group, positions)
+  const views = await viewsByKey(remote, group, positions)
   const counts = positions.map(each => {
     const view = views.get(keyOf(each))
     return view ? unfinishedBefore(view, endOf(each)) : Math.min(each.lag ?? ALL_JOBS, endOf(each) - each.offset)
@@ -56,7 +47,7 @@ export async function unfinishedJobs(remote: Remote, group: string, endOf: Disca
   return counts.reduce((sum, each) => sum + each, 0)
 }
 
-function unfinishedBefore(view: View, end: Offset): number {
+function unfinishedBefore(view: LeaderView, end: Offset): number {
   const { startOffset, endOffset, waiting, delayed, acquired, archiving, blocked, ranges } = view
   let count = blocked
   for (const [state, total] of Object.entries({ waiting, delayed, acquired, archiving })) {

@@ -55,7 +55,7 @@ export function queueFindings(
     ...queue.compactedTopics.map(
       (topic): Finding => ({
         level: 'warning',
-        text: `group ${group} orders the jobs of the compacted topic ${topic}, which can lose all but the last job of a key`,
+        text: `group ${group} takes jobs from the compacted topic ${topic}, which can lose all but the last job of a key`,
         advice: 'set cleanup.policy=delete on the topic, unless only the last job of each key matters'
       })
     )

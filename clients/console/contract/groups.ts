@@ -74,7 +74,7 @@ const Queue = Type.Object(
     ),
     isPaused: Type.Boolean(),
     isOrdered: Type.Boolean(),
-    compactedTopics: Type.Array(Type.String(), { description: 'Only for an ordered queue' }),
+    compactedTopics: Type.Array(Type.String()),
     findings: Type.Array(Finding),
     deadLetters: nullable(DeadLetters)
   },
