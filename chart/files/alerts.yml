@@ -194,7 +194,7 @@ groups:
         annotations:
           summary: Records of {{ $labels.topic }} have reached the delivery limit in group {{ $labels.consumergroup }}.
       - alert: MoldauQueueDiscardsJobs
-        expr: time() - (max by (job, namespace, consumergroup, topic) (max_over_time(moldau_share_last_discard_timestamp_seconds[1h])) > 0) < 3600 unless on (job, namespace, consumergroup) moldau_group_alerts_disabled
+        expr: time() - (max by (job, namespace, consumergroup, topic) (max_over_time(moldau_share_last_discard_timestamp_seconds{consumergroup!~".*[.]redrive"}[1h])) > 0) < 3600 unless on (job, namespace, consumergroup) moldau_group_alerts_disabled
         labels: { severity: warning }
         annotations:
           summary: Group {{ $labels.consumergroup }} has discarded a failed or deleted job of {{ $labels.topic }} in the last hour. Give it a dead-letter topic.
