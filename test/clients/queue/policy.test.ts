@@ -58,7 +58,7 @@ test('queue() applies its policy', async t => {
       await lags.measure(stage.remote)
       return lags.groups.find(each => each.group === 'delays')?.behindMs
     }
-    t.equal(await behindMs(), null, 'the console does not count a delayed job as late')
+    t.equal(await behindMs(), 0, 'the console does not count a delayed job as late')
     const nextWeek = { delayMs: 7 * 24 * HOUR_MS }
     await Promise.all([t.rejects(jobs.add('a', nextWeek), /keeps records for only 7d/), jobs.add('b')])
     t.type(await behindMs(), 'number')
