@@ -48,7 +48,7 @@ export async function prepareGroup(
   await checkVersion(remote)
   const topics = await topicsOf(remote, names)
   await applyPolicy(remote, names, options, warn)
-  if (options.order === 'key') await Promise.all(names.map(name => warnIfCompacted(remote, name, warn)))
+  await Promise.all(names.map(name => warnIfCompacted(remote, name, warn)))
   await setStarts(remote, await unreadTopics(remote, options.group, topics), options, warn)
 }
 

@@ -143,6 +143,12 @@ test("an ordered worker waits for its key's stale handler, and takes no job with
     await warned(stage, /offset 2: the job starts although an earlier handler of its key is still running/)
     await worker.stop()
   })
+  await Stage.use(broker.bootstrap, 'invoices', async stage => {
+    await stage.fill(['a'])
+    await alterSettings(stage.remote, ofTopic('invoices'), [{ name: 'cleanup.policy', value: 'compact' }], [])
+    await (await stage.worker()()).accept()
+    t.match(stage.warnings.join(), /topic invoices is compacted/, 'a worker without order warns too')
+  })
   await Stage.use(broker.bootstrap, 'payments', async stage => {
     await stage.fill(['a'])
     const next = stage.worker({ order: 'key' })
