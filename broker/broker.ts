@@ -14,6 +14,8 @@ import type { BrokerConfig } from './config/config.ts'
 import { tellMinInsyncReplicas } from './config/dynamic-config.ts'
 import { storeBrokerEpoch } from './controller/broker-epoch.ts'
 import { hostsOfNodes } from './controller/links.ts'
+import { checkTieredTopics } from './features/tiering/access/access.ts'
+import type { TieringOptions } from './features/tiering/tiering.ts'
 import { actFor, isEnvelope } from './handlers/act-for.ts'
 import type { Handler } from './handlers/base/handler.ts'
 import type { Services } from './handlers/base/services.ts'
@@ -40,8 +42,6 @@ import { keepReserveFiles } from './startup/reserve-files.ts'
 import { checkRegisteredLogins, checkSecuredDirectory, recordSecurity } from './startup/secured-directory.ts'
 import { Gate, listenOn, memoryBudget, openListeners, type Ports } from './startup/sockets.ts'
 import { openCatalog } from './startup/storage-setup.ts'
-import { checkTieredTopics } from './tiering/access/access.ts'
-import type { TieringOptions } from './tiering/tiering.ts'
 
 export interface BrokerOptions {
   readonly config: BrokerConfig

@@ -132,9 +132,9 @@ async function compile() {
     absWorkingDir: aside, // Keeps the directory's name out of the output, so equal sources give equal files.
     entryPoints: {
       // These programs have files of their own, because the code that starts their threads looks in its own directory.
-      'registry-worker': join(aside, 'broker/schemas/registry-worker.js'),
-      'comparison-worker': join(aside, 'broker/schemas/comparison-worker.js'),
-      'check-worker': join(aside, 'broker/schemas/checks/check-worker.js'),
+      'registry-worker': join(aside, 'broker/features/schemas/registry-worker.js'),
+      'comparison-worker': join(aside, 'broker/features/schemas/comparison-worker.js'),
+      'check-worker': join(aside, 'broker/features/schemas/checks/check-worker.js'),
       'decoding-worker': join(aside, 'clients/launch/in-process/decoding-worker.js'),
       'validation-worker': join(aside, 'broker/partitions/validation-worker.js'),
       'console-worker': join(aside, 'clients/console/console-worker.js')

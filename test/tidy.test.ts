@@ -306,9 +306,9 @@ const logState: Rule = tree =>
 /** The stores, what passes their calls on, and the one function that checks whether a broker may delete. */
 const MAY_DELETE_OBJECTS = [
   'storage/store/',
-  'broker/tiering/access/watched-store.ts',
+  'broker/features/tiering/access/watched-store.ts',
   'clients/simulate/world/store.ts',
-  'broker/tiering/deletion.ts'
+  'broker/features/tiering/deletion.ts'
 ]
 
 const storeDeletions: Rule = tree =>
@@ -429,7 +429,7 @@ const OFFENCES: Record<string, [string, string]> = {
   pureMachines: ['broker/groups/x.ts', "// x\nimport { a } from '../machine.ts'\n"],
   logImports: ['broker/x.ts', "// x\nimport { a } from '../storage/log/retention.ts'\n"],
   logState: ['broker/x.ts', '// x\nconst { segments } = partition.log.state\n'],
-  storeDeletions: ['broker/backup/x.ts', '// x\nawait own.deleteObjects(keys)\n'],
+  storeDeletions: ['broker/features/backup/x.ts', '// x\nawait own.deleteObjects(keys)\n'],
   noHiddenTime: ['replication/x.ts', '// x\nexport const now = Date.now()\n'],
   names: ['broker/string-utils.ts', '// x\n'],
   sizes: ['protocol/x.ts', `// x\n${'\n'.repeat(MAX_LINES + 1)}`],

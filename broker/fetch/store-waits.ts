@@ -1,7 +1,8 @@
 // The partitions for which one pass of a fetch has to wait for the object store.
+
+import type { Wait } from '../features/tiering/reads/parts.ts'
+import type { Loading, RemoteReads } from '../features/tiering/reads/reads.ts'
 import type { Waiters } from '../runtime/waiters.ts'
-import type { Wait } from '../tiering/reads/parts.ts'
-import type { Loading, RemoteReads } from '../tiering/reads/reads.ts'
 
 export class StoreWaits {
   readonly among: Waiters[] = []

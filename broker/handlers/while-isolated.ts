@@ -14,8 +14,8 @@ import { shareGroupHeartbeat } from '../../protocol/messages/share-group-heartbe
 import { streamsGroupHeartbeat } from '../../protocol/messages/streams-group-heartbeat.ts'
 import type { Api, RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { Uuid } from '../../protocol/types.ts'
+import type { Answer, Handle } from '../features/kafkajs/clients/surroundings.ts'
 import type { Isolation } from '../health/isolation.ts'
-import type { Answer, Handle } from '../kafkajs/clients/surroundings.ts'
 import type { Connection } from '../net/connection.ts'
 import { CONSUMER } from '../partitions/local-replica.ts'
 import { recordBytesOf } from '../quotas/metered-request.ts'
@@ -91,7 +91,7 @@ export function sendProducersAway(connections: Iterable<Connection>, isolation: 
   for (const each of connections) if (each.hasReplicatedWrites && !keepsProducer(each, isolation)) each.endResponses()
 }
 
-/** kafkajs can drop a failed part of a send, and resolve (kafkajs/README.md). If the isolation ends in time, the part is
+/** kafkajs can drop a failed part of a send, and resolve (features/kafkajs/README.md). If the isolation ends in time, the part is
  *  forwarded instead. So its producers are sent away only when their requests are about to fail anyway. */
 function keepsProducer({ mayBeKafkajs }: Connection, isolation: Isolation): boolean {
   return isolation === 'none' || (isolation === 'short' && mayBeKafkajs)

@@ -1,7 +1,8 @@
 // Metrics of the share partitions that this broker leads and has in memory, and of the broker's share sessions.
+
+import type { SharePartition } from '../features/shares/share-partition.ts'
+import { countStates, oldestLockMs } from '../features/shares/window/view.ts'
 import type { Services } from '../handlers/base/services.ts'
-import type { SharePartition } from '../shares/share-partition.ts'
-import { countStates, oldestLockMs } from '../shares/window/view.ts'
 import { counter, escaped, gauge, metricOf } from './exposition.ts'
 
 export type ShareSources = Pick<Services, 'shares'>

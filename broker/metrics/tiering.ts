@@ -1,9 +1,10 @@
 // Metrics of tiered storage: Kafka's RemoteStorageMetrics, and the state of the store. A broker without a store has none.
+
+import { REQUEST_KINDS } from '../features/tiering/access/watched-store.ts'
+import type { RemoteCount } from '../features/tiering/counts.ts'
+import type { TierFigures } from '../features/tiering/figures.ts'
 import type { Services } from '../handlers/base/services.ts'
 import { backupAgeOf } from '../handlers/cluster/store-status.ts'
-import { REQUEST_KINDS } from '../tiering/access/watched-store.ts'
-import type { RemoteCount } from '../tiering/counts.ts'
-import type { TierFigures } from '../tiering/figures.ts'
 import { counter, gauge, metricOf } from './exposition.ts'
 
 export type TieringSources = Pick<Services, 'tiering' | 'backup' | 'clock'> & {

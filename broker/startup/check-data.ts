@@ -22,7 +22,7 @@ import { NodeFiles } from '../../storage/files/files-node.ts'
 import { type BrokerConfig, dynamicRefusals, loadConfig } from '../config/config.ts'
 import { settingOf } from '../config/settings/table.ts'
 import type { Sources } from '../config/sources/sources.ts'
-import { isTieredByKafka } from '../tiering/access/access.ts'
+import { isTieredByKafka } from '../features/tiering/access/access.ts'
 import { readStoredMetadata } from './stored-metadata.ts'
 
 /** The position of the format version in a batch of any format. */

@@ -17,11 +17,11 @@ import type { OpenKeyStore } from '../../storage/catalog/directory/snapshot-cach
 import type { Files } from '../../storage/files/files.ts'
 import { advertisedControllers } from '../config/broker-settings.ts'
 import type { BrokerConfig } from '../config/config.ts'
+import { recoveredOwnerRecords } from '../features/tiering/access/claims.ts'
 import { ownEntryOf, quorumSetupOf } from '../quorum/setup.ts'
 import { removeGrowthMark } from '../quorum/stored/growth-mark.ts'
 import { readQuorumState } from '../quorum/stored/state-file.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
-import { recoveredOwnerRecords } from '../tiering/access/claims.ts'
 import { readStoredMetadata, type StoredMetadata } from './stored-metadata.ts'
 
 export interface RecoveryOptions {

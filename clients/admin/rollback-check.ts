@@ -1,5 +1,5 @@
 // Asks every broker what stands in the way of a rollback. Whatever cannot be checked makes the rollback unsafe.
-import { isBefore, type Release, type RollbackFinding } from '../../broker/rollback/releases.ts'
+import { isBefore, type Release, type RollbackFinding } from '../../broker/features/rollback/releases.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'

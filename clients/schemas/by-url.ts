@@ -2,9 +2,9 @@
 // are shown without their login, and a text that cannot be parsed is never quoted.
 import type { Agent, IncomingMessage } from 'node:http'
 import type { Properties } from '../../broker/config/security-properties.ts'
+import type { CallRegistry, RegistryRequest, RegistryResponse } from '../../broker/features/schemas/registry/calls.ts'
 import { systemCode } from '../../broker/net/network.ts'
 import { type ClientTls, connectTlsTo, tlsReason } from '../../broker/net/tls.ts'
-import type { CallRegistry, RegistryRequest, RegistryResponse } from '../../broker/schemas/registry/calls.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { pause } from '../pause.ts'
 

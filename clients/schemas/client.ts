@@ -1,6 +1,6 @@
 // Confluent's REST routes as functions, for the broker's own registry and for any other.
 
-import type { CallRegistry } from '../../broker/schemas/registry/calls.ts'
+import type { CallRegistry } from '../../broker/features/schemas/registry/calls.ts'
 import { type FailureCode, MoldauError } from '../../protocol/failure.ts'
 import { SCHEMA_TYPES, type SchemaType } from '../../protocol/schema-formats/base/format.ts'
 

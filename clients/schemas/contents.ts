@@ -1,6 +1,6 @@
 // All that a registry holds, as `moldau schema export` writes it and `import` reads it.
 
-import { contextOf, DEFAULT_CONTEXT, GLOBAL_SCOPE, scopeOf } from '../../broker/schemas/registry/subjects.ts'
+import { contextOf, DEFAULT_CONTEXT, GLOBAL_SCOPE, scopeOf } from '../../broker/features/schemas/registry/subjects.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { severalAtOnce } from '../../storage/files/limiter.ts'
 import {

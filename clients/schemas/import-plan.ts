@@ -1,7 +1,7 @@
 // What an import has to change so that a registry has the given contents. It only adds: whatever else the registry has
 // stays, and an id or a version that means something else there is a conflict.
 import { isDeepStrictEqual } from 'node:util'
-import { contextOf, qualify } from '../../broker/schemas/registry/subjects.ts'
+import { contextOf, qualify } from '../../broker/features/schemas/registry/subjects.ts'
 import type { Config, Scope, SubjectVersion } from './client.ts'
 import type { Contents, HighestId, StoredVersion } from './contents.ts'
 

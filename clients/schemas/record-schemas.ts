@@ -1,7 +1,7 @@
 // Finds the schema that a record names, and remembers it. Any binary key or value that begins with the byte 0 or 1
 // seems to name a schema, so look-ups that find nothing are limited.
 
-import { DEFAULT_CONTEXT, qualify, split } from '../../broker/schemas/registry/subjects.ts'
+import { DEFAULT_CONTEXT, qualify, split } from '../../broker/features/schemas/registry/subjects.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { type Codec, SchemaError, type SchemaType } from '../../protocol/schema-formats/base/format.ts'
 import { type RegistryClient, RegistryError, type SchemaBody, type SubjectVersion } from './client.ts'

@@ -1,6 +1,6 @@
 // Fetches what a schema refers to, and parses the schema with it.
 
-import { contextOf, qualify } from '../../broker/schemas/registry/subjects.ts'
+import { contextOf, qualify } from '../../broker/features/schemas/registry/subjects.ts'
 import type { Imported, Schema } from '../../protocol/schema-formats/base/format.ts'
 import { SchemaError } from '../../protocol/schema-formats/base/format.ts'
 import { loadFormat } from '../../protocol/schema-formats/formats.ts'

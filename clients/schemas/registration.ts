@@ -1,7 +1,7 @@
 // Connects schema files with a registry: finds their references, parses them, and registers them.
 
-import { parseNew } from '../../broker/schemas/registry/new-schemas.ts'
-import { contextOf, qualify } from '../../broker/schemas/registry/subjects.ts'
+import { parseNew } from '../../broker/features/schemas/registry/new-schemas.ts'
+import { contextOf, qualify } from '../../broker/features/schemas/registry/subjects.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Imported, Schema } from '../../protocol/schema-formats/base/format.ts'
 import { loadFormat } from '../../protocol/schema-formats/formats.ts'

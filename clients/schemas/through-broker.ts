@@ -1,5 +1,5 @@
 // The schema registry of a cluster, reached through a Kafka connection and with the rights of that connection.
-import type { CallRegistry } from '../../broker/schemas/registry/calls.ts'
+import type { CallRegistry } from '../../broker/features/schemas/registry/calls.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { describeCluster, REGISTRY_OFF } from '../../protocol/messages/describe-cluster.ts'

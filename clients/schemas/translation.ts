@@ -1,7 +1,7 @@
 // Brings the schemas that records use into another registry, and gives the records the ids of that registry. Payloads
 // and Protobuf's message indexes stay as they are, because the schema is the same.
 import assert from 'node:assert/strict'
-import { contextOf, qualify, split, topicAndSuffix } from '../../broker/schemas/registry/subjects.ts'
+import { contextOf, qualify, split, topicAndSuffix } from '../../broker/features/schemas/registry/subjects.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { type Framed, ID_HEADERS, type Side, withId } from '../../protocol/schema-formats/base/wire.ts'
 import { type Reference, RegistryError, type SchemaBody, type SubjectVersion, type Version } from './client.ts'

@@ -1,7 +1,7 @@
 // Finds the schemas that the records of a topic use. Any binary data that begins with the byte 0 or 1 seems to name a
 // schema, so an id counts only with evidence. Unlike the decoder, this skips no look-up and tolerates no outage: an id
 // that it overlooks would be copied with another meaning.
-import { DEFAULT_CONTEXT, qualify, split } from '../../broker/schemas/registry/subjects.ts'
+import { DEFAULT_CONTEXT, qualify, split } from '../../broker/features/schemas/registry/subjects.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { type Codec, SchemaError } from '../../protocol/schema-formats/base/format.ts'
 import type { Framed, Side } from '../../protocol/schema-formats/base/wire.ts'

@@ -1,4 +1,4 @@
-// The requests that brokers send each other for their kafkajs clients (broker/kafkajs/). Apache Kafka has none of them,
+// The requests that brokers send each other for their kafkajs clients (broker/features/kafkajs/). Apache Kafka has none of them,
 // and ApiVersions does not list them. They go only to brokers whose registration has the mark KNOWS_KAFKAJS.
 import { api, array, bool, f64, i32, i64, type RequestOf, text } from '../schema.ts'
 

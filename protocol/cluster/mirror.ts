@@ -3,7 +3,7 @@
 export interface MirrorSettings {
   /** The bootstrap addresses of the source. */
   readonly from: readonly { readonly host: string; readonly port: number }[]
-  /** These three are lists of patterns (broker/mirror/patterns.ts). An empty list matches nothing. */
+  /** These three are lists of patterns (broker/features/mirror/patterns.ts). An empty list matches nothing. */
   readonly topics: string
   readonly excludedTopics: string
   readonly groups: string

@@ -25,7 +25,7 @@ export function ownFeatureText({ kind, name, text }: OwnFeature): string {
   return `${kind === 'cluster' ? 'the cluster' : name === '' ? `a ${kind}` : `${kind} ${name}`} ${text}`
 }
 
-/** One element: the damage on a broker's disks, and its scrub (broker/repair/status.ts). */
+/** One element: the damage on a broker's disks, and its scrub (broker/features/repair/status.ts). */
 const integrity = array({
   /** The first ones of `damagedCount`. `reason` says why the repair has failed, and is empty during the first attempt. */
   damaged: array({ topic: text, topicId: uuid, partition: i32, firstOffset: i64, lastOffset: i64, reason: text }),
@@ -61,7 +61,7 @@ export const describeCluster = api({
     includeTrafficHistory: bool.tag(1004, 0),
     /** Asks the coordinator of this group for `lagHistory`. */
     lagHistoryOf: text.orNull().tag(1005, 0).default(null),
-    /** At most one request of `moldau restore` or `moldau store`, or of a cut (broker/backup/reports.ts). It is repeated with
+    /** At most one request of `moldau restore` or `moldau store`, or of a cut (broker/features/backup/reports.ts). It is repeated with
      *  the same `jobId` until the response has a report. */
     storeRequest: array({
       action: text,
@@ -76,7 +76,7 @@ export const describeCluster = api({
       /** The further options of the action, as JSON. */
       details: text.tag(1000, 0)
     }).tag(1020, 0),
-    /** A MirrorRequest (broker/mirror/reports.ts) as JSON. */
+    /** A MirrorRequest (broker/features/mirror/reports.ts) as JSON. */
     mirrorRequest: bytes.orNull().tag(1030, 0).default(null),
     /** At most one request about deleted topics. The actions are the keys of KeptAnswers (../cluster/kept-topics.ts). */
     keptRequest: array({
@@ -281,7 +281,7 @@ export const describeCluster = api({
     }).tag(1066, 0),
     /** One entry. `isChanged` is false if the record was not waiting for a retry. */
     retryResponse: array({ errorCode: i16, isChanged: bool }).tag(1067, 0),
-    /** JSON (broker/rollback/releases.ts). No entry if the broker does not know the release. */
+    /** JSON (broker/features/rollback/releases.ts). No entry if the broker does not know the release. */
     rollbackResponse: array({ findings: bytes }).tag(1080, 0),
     /** One entry for each registration of a broker or a controller. `newestLevel` is of metadata.version. */
     programs: array({ nodeId: i32, isBroker: bool, runsKafka: bool, newestLevel: i16 }).tag(1040, 0),

@@ -4,7 +4,7 @@
 import { api, array, i16, i32, i64, records, struct, text, uuid } from '../schema.ts'
 
 /** Where leaders have appended a batch that is not known to be committed. Only moldau's brokers send this, to each other,
- *  for a batch of kafkajs (broker/kafkajs/forwarding/copies.ts). */
+ *  for a batch of kafkajs (broker/features/kafkajs/forwarding/copies.ts). */
 const copies = array({ leaderEpoch: i32, baseOffset: i64, endOffset: i64, logAppendTimeMs: i64, logStartOffset: i64 })
 
 /** A producer appends record batches to partitions. */

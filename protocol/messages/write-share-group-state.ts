@@ -15,7 +15,7 @@ export const stateBatches = array({
   isOwnDelay: bool.tag(1001, 0)
 })
 
-/** moldau's additions to the state of a share partition. broker/shares/state/README.md describes them. */
+/** moldau's additions to the state of a share partition. broker/features/shares/state/README.md describes them. */
 export const stateExtensions = {
   pagesVersion: i64.tag(1000, 0),
   pagesBase: i64.tag(1001, 0),

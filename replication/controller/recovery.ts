@@ -29,7 +29,7 @@ import { type Decision, isElrEnabled, recordFor } from './decision.ts'
 const SKIPPED_OFFSETS = 1_000_000_000
 const SKIPPED_QUORUM_EPOCHS = 1_000_000
 const SKIPPED_PARTITION_EPOCHS = 1_000_000
-/** These two stay below half of the margins of a restore (broker/backup/restore/), which may use a backup from before
+/** These two stay below half of the margins of a restore (broker/features/backup/restore/), which may use a backup from before
  *  the recovery. */
 const SKIPPED_LEADER_EPOCHS = 4000
 const SKIPPED_PRODUCER_IDS = 100_000_000

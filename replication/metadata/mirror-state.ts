@@ -53,7 +53,7 @@ export function isPromoted({ promotedMs }: Mirror): boolean {
   return promotedMs >= 0
 }
 
-/** Sealed by broker/mirror/source/secrets.ts. */
+/** Sealed by broker/features/mirror/source/secrets.ts. */
 export function secretsOf(image: MetadataImage, mirror: string): string | null {
   let sealed = ''
   for (let at = 0; ; at++) {

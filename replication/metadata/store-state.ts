@@ -56,7 +56,7 @@ export function remoteLogOf(image: MetadataImage, partition: PartitionId): Remot
 /** The name of the cluster's entry whose sequence is the number of the newest cut. */
 export const HISTORY = 'history'
 
-/** Above 0, the store keeps a history, and an object stays although no entry names it (broker/backup/history/). */
+/** Above 0, the store keeps a history, and an object stays although no entry names it (broker/features/backup/history/). */
 export function lastCutNumber(image: MetadataImage): number {
   return sequenceOf(storeEntry(image, OF_CLUSTER, HISTORY))
 }

@@ -1,6 +1,6 @@
 // The open logs from which a read has failed. Each of these logs stays open, because other parts of it may be readable.
 // The repair is decided in broker/partitions/damaged-logs.ts, which knows the other replicas. A log with a damaged range is
-// not among them, because broker/repair/ replaces just that range.
+// not among them, because broker/features/repair/ replaces just that range.
 import type { MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
 

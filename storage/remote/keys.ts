@@ -4,7 +4,7 @@ import type { RemoteList, RemoteSegment } from '../../protocol/cluster/remote-lo
 import type { Uuid } from '../../protocol/types.ts'
 
 export const TOPICS_FOLDER = 'topics/'
-/** The documents of broker/backup. */
+/** The documents of broker/features/backup. */
 export const BACKUP_FOLDER = 'backup/'
 export const CUTS_FOLDER = 'cuts/'
 

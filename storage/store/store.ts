@@ -30,7 +30,7 @@ export interface ObjectStore {
   /** The objects and folders directly inside `folder`, which ends with `/` or is empty. They come in pages, in any order,
    *  and include everything that was put before the call and is not deleted. A folder may be empty. */
   list(folder: string): AsyncIterable<readonly StoreEntry[]>
-  /** Takes any number of keys. A missing object is no failure. A broker calls this only in broker/tiering/deletion.ts. */
+  /** Takes any number of keys. A missing object is no failure. A broker calls this only in broker/features/tiering/deletion.ts. */
   deleteObjects(keys: readonly string[]): Promise<void>
   /** Ends the calls in progress with ERR_CLOSED. */
   close(): void

@@ -15,10 +15,10 @@ export interface KnownBug {
   readonly tests: readonly string[]
 }
 
-const DELETION_TEST = 'test/broker/tiering/deletion.test.ts'
-const FOLLOWING_TEST = 'test/broker/mirror/following.test.ts'
-const CHANGE_RIGHTS_TEST = 'test/broker/backup/rights.test.ts'
-const REGISTRY_RIGHTS_TEST = 'test/broker/schemas/registry/rights.test.ts'
+const DELETION_TEST = 'test/broker/features/tiering/deletion.test.ts'
+const FOLLOWING_TEST = 'test/broker/features/mirror/following.test.ts'
+const CHANGE_RIGHTS_TEST = 'test/broker/features/backup/rights.test.ts'
+const REGISTRY_RIGHTS_TEST = 'test/broker/features/schemas/registry/rights.test.ts'
 
 export const KNOWN_BUGS: readonly KnownBug[] = [
   {
@@ -30,10 +30,10 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
   },
   {
     name: 'half-expired-segments-are-deleted',
-    file: 'broker/tiering/uploads/led-remote-log.js',
+    file: 'broker/features/tiering/uploads/led-remote-log.js',
     find: 'range.endOffset <= startOffset',
     replace: 'range.baseOffset < startOffset',
-    tests: ['test/broker/tiering/uploads/uploads.test.ts']
+    tests: ['test/broker/features/tiering/uploads/uploads.test.ts']
   },
   {
     name: 'diverged-local-segments-are-deleted',
@@ -44,31 +44,31 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
   },
   {
     name: 'replaced-cluster-deletes-segments',
-    file: 'broker/tiering/deletion.js',
+    file: 'broker/features/tiering/deletion.js',
     find: 'await reason.access.confirmOwner();',
     replace: '',
     tests: [DELETION_TEST]
   },
   {
     name: 'replaced-cluster-deletes-topic',
-    file: 'broker/tiering/deletion.js',
+    file: 'broker/features/tiering/deletion.js',
     find: 'await access.confirmOwner();',
     replace: '',
     tests: [DELETION_TEST]
   },
   {
     name: 'replaced-cluster-commits-upload',
-    file: 'broker/tiering/segment-writer.js',
+    file: 'broker/features/tiering/segment-writer.js',
     find: 'if (hasNewObjects)',
     replace: 'if (false)',
     tests: [DELETION_TEST]
   },
   {
     name: 'unknown-topic-is-deleted-without-a-record',
-    file: 'broker/tiering/deletion.js',
+    file: 'broker/features/tiering/deletion.js',
     find: ' && storeDeletionOf(image, topicId)?.erasedMs !== undefined',
     replace: '',
-    tests: ['test/broker/backup/claims.test.ts']
+    tests: ['test/broker/features/backup/claims.test.ts']
   },
   {
     name: 'segment-gets-offset-that-it-cannot-hold',
@@ -79,14 +79,14 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
   },
   {
     name: 'mirror-commits-beyond-its-copy',
-    file: 'broker/mirror/rounds/own-groups.js',
+    file: 'broker/features/mirror/rounds/own-groups.js',
     find: 'const offset = Math.min(wanted.offset, end)',
     replace: 'const offset = wanted.offset',
     tests: [FOLLOWING_TEST]
   },
   {
     name: 'mirror-removes-acls-of-others',
-    file: 'broker/mirror/rounds/acls.js',
+    file: 'broker/features/mirror/rounds/acls.js',
     find: ' && acl.id === idOf(acl)',
     replace: '',
     tests: [FOLLOWING_TEST]
@@ -103,7 +103,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     file: 'broker/partitions/partition/partition.js',
     find: 'if (this.#mirror === null)',
     replace: 'if (false)',
-    tests: ['test/broker/mirror/new-leader.test.ts']
+    tests: ['test/broker/features/mirror/new-leader.test.ts']
   },
   {
     name: 'changing-mirrors-needs-only-the-right-to-look',
@@ -121,28 +121,28 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
   },
   {
     name: 'registry-forgets-highest-id',
-    file: 'broker/schemas/registry/routes/deletion.js',
+    file: 'broker/features/schemas/registry/routes/deletion.js',
     find: 'id: state.highestId(context)',
     replace: 'id: 0',
-    tests: ['test/broker/schemas/registry/records.test.ts']
+    tests: ['test/broker/features/schemas/registry/records.test.ts']
   },
   {
     name: 'registry-asks-no-majority',
-    file: 'broker/schemas/topic/brokers.js',
+    file: 'broker/features/schemas/topic/brokers.js',
     find: 'replicas.length < 3 ?',
     replace: 'true ?',
-    tests: ['test/broker/schemas/registry/leader.test.ts']
+    tests: ['test/broker/features/schemas/registry/leader.test.ts']
   },
   {
     name: 'registry-lets-references-reach-hidden-subjects',
-    file: 'broker/schemas/registry/routes/offered.js',
+    file: 'broker/features/schemas/registry/routes/offered.js',
     find: "rights.require('DESCRIBE', name);",
     replace: ';',
     tests: [REGISTRY_RIGHTS_TEST]
   },
   {
     name: 'registry-lets-any-writer-choose-ids',
-    file: 'broker/schemas/registry/routes/registration.js',
+    file: 'broker/features/schemas/registry/routes/registration.js',
     find: "situation.rights.require('ALTER_CONFIGS', '');",
     replace: '',
     tests: [REGISTRY_RIGHTS_TEST]

@@ -85,7 +85,7 @@ export const CALLS: { readonly [Field in CallField]: Call<ArgumentIn<Request[Fie
   schemaRequest: call({
     name: 'schemas',
     kind: 'report',
-    // The rights depend on the subjects, which only the registry knows (schemas/registry/rights.ts).
+    // The rights depend on the subjects, which only the registry knows (features/schemas/registry/rights.ts).
     rights: 'checked-by-handle',
     handle: async (request, { context, services }) => ({
       schemaResponse: [await schemaResponseTo(request, context, services)]

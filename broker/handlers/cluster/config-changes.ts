@@ -9,9 +9,9 @@ import { encryptionRefusal } from '../../config/consistency.ts'
 import { cordonRefusal } from '../../config/directories.ts'
 import { settingOf, settingRefusal } from '../../config/settings/table.ts'
 import { dynamicRefusal, keyOfListener } from '../../config/sources/sources.ts'
+import { isStoreSetting } from '../../features/tiering/access/store-settings.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { type LogLevel, setLogLevel } from '../../runtime/logger.ts'
-import { isStoreSetting } from '../../tiering/access/store-settings.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */

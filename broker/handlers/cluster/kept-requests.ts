@@ -3,9 +3,9 @@
 import { CLUSTER_NAME } from '../../../protocol/acls.ts'
 import { stagedName } from '../../../protocol/cluster/replacement.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import type { KeptRequest } from '../../features/undelete/parts.ts'
+import { carryOut } from '../../features/undelete/requests.ts'
 import type { RequestContext } from '../../net/request-context.ts'
-import type { KeptRequest } from '../../undelete/parts.ts'
-import { carryOut } from '../../undelete/requests.ts'
 import type { Services } from '../base/services.ts'
 import type { Needed } from './call.ts'
 

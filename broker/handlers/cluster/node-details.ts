@@ -2,9 +2,9 @@
 // cluster runs.
 import { ownFeaturesInUse } from '../../../replication/metadata/own-features.ts'
 import { runsKafka } from '../../../replication/metadata/programs.ts'
-import { integrityOf } from '../../repair/status.ts'
+import { integrityOf } from '../../features/repair/status.ts'
+import { ownerOf } from '../../features/tiering/access/claims.ts'
 import { clientCounts } from '../../runtime/client-counts.ts'
-import { ownerOf } from '../../tiering/access/claims.ts'
 import { VERSION } from '../../version.ts'
 import type { Services } from '../base/services.ts'
 

@@ -1,13 +1,13 @@
 // One broker's part of `moldau cluster can-roll-back`.
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { isRelease, type RollbackFinding } from '../../rollback/releases.ts'
+import { isRelease, type RollbackFinding } from '../../features/rollback/releases.ts'
 import type { Services } from '../base/services.ts'
 import type { CallCheck, Part } from './call.ts'
 import { measuresOf } from './node-details.ts'
 
 export async function rollbackResponseTo(target: string, services: Services): Promise<Part> {
   if (!isRelease(target)) return { measures: [measuresOf(services)] }
-  const { rollbackFindings } = await import('../../rollback/rules.ts')
+  const { rollbackFindings } = await import('../../features/rollback/rules.ts')
   const { metadata, config, clusterId, groups, shareState, controller } = services
   const listed = groups.listGroups({ statesFilter: [], typesFilter: ['share'] })
   const facts = {

@@ -2,8 +2,8 @@
 // no further address and no further login.
 import { type describeCluster, REGISTRY_OFF } from '../../../protocol/messages/describe-cluster.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
+import { isRegistryOn } from '../../features/schemas/registry-thread.ts'
 import type { RequestContext } from '../../net/request-context.ts'
-import { isRegistryOn } from '../../schemas/registry-thread.ts'
 import type { Services } from '../base/services.ts'
 
 type SchemaNeeds = Pick<Services, 'config' | 'schemas'>

@@ -4,9 +4,9 @@
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/schema.ts'
-import { uncoveredTopics } from '../../backup/coverage.ts'
-import type { CutRequest } from '../../backup/cuts/steps.ts'
-import type { Job, JobState } from '../../backup/jobs.ts'
+import { uncoveredTopics } from '../../features/backup/coverage.ts'
+import type { CutRequest } from '../../features/backup/cuts/steps.ts'
+import type { Job, JobState } from '../../features/backup/jobs.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import type { Services } from '../base/services.ts'
 import type { Needed } from './call.ts'
@@ -74,10 +74,10 @@ async function run(request: StoreRequest, backup: StoreNeeds['backup'], job: Job
     case 'claim':
       return { isChanged: await parts.tiering.access.claimAgain(acceptsLosses) }
     case 'verify':
-      return await (await import('../../backup/verify.ts')).verifyStore(parts, request.readsAll, job)
+      return await (await import('../../features/backup/verify.ts')).verifyStore(parts, request.readsAll, job)
     case 'preview-one-topic':
     case 'one-topic': {
-      const { restoreTopic } = await import('../../backup/restore/one-topic.ts')
+      const { restoreTopic } = await import('../../features/backup/restore/one-topic.ts')
       const takesLater = (['offsets', 'records'] as const).find(each => each === details.takesLater)
       const options = { ...request, atMs, takesLater, topic: String(details.topic ?? ''), as: String(details.as ?? '') }
       return await restoreTopic(parts, options, action !== 'one-topic', job)
@@ -85,7 +85,7 @@ async function run(request: StoreRequest, backup: StoreNeeds['backup'], job: Job
     case 'preview':
     case 'topics':
     case 'finish': {
-      const { runRestore } = await import('../../backup/restore/restore.ts')
+      const { runRestore } = await import('../../features/backup/restore/restore.ts')
       return await runRestore(
         parts,
         action,

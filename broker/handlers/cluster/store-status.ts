@@ -1,7 +1,7 @@
 // What a broker knows about its object store, for `moldau doctor` and the console.
 
 import { groupedBy } from '../../../protocol/grouped.ts'
-import { uncoveredTopics } from '../../backup/coverage.ts'
+import { uncoveredTopics } from '../../features/backup/coverage.ts'
 import { inSlices } from '../../runtime/slices.ts'
 import type { Services } from '../base/services.ts'
 

@@ -1,7 +1,7 @@
 // A workaround runs in place of a handler if kafkajs has sent the request. It calls the handler and its guard by itself.
 import type { Api, RequestOf } from '../../../protocol/schema.ts'
-import type { Client, KafkajsContext } from '../../kafkajs/clients/client.ts'
-import type { Answer, Handle } from '../../kafkajs/clients/surroundings.ts'
+import type { Client, KafkajsContext } from '../../features/kafkajs/clients/client.ts'
+import type { Answer, Handle } from '../../features/kafkajs/clients/surroundings.ts'
 import type { Handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 

@@ -1,7 +1,7 @@
 // Whether the client of a Produce request still waits for its batches (partitions/client-appends.ts).
 import type { produce } from '../../../protocol/messages/produce.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
-import type { KafkajsContext } from '../../kafkajs/clients/client.ts'
+import type { KafkajsContext } from '../../features/kafkajs/clients/client.ts'
 import { hasLeft } from '../../net/request-context.ts'
 import type { Sender } from '../../partitions/client-appends.ts'
 import type { MeteredContext } from '../../quotas/metered-request.ts'

@@ -2,7 +2,7 @@
 // watermark includes the batch. With the default flush policy, every in-sync replica has then synced the batch. With
 // acks=1, the response waits for the leader's write. With acks=0, there is no response. Version 8 names invalid records
 // (KIP-467), version 10 the new leader (KIP-951), and version 13 uses topic ids. In a cluster, a batch of kafkajs that
-// fails because a leader moves goes to kafkajs/forwarding/writes.ts.
+// fails because a leader moves goes to features/kafkajs/forwarding/writes.ts.
 
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
@@ -12,9 +12,9 @@ import type { RequestOf, ResponseOf } from '../../../protocol/schema.ts'
 import { readOnlyMessage } from '../../../replication/metadata/mirror-state.ts'
 import type { AppendResult } from '../../../storage/log/log.ts'
 import { usesZstd } from '../../../storage/log/write/validate.ts'
-import { isInCluster } from '../../kafkajs/clients/surroundings.ts'
-import { appendUnlessCopied } from '../../kafkajs/forwarding/copies.ts'
-import { isPlain, type Write, type WriteResult } from '../../kafkajs/forwarding/writes.ts'
+import { isInCluster } from '../../features/kafkajs/clients/surroundings.ts'
+import { appendUnlessCopied } from '../../features/kafkajs/forwarding/copies.ts'
+import { isPlain, type Write, type WriteResult } from '../../features/kafkajs/forwarding/writes.ts'
 import { errorCodeOf } from '../../net/error-code.ts'
 import { CONDITIONAL_CLIENT_ID, type RequestContext } from '../../net/request-context.ts'
 import { type AppendValid, appendNow } from '../../partitions/client-appends.ts'

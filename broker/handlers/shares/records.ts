@@ -6,9 +6,6 @@ import type { Api, RequestOf } from '../../../protocol/schema.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import { DONE, type Outcome, refused } from '../../../replication/controller/decision.ts'
 import { pause } from '../../../storage/files/pause.ts'
-import type { TopicRefusal } from '../../fetch/read.ts'
-import { MEMBER_ID_MAX } from '../../groups/share/heartbeat.ts'
-import type { RequestContext } from '../../net/request-context.ts'
 import {
   CLOSING_EPOCH,
   type Member,
@@ -16,12 +13,15 @@ import {
   type PartitionId,
   partitionKey,
   type Session
-} from '../../shares/sessions.ts'
-import { shareVersion } from '../../shares/settings.ts'
-import { SharePartition } from '../../shares/share-partition.ts'
-import { AcquireMode, type Fetched, SharePoll } from '../../shares/share-poll.ts'
-import { type AcknowledgementBatch, formRefusal } from '../../shares/window/acknowledge.ts'
-import type { AcquiredRange } from '../../shares/window/acquire.ts'
+} from '../../features/shares/sessions.ts'
+import { shareVersion } from '../../features/shares/settings.ts'
+import { SharePartition } from '../../features/shares/share-partition.ts'
+import { AcquireMode, type Fetched, SharePoll } from '../../features/shares/share-poll.ts'
+import { type AcknowledgementBatch, formRefusal } from '../../features/shares/window/acknowledge.ts'
+import type { AcquiredRange } from '../../features/shares/window/acquire.ts'
+import type { TopicRefusal } from '../../fetch/read.ts'
+import { MEMBER_ID_MAX } from '../../groups/share/heartbeat.ts'
+import type { RequestContext } from '../../net/request-context.ts'
 import type { Response } from '../base/answer.ts'
 import { type Guard, on } from '../base/check.ts'
 import { endpointOf } from '../base/endpoints.ts'
@@ -40,7 +40,7 @@ type Request = RequestOf<typeof shareFetch>
 const UNKNOWN_PARTITIONS_MAX = 1000
 
 /** ShareFetch, versions 1-2 (KIP-932). Stores the acknowledgements of the request, and then acquires records
- *  (shares/share-poll.ts). Version 2 adds the renewal of locks (KIP-1222) and record_limit (KIP-1206). */
+ *  (features/shares/share-poll.ts). Version 2 adds the renewal of locks (KIP-1222) and record_limit (KIP-1206). */
 export const onShareFetch = handler({
   api: shareFetch,
   isBulky: true,

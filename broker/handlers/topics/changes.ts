@@ -116,7 +116,7 @@ export const onCreatePartitions = handler({
 type Request = RequestOf<typeof deleteTopics>
 
 /** DeleteTopics, versions 1-6: deletes topics by name, and in version 6 also by id (KIP-516). Responds when the
- *  metadata does not contain the topics any more. Their files are kept for a while (../../undelete/). */
+ *  metadata does not contain the topics any more. Their files are kept for a while (../../features/undelete/). */
 export const onDeleteTopics = handler({
   api: deleteTopics,
   forwards: 'whole',

@@ -1,6 +1,6 @@
 // Compares the replicas of one partition, and decides which of them differ. Replicas that agree form a group. The largest
 // group is the reference, whether or not the leader is in it.
-import { compareRange } from '../../../broker/mirror/verify/records.ts'
+import { compareRange } from '../../../broker/features/mirror/verify/records.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId, Offset } from '../../../protocol/types.ts'
 import type { ReplicaSide } from './replica-side.ts'

@@ -1,7 +1,7 @@
 // Reads one replica of a partition as a consumer with read_committed would, whether it leads or follows. Brokers of all
 // releases, and Apache Kafka, answer a debugging consumer from their own log.
-import { committedBatches, type Read } from '../../../broker/mirror/verify/committed-batches.ts'
-import type { Side } from '../../../broker/mirror/verify/records.ts'
+import { committedBatches, type Read } from '../../../broker/features/mirror/verify/committed-batches.ts'
+import type { Side } from '../../../broker/features/mirror/verify/records.ts'
 import { DEBUGGING_CONSUMER } from '../../../broker/partitions/local-replica.ts'
 import { EARLIEST, EARLIEST_LOCAL, READ_COMMITTED, READ_UNCOMMITTED } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'

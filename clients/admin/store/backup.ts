@@ -1,5 +1,5 @@
 // Has the brokers take a backup snapshot, and tells the user what a slow one waits for.
-import type { TakenCut, UncoveredTopic } from '../../../broker/backup/reports.ts'
+import type { TakenCut, UncoveredTopic } from '../../../broker/features/backup/reports.ts'
 import { type Clock, systemClock } from '../../../broker/runtime/clock.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { Remote } from '../../remote/remote.ts'

@@ -1,6 +1,6 @@
 // Which schema registry a command uses: the one that a URL names, or else that of the broker.
 import type { Command } from 'commander'
-import type { CallRegistry } from '../../../broker/schemas/registry/calls.ts'
+import type { CallRegistry } from '../../../broker/features/schemas/registry/calls.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { type OutsideRegistry, REGISTRY_URL, registryAt, TOKEN, USER_INFO } from '../../schemas/by-url.ts'
 import { RegistryClient } from '../../schemas/client.ts'

@@ -1,6 +1,6 @@
 // moldau cluster can-roll-back: the check before the nodes go back to an earlier release.
 import { Argument, type Command } from 'commander'
-import { RELEASES, type Release } from '../../../broker/rollback/releases.ts'
+import { RELEASES, type Release } from '../../../broker/features/rollback/releases.ts'
 import { checkRollback, type RollbackReport } from '../../admin/rollback-check.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput } from '../base/connection-flags.ts'
 import { type PatienceFlags, withImpatientRemote, withPatience } from '../base/findings.ts'

@@ -7,7 +7,7 @@ import { failSetting, type Properties } from '../../../broker/config/security-pr
 import { readSettingsFile } from '../../../broker/config/sources/file-text.ts'
 import { readProperties } from '../../../broker/config/sources/properties.ts'
 import { withProvidedValues } from '../../../broker/config/sources/providers.ts'
-import type { SourceProperties } from '../../../broker/mirror/reports.ts'
+import type { SourceProperties } from '../../../broker/features/mirror/reports.ts'
 import { readKeyStore, readTrustStore, type Store } from '../../../broker/security/certificates/stores.ts'
 import { clientNetwork } from '../../../broker/security/client-network.ts'
 import { jaasText, parseJaasModules } from '../../../broker/security/sasl/jaas.ts'

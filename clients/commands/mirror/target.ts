@@ -1,7 +1,7 @@
 // The connection of the mirror commands to the cluster that has the mirror. `create` and `update` use --config for the
 // source, so all of them have another flag for this cluster's file.
 import type { Command } from 'commander'
-import { matcherOfList, patternsIn } from '../../../broker/mirror/patterns.ts'
+import { matcherOfList, patternsIn } from '../../../broker/features/mirror/patterns.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { mirrorCluster, surveyMirrors } from '../../admin/mirror/requests.ts'
 import { type MirrorStatus, statusesOf } from '../../admin/mirror/status.ts'

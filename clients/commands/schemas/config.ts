@@ -1,7 +1,7 @@
 // moldau schema config: shows or changes the compatibility level and the mode of a subject, a context or the registry.
 import { type Command, Option } from 'commander'
-import { MODES } from '../../../broker/schemas/registry/config.ts'
-import { split } from '../../../broker/schemas/registry/subjects.ts'
+import { MODES } from '../../../broker/features/schemas/registry/config.ts'
+import { split } from '../../../broker/features/schemas/registry/subjects.ts'
 import { COMPATIBILITY_LEVELS } from '../../../protocol/constants.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { type RegistryClient, type Scope, unlessMissing } from '../../schemas/client.ts'

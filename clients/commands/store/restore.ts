@@ -7,7 +7,7 @@ import type {
   RestoreOptions,
   RestoreReport,
   TopicRestoreOptions
-} from '../../../broker/backup/reports.ts'
+} from '../../../broker/features/backup/reports.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { parseStoreUrl } from '../../../storage/store/address.ts'

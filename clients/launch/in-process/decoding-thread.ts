@@ -1,7 +1,12 @@
 // Adds decoded keys and values to the records that a test reads. The test's thread is also that of its brokers, and no
 // code of a schema may run there, so another thread decodes.
+
+import type {
+  CallRegistry,
+  RegistryRequest,
+  RegistryResponse
+} from '../../../broker/features/schemas/registry/calls.ts'
 import { Thread } from '../../../broker/runtime/thread.ts'
-import type { CallRegistry, RegistryRequest, RegistryResponse } from '../../../broker/schemas/registry/calls.ts'
 import { isArray, isObject, type Json, JsonNumber, parseJson } from '../../../protocol/schema-formats/base/json-tree.ts'
 import type { TopicRecord } from '../../records/topic-record.ts'
 import { type Decoding, frameOf, SIDES } from '../../schemas/decoder.ts'

@@ -3,7 +3,7 @@
 // the number of brokers, so brokers can be added.
 import type { BrokerConfig, Listener } from '../../../broker/config/config.ts'
 import { httpAddress, isEveryAddress } from '../../../broker/config/endpoints.ts'
-import { isRegistryOn } from '../../../broker/schemas/registry-thread.ts'
+import { isRegistryOn } from '../../../broker/features/schemas/registry-thread.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 
 export const BROKERS_MAX = 32

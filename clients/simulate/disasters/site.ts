@@ -1,6 +1,6 @@
 // One of the clusters that use the store in the course of a run, with its own network, clients and faults.
 
-import type { Backup } from '../../../broker/backup/backup.ts'
+import type { Backup } from '../../../broker/features/backup/backup.ts'
 import type { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { Contents } from '../checkers/cuts/contents.ts'

@@ -1,6 +1,6 @@
 // Restores the target's back-up: single copies while the mirror runs, and the whole cluster after the promotion.
-import { restoreTopic } from '../../../broker/backup/restore/one-topic.ts'
-import { runRestore } from '../../../broker/backup/restore/restore.ts'
+import { restoreTopic } from '../../../broker/features/backup/restore/one-topic.ts'
+import { runRestore } from '../../../broker/features/backup/restore/restore.ts'
 import { ignoreFailure } from '../../../protocol/failure.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { KeptCuts } from '../checkers/cuts/kept-cuts.ts'

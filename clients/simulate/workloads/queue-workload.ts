@@ -3,7 +3,7 @@
 // release the queue must become empty. Then its start offsets are reset, and the last records must be delivered again.
 // A topic with retention is also trimmed, and a queue with a blocked key is rewound before that key's release.
 
-import { HOLD_MS_MAX } from '../../../broker/shares/retention-holds.ts'
+import { HOLD_MS_MAX } from '../../../broker/features/shares/retention-holds.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterShareGroupOffsets } from '../../../protocol/messages/alter-share-group-offsets.ts'
 import type { Offset } from '../../../protocol/types.ts'

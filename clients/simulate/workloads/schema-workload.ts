@@ -1,9 +1,9 @@
 // The schema registry of each broker, and clients that register, look up and delete schemas on random brokers at the same
 // time. A registry runs in its broker's process, as its thread does, so it is killed, paused and cut off with it.
 
-import type { RegistryResponse } from '../../../broker/schemas/registry/calls.ts'
-import { Rights } from '../../../broker/schemas/registry/rights.ts'
-import { Registry } from '../../../broker/schemas/topic/registry.ts'
+import type { RegistryResponse } from '../../../broker/features/schemas/registry/calls.ts'
+import { Rights } from '../../../broker/features/schemas/registry/rights.ts'
+import { Registry } from '../../../broker/features/schemas/topic/registry.ts'
 import { avro } from '../../../protocol/schema-formats/avro/avro.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { type Registered, SchemaLedger } from '../checkers/schemas.ts'

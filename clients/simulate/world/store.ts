@@ -1,7 +1,8 @@
 // The object store of a simulated cluster, and its faults. A request takes effect even if its process has been paused or
 // has ended meanwhile, but the response reaches only a process that runs.
-import { PURGED_FOLDER } from '../../../broker/backup/stored/cuts.ts'
+
 import type { BrokerOptions } from '../../../broker/broker.ts'
+import { PURGED_FOLDER } from '../../../broker/features/backup/stored/cuts.ts'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
 import { MemoryStore, type StoreFaults } from '../../../storage/store/memory-store.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'

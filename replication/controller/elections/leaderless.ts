@@ -20,7 +20,7 @@ import { ANSWERS_MS, type Answers, bestFirst, isWorthWaiting, type LogEnd, logOf
 import { type ComparedReplica, chooseLeader, comparisonWaitMs, hasTwoSoundCandidates } from './log-comparison.ts'
 
 /** More leader changes than a partition can be expected to have had in metadata that was lost. Dozens of skips
- *  must fit into the EPOCH_MARGIN of a restore (broker/backup/restore/plan.ts). */
+ *  must fit into the EPOCH_MARGIN of a restore (broker/features/backup/restore/plan.ts). */
 const SKIPPED_EPOCHS = 100
 /** A log that is further ahead of the metadata is damaged. It must not use up the range of epochs. */
 const EPOCHS_AHEAD_MAX = 100_000

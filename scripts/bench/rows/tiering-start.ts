@@ -2,10 +2,10 @@
 // generated: their entries in the metadata log and their lists are real, but they have no data objects.
 import { startBroker } from '../../../broker/broker.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
+import type { Tiering } from '../../../broker/features/tiering/tiering.ts'
 import type { Partition } from '../../../broker/partitions/partition/partition.ts'
 import { systemRandom as random } from '../../../broker/runtime/clock.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
-import type { Tiering } from '../../../broker/tiering/tiering.ts'
 import { formatRemoteLog, NO_REMOTE_LOG, type RemoteSegment } from '../../../protocol/cluster/remote-log.ts'
 import { REMOTE_LOG, resourceOf } from '../../../replication/metadata/store-state.ts'
 import { newObjectId, partitionFolder } from '../../../storage/remote/keys.ts'

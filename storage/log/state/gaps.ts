@@ -1,6 +1,6 @@
 // The offsets between the last batch of a segment and the next segment. A lost or shortened file leaves such a gap. So does
 // compaction, and Apache Kafka as the follower of a compacted log, of which the files may keep no sign. So a gap stops
-// readers only until the other replicas have been asked (broker/repair/gaps.ts). All of this is in memory only.
+// readers only until the other replicas have been asked (broker/features/repair/gaps.ts). All of this is in memory only.
 import type { Offset } from '../../../protocol/types.ts'
 import type { Segment } from '../segments/segment.ts'
 import type { Segments } from '../segments/segments.ts'

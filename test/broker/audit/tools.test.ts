@@ -6,7 +6,7 @@ import { purgeTopic, undeleteTopic } from '../../../clients/admin/deleted-topics
 import { deleteEach } from '../../../clients/admin/topics.ts'
 import { shows } from '../../harness/shows.ts'
 import { until } from '../../harness/waiting.ts'
-import { Site } from '../backup/fixture.ts'
+import { Site } from '../features/backup/fixture.ts'
 import { changesOf } from './lines.ts'
 
 test('setOffsets and resetOffsets of kafkajs are logged, and its consumers are not', { timeout: 60_000 }, async t => {

@@ -1,9 +1,9 @@
 // Apache Kafka answers the entries of a request in any order, and merges those with equal keys.
 import { test } from 'tap'
 import type { Link } from '../../../broker/coordination/broker-calls.ts'
+import { Routing } from '../../../broker/features/shares/state/routing.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { PeerDenials } from '../../../broker/security/acls/peer-denials.ts'
-import { Routing } from '../../../broker/shares/state/routing.ts'
 import { CoordinatorRequests } from '../../../broker/transactions/writes/coordinator-requests.ts'
 import { MarkerSender } from '../../../broker/transactions/writes/marker-sender.ts'
 import { SHARE_GROUP_STATE, TRANSACTION_STATE } from '../../../protocol/constants.ts'

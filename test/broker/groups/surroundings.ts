@@ -2,9 +2,9 @@
 
 import { loadConfig } from '../../../broker/config/config.ts'
 import { type GroupConfigs, groupConfigOf } from '../../../broker/config/group-config.ts'
+import type { Persister } from '../../../broker/features/shares/state/persister.ts'
 import type { Topic } from '../../../broker/groups/assigned/context.ts'
 import type { Surroundings } from '../../../broker/groups/assigned/groups.ts'
-import type { Persister } from '../../../broker/shares/state/persister.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 
 const DEFAULTS = loadConfig().config

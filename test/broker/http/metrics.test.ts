@@ -1,12 +1,12 @@
 // Tests the values of /metrics after known traffic, and their format. Only the last minutes count for quantiles and for
 // the idle share of the event loop.
 import { test } from 'tap'
+import { AcknowledgeType } from '../../../broker/features/shares/window/acknowledge.ts'
 import { Metrics } from '../../../broker/metrics/metrics.ts'
 import { writeWhole } from '../../../broker/metrics/partitions.ts'
 import { quantile, Recent } from '../../../broker/metrics/recent.ts'
 import { type OpenLink, remoteEndOffsets } from '../../../broker/partitions/fetchers/remote-end-offsets.ts'
 import { LoopTurns } from '../../../broker/runtime/loop-turns.ts'
-import { AcknowledgeType } from '../../../broker/shares/window/acknowledge.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { alterShareGroupOffsets } from '../../../protocol/messages/alter-share-group-offsets.ts'
 import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
@@ -18,7 +18,7 @@ import { shareGroupHeartbeat } from '../../../protocol/messages/share-group-hear
 import { shows } from '../../harness/shows.ts'
 import { eventually, until } from '../../harness/waiting.ts'
 import { type TestBroker, worldOf } from '../broker-fixture.ts'
-import { GROUP, queueOf } from '../shares/fixture.ts'
+import { GROUP, queueOf } from '../features/shares/fixture.ts'
 import { producerOn, worldWithTopics } from '../transactions/fixture.ts'
 import { commit } from './commit.ts'
 

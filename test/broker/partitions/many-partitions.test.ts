@@ -1,6 +1,6 @@
 // Tests that retries and the scrub become less frequent when a broker has many partitions.
 import { test } from 'tap'
-import { Scrub } from '../../../broker/repair/scrub.ts'
+import { Scrub } from '../../../broker/features/repair/scrub.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/schema.ts'

@@ -1,8 +1,8 @@
 // What a starting broker does, or refuses, in a cluster with nodes of Apache Kafka.
 import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
+import { checkTieredTopics } from '../../../broker/features/tiering/access/access.ts'
 import { checkSeveralBrokers } from '../../../broker/startup/check-data.ts'
-import { checkTieredTopics } from '../../../broker/tiering/access/access.ts'
 import { SimulatedCluster } from '../../../clients/simulate/world/world.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { cluster, idOf, KAFKA_FEATURES, restartAs, withTopic } from '../../replication/controller/cluster.ts'

@@ -4,7 +4,7 @@ import { ResponseError } from '../../../clients/remote/remote.ts'
 import { alterClientQuotas } from '../../../protocol/messages/alter-client-quotas.ts'
 import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import { until } from '../../harness/waiting.ts'
-import type { Site } from '../backup/fixture.ts'
+import type { Site } from '../features/backup/fixture.ts'
 
 export const WORKERS = { type: 'group', name: 'workers' } as const
 export const VALIDATED = { 'confluent.value.schema.validation': 'true' }

@@ -5,8 +5,8 @@ import { askAny } from '../../../clients/admin/mirror/requests.ts'
 import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
 import { until } from '../../harness/waiting.ts'
-import { Bucket, COMPACTED, IN_PACKS, Site, TIERED } from '../backup/fixture.ts'
-import { deleteTopic, leaderOf, Pair } from '../mirror/fixture.ts'
+import { Bucket, COMPACTED, IN_PACKS, Site, TIERED } from '../features/backup/fixture.ts'
+import { deleteTopic, leaderOf, Pair } from '../features/mirror/fixture.ts'
 import { SENDS_LETTERS, TAKES_LETTERS, WORKERS, work } from './fixture.ts'
 
 const ORDERS = { type: 'topic', name: 'orders' } as const

@@ -2,8 +2,8 @@
 import { test } from 'tap'
 import { undeleteTopic } from '../../../clients/admin/deleted-topics.ts'
 import { until } from '../../harness/waiting.ts'
-import { Bucket, IN_PACKS, Site } from '../backup/fixture.ts'
-import { deleteTopic } from '../mirror/fixture.ts'
+import { Bucket, IN_PACKS, Site } from '../features/backup/fixture.ts'
+import { deleteTopic } from '../features/mirror/fixture.ts'
 import { beginMove, move, partitionOf, setQuotas, work } from './fixture.ts'
 
 test('a queue and the registry keep their state when all their topics move, whatever the quotas', async t => {

@@ -2,8 +2,8 @@
 import { test } from 'tap'
 import { undeleteTopic } from '../../../clients/admin/deleted-topics.ts'
 import { until } from '../../harness/waiting.ts'
-import { Bucket, IN_PACKS, Site } from '../backup/fixture.ts'
-import { deleteTopic, leaderOf } from '../mirror/fixture.ts'
+import { Bucket, IN_PACKS, Site } from '../features/backup/fixture.ts'
+import { deleteTopic, leaderOf } from '../features/mirror/fixture.ts'
 import { move, SENDS_LETTERS, setQuotas, TAKES_LETTERS, WORKERS, work } from './fixture.ts'
 
 function throttlesIn(site: Site): number {

@@ -2,8 +2,8 @@
 import { test } from 'tap'
 import { undeleteTopic } from '../../../clients/admin/deleted-topics.ts'
 import { until } from '../../harness/waiting.ts'
-import { Bucket, COMPACTED, IN_PACKS, Site, TIERED } from '../backup/fixture.ts'
-import { deleteTopic, leaderOf, Pair } from '../mirror/fixture.ts'
+import { Bucket, COMPACTED, IN_PACKS, Site, TIERED } from '../features/backup/fixture.ts'
+import { deleteTopic, leaderOf, Pair } from '../features/mirror/fixture.ts'
 import { SENDS_LETTERS, TAKES_LETTERS, VALIDATED, WORKERS, work } from './fixture.ts'
 
 /** The number 1 in the schema with the id 1. */

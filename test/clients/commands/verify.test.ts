@@ -10,7 +10,7 @@ import { baseOffset, partitionLeaderEpoch } from '../../../protocol/records/batc
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
 import { roll } from '../../../storage/log/segment-life.ts'
-import { Site } from '../../broker/backup/fixture.ts'
+import { Site } from '../../broker/features/backup/fixture.ts'
 import { shows } from '../../harness/shows.ts'
 import { until } from '../../harness/waiting.ts'
 import { run } from './command-process.ts'

@@ -8,7 +8,7 @@ import { readSpans } from '../../../clients/remote/reader.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { CONSUMER_OFFSETS, SHARE_GROUP_STATE } from '../../../protocol/constants.ts'
-import { Brokers, SPREAD } from '../../broker/kafkajs/fixture.ts'
+import { Brokers, SPREAD } from '../../broker/features/kafkajs/fixture.ts'
 import { until } from '../../harness/waiting.ts'
 import { QUEUE_SETTINGS } from '../queue/stage.ts'
 

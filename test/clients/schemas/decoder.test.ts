@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { test } from 'tap'
-import type { CallRegistry } from '../../../broker/schemas/registry/calls.ts'
+import type { CallRegistry } from '../../../broker/features/schemas/registry/calls.ts'
 import { Filter } from '../../../clients/records/filter/filter.ts'
 import { jsonLineOf, parseJsonLine } from '../../../clients/records/json-line.ts'
 import { RegistryClient } from '../../../clients/schemas/client.ts'

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
-import { isBefore } from '../../../broker/rollback/releases.ts'
+import { isBefore } from '../../../broker/features/rollback/releases.ts'
 import type { RollbackReport } from '../../../clients/admin/rollback-check.ts'
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere } from '../../../clients/launch/processes/layout.ts'

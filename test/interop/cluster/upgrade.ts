@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { isBefore } from '../../../broker/rollback/releases.ts'
+import { isBefore } from '../../../broker/features/rollback/releases.ts'
 import { VERSION } from '../../../broker/version.ts'
 import { connect } from '../../../clients/connection.ts'
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'

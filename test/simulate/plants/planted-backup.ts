@@ -2,9 +2,9 @@
 import type { Disaster } from '../../../clients/simulate/world/fault-kinds.ts'
 import { one, type Plant } from './planted.ts'
 
-const TAKER = 'broker/backup/cuts/cut-taker.js'
-const HISTORY = 'broker/backup/history/history.js'
-const OWNERSHIP = 'broker/tiering/access/ownership.js'
+const TAKER = 'broker/features/backup/cuts/cut-taker.js'
+const HISTORY = 'broker/features/backup/history/history.js'
+const OWNERSHIP = 'broker/features/tiering/access/ownership.js'
 
 const BUGS: readonly (Plant & { readonly disasters?: readonly Disaster[] })[] = [
   {
@@ -47,7 +47,7 @@ const BUGS: readonly (Plant & { readonly disasters?: readonly Disaster[] })[] = 
   {
     name: 'backup: the marks of progress are not checked',
     expected: ['one-writer'],
-    changes: one('broker/tiering/access/progress.js', 'age >= TOKENS_KEPT', 'true'),
+    changes: one('broker/features/tiering/access/progress.js', 'age >= TOKENS_KEPT', 'true'),
     disasters: ['old-disks']
   },
   {
@@ -65,7 +65,7 @@ const BUGS: readonly (Plant & { readonly disasters?: readonly Disaster[] })[] = 
   {
     name: 'backup: a lost partition does not get the tail of the cut',
     expected: ['cut-complete'],
-    changes: one('broker/backup/restore/lost-partitions.js', 'saved?.kind !== kind', 'true'),
+    changes: one('broker/features/backup/restore/lost-partitions.js', 'saved?.kind !== kind', 'true'),
     disasters: ['lost-partition']
   }
 ]

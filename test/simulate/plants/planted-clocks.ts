@@ -23,7 +23,7 @@ export const CLOCK_PLANTS: readonly Plant[] = [
     changes: [
       { file: CLUSTER_CLOCK, find: 'nowMs: () => this.now(),', replace: 'nowMs: () => this.ownNow(),' },
       {
-        file: 'broker/tiering/uploads/partition-uploads.js',
+        file: 'broker/features/tiering/uploads/partition-uploads.js',
         find: 'expiryMs(this.#o.dataClock)',
         replace: 'this.#o.dataClock.nowMs()'
       }

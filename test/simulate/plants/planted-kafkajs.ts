@@ -2,7 +2,7 @@
 // into the compiled program to test the simulator. Planned changes alone must find them, unless they name faults.
 import { one, type Plant } from './planted.ts'
 
-const OWN = 'broker/kafkajs'
+const OWN = 'broker/features/kafkajs'
 const DEPARTURE = `${OWN}/stop/departure.js`
 const GROUPS = 'broker/groups/kafkajs-groups.js'
 const WITHOUT_FORWARDED_FETCH = one(`${OWN}/forwarding/reads.js`, 'client.canForwardTo(each.leader)', 'false')
@@ -74,7 +74,7 @@ const BUGS: readonly Plant[] = [
     expected: ['nothing-skipped'],
     changes: [
       ...one('broker/groups/coordinator.js', 'shard.kafkajs.beforeHeartbeat(request.groupId)', 'void 0'),
-      ...one('broker/kafkajs/grown-topics.js', 'this.#noticeMs.set(topic, noticeMs)', 'void 0')
+      ...one('broker/features/kafkajs/grown-topics.js', 'this.#noticeMs.set(topic, noticeMs)', 'void 0')
     ]
   },
   {

@@ -1,8 +1,8 @@
 // Bugs in mirrors. Like the bugs in planted.ts, they are injected into the compiled program to test the simulator.
 import { one, type Plant } from './planted.ts'
 
-const STEP = 'broker/mirror/records/step.js'
-const COPY = 'broker/mirror/records/copy.js'
+const STEP = 'broker/features/mirror/records/step.js'
+const COPY = 'broker/features/mirror/records/copy.js'
 const PARTITION = 'broker/partitions/partition/partition.js'
 
 const BUGS: readonly Plant[] = [
@@ -36,7 +36,7 @@ const BUGS: readonly Plant[] = [
     name: "mirror: a group's offset is copied before its records",
     expected: ['group-offsets'],
     changes: one(
-      'broker/mirror/rounds/own-groups.js',
+      'broker/features/mirror/rounds/own-groups.js',
       'const offset = Math.min(wanted.offset, end)',
       'const offset = wanted.offset'
     ),

@@ -1,7 +1,7 @@
 // Bugs in queues. Like the bugs in planted.ts, they are injected into the compiled program to test the simulator.
 import { one, type Plant } from './planted.ts'
 
-const WINDOW = 'broker/shares/window'
+const WINDOW = 'broker/features/shares/window'
 /** The invariants that are violated if a lock ends early. `dead-letters` is one of them: if the lock ends early in the
  *  last delivery attempt, the record gets a dead letter although the worker accepts it in time. */
 const LOCK_LOST = ['queue-lock', 'dead-letters'] as const
@@ -22,7 +22,7 @@ const BUGS: readonly Plant[] = [
     name: 'queues: an acknowledgement is confirmed before it is stored',
     expected: ['queue-finished', 'queue-attempts', 'dead-letters'],
     changes: one(
-      'broker/shares/stored-window.js',
+      'broker/features/shares/stored-window.js',
       'return this.#enqueue(this.#awaitingWrite);',
       'void this.#enqueue(this.#awaitingWrite); return Promise.resolve(DONE);'
     )
@@ -72,13 +72,13 @@ const BUGS: readonly Plant[] = [
     name: 'queues: a dead letter is dropped if its write fails',
     expected: ['dead-letters'],
     kinds: ['kill', 'disk-full'],
-    changes: one('broker/shares/dead-letters.js', 'if (failure !== null)', 'if (false)')
+    changes: one('broker/features/shares/dead-letters.js', 'if (failure !== null)', 'if (false)')
   },
   {
     name: 'queues: a leader does not notice that the offsets were reset',
     expected: ['queue-delivers'],
     changes: one(
-      'broker/shares/stored-window.js',
+      'broker/features/shares/stored-window.js',
       'stateEpoch !== this.#stateEpoch || !hasSameStart || hasLostBatches',
       '((this.#stateEpoch = stateEpoch), false)'
     )
@@ -88,7 +88,7 @@ const BUGS: readonly Plant[] = [
     expected: ['queue-delivers', 'queue-finished', 'queue-attempts'],
     kinds: CRASHES,
     changes: one(
-      'broker/shares/state/shard.js',
+      'broker/features/shares/state/shard.js',
       'Math.min(this.#states.oldestNeededOffset, log.highWatermark)',
       'log.highWatermark'
     )
@@ -123,12 +123,12 @@ const BUGS: readonly Plant[] = [
   {
     name: 'queues: retention does not wait for dead letters',
     expected: ['dead-letters'],
-    changes: one('broker/shares/retention-holds.js', 'startOffset < 0 || startOffset >= hold.end', 'true')
+    changes: one('broker/features/shares/retention-holds.js', 'startOffset < 0 || startOffset >= hold.end', 'true')
   },
   {
     name: 'queues: a rewind discards the earlier jobs',
     expected: ['queue-delivers', 'dead-letters'],
-    changes: one('broker/shares/state/rewind.js', 'startOffset < 0 || startOffset >= to', 'true')
+    changes: one('broker/features/shares/state/rewind.js', 'startOffset < 0 || startOffset >= to', 'true')
   },
   {
     name: 'queues: a paused queue delivers',

@@ -2,7 +2,7 @@
 // simulator.
 import { one, type Plant } from './planted.ts'
 
-const TOPIC = 'broker/schemas/topic'
+const TOPIC = 'broker/features/schemas/topic'
 
 const BUGS: readonly Plant[] = [
   {

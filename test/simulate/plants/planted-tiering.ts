@@ -1,9 +1,9 @@
 // Bugs in tiered storage. Like the bugs in planted.ts, they are injected into the compiled program to test the simulator.
 import { one, type Plant } from './planted.ts'
 
-const NEW_LEADERS = 'broker/tiering/replicas/new-leaders.js'
-const WRITER = 'broker/tiering/segment-writer.js'
-const UPLOADS = 'broker/tiering/uploads/partition-uploads.js'
+const NEW_LEADERS = 'broker/features/tiering/replicas/new-leaders.js'
+const WRITER = 'broker/features/tiering/segment-writer.js'
+const UPLOADS = 'broker/features/tiering/uploads/partition-uploads.js'
 
 const BUGS: readonly Plant[] = [
   {

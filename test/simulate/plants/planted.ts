@@ -63,7 +63,7 @@ export const PLANTS: readonly Plant[] = [
     name: 'scrub nothing',
     expected: ['progress'],
     kinds: ['damaged-records'],
-    changes: one('broker/repair/scrub.js', 'return this.#rate > 0', 'return false')
+    changes: one('broker/features/repair/scrub.js', 'return this.#rate > 0', 'return false')
   },
   {
     name: 'vote twice in an epoch',

@@ -61,7 +61,7 @@ const WITHOUT_ASSERTIONS: Plant['changes'] = [
   'replication/follower.js',
   'replication/quorum/invariants.js',
   'replication/controller/partitions/election.js',
-  'broker/mirror/rounds/groups.js'
+  'broker/features/mirror/rounds/groups.js'
 ].map(file => ({ file, find: "import assert from 'node:assert/strict'", replace: 'const assert = () => {}' }))
 
 /** The folder with the compiled program, which also contains this file. */

@@ -92,7 +92,10 @@ test('if a broker does not notice its isolation, all its clients stay', async t 
 })
 
 test('if forwarding gives up during an isolation, kafkajs loses a record', async t => {
-  const planted = await applicationWithBug(t, one('broker/kafkajs/forwarding/writes.js', "=== 'short'", '=== null'))
+  const planted = await applicationWithBug(
+    t,
+    one('broker/features/kafkajs/forwarding/writes.js', "=== 'short'", '=== null')
+  )
   // Only some seeds lead to the loss, so the same scene is also played without the bug.
   const scene: application.Scene = { ...CUT_OFF, seed: 1, name: 'it reaches no other node', healSeconds: 18 }
   t.equal((await planted.seenByApplication(scene)).lost, 1)

@@ -4,7 +4,7 @@ import { one } from '../plants/planted.ts'
 import type * as stories from './late-request-stories.ts'
 import { storiesWithBug } from './stories-with-bug.ts'
 
-const FORWARDING = 'broker/kafkajs/forwarding'
+const FORWARDING = 'broker/features/kafkajs/forwarding'
 
 test('without the checks, every scene ends with the old request', async t => {
   const planted = await storiesWithBug<typeof stories>(t, 'late-request-stories', [

@@ -1,7 +1,7 @@
 // Random faults seldom give a tiered partition a leader with an empty disk, so this shows one to the checkers.
 import { test } from 'tap'
 import { Tiers } from '../../../clients/simulate/checkers/tiers/tiers.ts'
-import { SEGMENT_RECORDS, TieredCluster, valuesOf } from '../../broker/tiering/uploads/tiered-cluster.ts'
+import { SEGMENT_RECORDS, TieredCluster, valuesOf } from '../../broker/features/tiering/uploads/tiered-cluster.ts'
 
 test('the checkers of tiers follow a partition that is filled from a cut', async t => {
   const topic = { 'unclean.leader.election.enable': true }

@@ -50,7 +50,7 @@ test('a replaced transaction coordinator does not approve a late write', async t
 test('after a restart or a failover, pending dead letters are written without a fetch', longOnly, async t => {
   t.equal(await stories.deadLetterWithoutWorkers(1), 1)
   t.equal(await stories.deadLetterWithoutWorkers(3), 1)
-  const planted = await withBug(t, one('broker/shares/preloader.js', 'void this.#search()', '{}'))
+  const planted = await withBug(t, one('broker/features/shares/preloader.js', 'void this.#search()', '{}'))
   t.equal(await planted.deadLetterWithoutWorkers(1), 0)
 })
 

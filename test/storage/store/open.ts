@@ -1,9 +1,9 @@
 // Opens real stores for tests. They see no variable of the process, so they know no key and no server but the test's.
 import type { Test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
+import { type OpenOptions, openStore } from '../../../broker/features/tiering/access/open-store.ts'
+import { namedStore } from '../../../broker/features/tiering/access/store-settings.ts'
 import { systemClock, systemRandom } from '../../../broker/runtime/clock.ts'
-import { type OpenOptions, openStore } from '../../../broker/tiering/access/open-store.ts'
-import { namedStore } from '../../../broker/tiering/access/store-settings.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 

@@ -1,7 +1,8 @@
 // The schema registry as one caller of the console sees it: the broker's own, with the caller's rights, or the one that
 // moldau.console.schema.registry.url names.
+
+import type { CallRegistry, RegistryRequest } from '../../../../broker/features/schemas/registry/calls.ts'
 import { Refusal } from '../../../../broker/http/access.ts'
-import type { CallRegistry, RegistryRequest } from '../../../../broker/schemas/registry/calls.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import { type OutsideRegistry, registryAt } from '../../../schemas/by-url.ts'
 import { RegistryClient } from '../../../schemas/client.ts'

@@ -1,5 +1,11 @@
 // What the console shows of subjects and their versions.
-import { contextOf, qualify, scopeOf, topicAndSuffix, topicOf } from '../../../../broker/schemas/registry/subjects.ts'
+import {
+  contextOf,
+  qualify,
+  scopeOf,
+  topicAndSuffix,
+  topicOf
+} from '../../../../broker/features/schemas/registry/subjects.ts'
 import { isFailure } from '../../../../protocol/failure.ts'
 import { type RegistryClient, RegistryError, type SubjectVersion, type Version } from '../../../schemas/client.ts'
 import { readEach } from '../../../schemas/contents.ts'

@@ -1,5 +1,5 @@
 // Follows each cut from the request that writes it to its deletion. Meanwhile the store must have all that it needs.
-import type { CutName } from '../../../../broker/backup/stored/cuts.ts'
+import type { CutName } from '../../../../broker/features/backup/stored/cuts.ts'
 import { StoredCut } from './stored-cut.ts'
 
 const CUT_KEY = /^cuts\/(\d+)-([\w-]+)\/(\d+)-(\d+)\.cut$/

@@ -1,6 +1,6 @@
 // Reads a cut directly from the objects of the store, without faults and without the code of a restore.
 import { gunzipSync } from 'node:zlib'
-import type { SavedCluster } from '../../../../broker/backup/stored/cluster.ts'
+import type { SavedCluster } from '../../../../broker/features/backup/stored/cluster.ts'
 import {
   type CutDocument,
   type CutName,
@@ -9,9 +9,9 @@ import {
   packsFolder,
   type SavedPartition,
   savedEntry
-} from '../../../../broker/backup/stored/cuts.ts'
-import { folderOf } from '../../../../broker/backup/stored/folders.ts'
-import type { SavedGroup } from '../../../../broker/backup/stored/groups.ts'
+} from '../../../../broker/features/backup/stored/cuts.ts'
+import { folderOf } from '../../../../broker/features/backup/stored/folders.ts'
+import type { SavedGroup } from '../../../../broker/features/backup/stored/groups.ts'
 import { batchesOf, lastOffset, sizeInBytes } from '../../../../protocol/records/batch.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import type { PackExtent } from '../../../../storage/remote/packs.ts'

@@ -1,8 +1,9 @@
 // Observes what the workers of the queue cannot see: who leads, which records may have left a log, and which brokers know
 // of a pause. Also counts how often the leaders use their mechanisms for large windows.
+
+import type { Window } from '../../../../broker/features/shares/window/window.ts'
 import type { Services } from '../../../../broker/handlers/base/services.ts'
 import type { Partition } from '../../../../broker/partitions/partition/partition.ts'
-import type { Window } from '../../../../broker/shares/window/window.ts'
 import type { LeaderEpoch, Offset } from '../../../../protocol/types.ts'
 import type { Deletions } from './deleted-jobs.ts'
 import type { Removals } from './deliveries.ts'

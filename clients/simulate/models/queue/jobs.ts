@@ -1,6 +1,6 @@
 // The topics, settings and records of the queue under test, and the requests for the checks at the end of a run.
 
-import { MESSAGES } from '../../../../broker/shares/dead-letter-records.ts'
+import { MESSAGES } from '../../../../broker/features/shares/dead-letter-records.ts'
 import { ResourceType } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { deleteRecords } from '../../../../protocol/messages/delete-records.ts'

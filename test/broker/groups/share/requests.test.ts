@@ -1,9 +1,9 @@
 // Share groups on one broker: members, offsets, and failures of the share coordinator.
 
 import { test } from 'tap'
-import { failure } from '../../../../broker/shares/state/operations.ts'
-import type { Persister, SharePartitionKey } from '../../../../broker/shares/state/persister.ts'
-import type { StateStart } from '../../../../broker/shares/window/stored-form.ts'
+import { failure } from '../../../../broker/features/shares/state/operations.ts'
+import type { Persister, SharePartitionKey } from '../../../../broker/features/shares/state/persister.ts'
+import type { StateStart } from '../../../../broker/features/shares/window/stored-form.ts'
 import { LATEST } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { createPartitions } from '../../../../protocol/messages/create-partitions.ts'
@@ -12,7 +12,7 @@ import { describeCluster } from '../../../../protocol/messages/describe-cluster.
 import { updateFeatures } from '../../../../protocol/messages/update-features.ts'
 import { shows } from '../../../harness/shows.ts'
 import { until } from '../../../harness/waiting.ts'
-import { ACKNOWLEDGED, batch, writeOf } from '../../shares/state/fixture.ts'
+import { ACKNOWLEDGED, batch, writeOf } from '../../features/shares/state/fixture.ts'
 import { RawShareGroup, shareGroupOn } from './fixture.ts'
 
 /** Makes the next call of this method for partition 1 fail without an effect. */

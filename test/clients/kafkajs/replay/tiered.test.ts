@@ -1,7 +1,7 @@
 // `kafka.replay()` on records that are only in the object store.
 import { test } from 'tap'
 import { Kafka } from '../../../../clients/kafkajs/index.ts'
-import { TIERED, tieredOf } from '../../../broker/tiering/reads/fixture.ts'
+import { TIERED, tieredOf } from '../../../broker/features/tiering/reads/fixture.ts'
 
 test('a range of times begins in the store and ends on the disk', async t => {
   const { world, add, offload } = await tieredOf(t)

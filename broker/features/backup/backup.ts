@@ -1,0 +1,237 @@
+// The back-up of a cluster to its object store, as far as this broker has a part in it, and the entry to restores and
+// verifications. Nothing runs while no store is named.
+import { ResourceType } from '../../../protocol/constants.ts'
+import { isFailure } from '../../../protocol/failure.ts'
+import type { MetadataDelta } from '../../../replication/metadata/delta.ts'
+import { havePurgesChanged } from '../../../replication/metadata/kept-topics.ts'
+import { KNOWS_CUTS, nodeWithout } from '../../../replication/metadata/programs.ts'
+import { isRestoring, restoredOf, restoreOf } from '../../../replication/metadata/store-state.ts'
+import { firstBroker, isFirstBroker } from '../../controller/first-broker.ts'
+import { ownerOf } from '../tiering/access/claims.ts'
+import { BACKUP_INTERVAL } from './coverage.ts'
+import { CutRequests } from './cuts/cut-requests.ts'
+import { CutTaker } from './cuts/cut-taker.ts'
+import { Participant } from './cuts/participant.ts'
+import { type CutMode, type CutRequest, notNow, WAITS_FOR } from './cuts/steps.ts'
+import { polling } from './cuts/waits.ts'
+import { DeletedTopics } from './history/deleted-topics.ts'
+import { History } from './history/history.ts'
+import { type Job, Jobs } from './jobs.ts'
+import type { BackupParts } from './parts.ts'
+import { type BackupStatus, type BrokerReport, lateAfterMs, type TakenCut } from './reports.ts'
+import { Filling } from './restore/filling.ts'
+import { LostPartitions } from './restore/lost-partitions.ts'
+import { ClusterBackup } from './rounds/cluster-backup.ts'
+import { GroupBackup } from './rounds/group-backup.ts'
+import { PartitionCopies } from './rounds/partition-copies.ts'
+import { BackupSchedule } from './rounds/rounds.ts'
+
+/** With back-ups turned off, what failed copies have left is still deleted. */
+const DELETIONS_EVERY_MS = 60_000
+/** Leaves time for the rest of a stop within the 10 s that Docker allows. */
+const CUT_AT_STOP_MS = 3000
+/** Each broker may ask for a cut when it stops. */
+const CUT_JOBS_MAX = 1000
+
+export class Backup {
+  readonly parts: BackupParts
+  readonly jobs: Jobs
+  /** Those of other brokers, which commands must not crowd out. */
+  readonly cutJobs: Jobs
+  readonly #filling: Filling
+  readonly #copies: PartitionCopies
+  readonly #requests: CutRequests
+  readonly #participant: Participant
+  readonly #taker: CutTaker
+  /** Separate, so that the copy of a large partition does not delay the others. */
+  readonly #rounds: Readonly<Record<'metadata' | 'groups' | 'copies' | 'cuts' | 'history', BackupSchedule>>
+  #isStarted = false
+  #isRestoring = false
+  #sinceMs = -1
+  #claim: string | null = null
+
+  constructor(o: BackupParts) {
+    this.parts = o
+    this.jobs = new Jobs(o.clock)
+    this.cutJobs = new Jobs(o.clock, CUT_JOBS_MAX)
+    this.#filling = new Filling(o)
+    this.#copies = new PartitionCopies(o, () => this.#hasRecentCut)
+    this.#requests = new CutRequests(o)
+    this.#participant = new Participant(o, onProgress => this.#copies.copyForCut(onProgress))
+    this.#taker = new CutTaker(o, this.#participant, this.#requests)
+    const cluster = new ClusterBackup(o, () => this.#taker.current)
+    const groups = new GroupBackup(o)
+    const history = new History(o)
+    const deletedTopics = new DeletedTopics(o, history)
+    this.#rounds = {
+      metadata: new BackupSchedule(o, 'metadata', () => cluster.round()),
+      groups: new BackupSchedule(o, 'groups', async () => {
+        if (!this.#hasRecentCut) await groups.round()
+      }),
+      copies: new BackupSchedule(o, 'copies', () => this.#copies.round()),
+      cuts: new BackupSchedule(o, 'cuts', async () => {
+        if (isFirstBroker(o) && this.#cutRefusal === null) await this.#taker.take()
+      }),
+      history: new BackupSchedule(o, 'history', async () => {
+        if (isFirstBroker(o)) await history.shorten().finally(() => deletedTopics.round())
+      })
+    }
+    o.partitions.prepareLeaders(new LostPartitions(o))
+    o.partitions.prepareLeaders(this.#filling)
+    o.metadata.onChange((_, delta) => this.#changed(delta))
+    o.config.onChange(() => this.#schedule())
+  }
+
+  /** Null if no store is named. */
+  get status(): BackupStatus | null {
+    const { tiering, config, metadata } = this.parts
+    if (!tiering.access.isNamed || this.#sinceMs < 0) return null
+    const { history, cuts, ...others } = this.#rounds
+    const cutMs = this.#participant.takenMs
+    const times = Object.values(others).map(each => each.succeededMs)
+    return {
+      succeededMs: Math.min(...times, ...(this.#cutRefusal === null ? [cutMs] : [])),
+      cutMs,
+      sinceMs: this.#sinceMs,
+      intervalMs: Math.min(config.get(BACKUP_INTERVAL), Number.MAX_SAFE_INTEGER),
+      failure: [...Object.values(others), cuts].find(each => each.failure !== null)?.failure ?? this.#taker.delay,
+      deletionFailure: history.failure,
+      isRestoring: isRestoring(metadata.image)
+    }
+  }
+
+  get report(): BrokerReport {
+    return {
+      nowMs: this.parts.clock.nowMs(),
+      backup: this.status,
+      damagedCopies: this.#filling.damages,
+      delay: this.parts.partitions.preparationFailure
+    }
+  }
+
+  /** Called when the broker has started. */
+  start(): void {
+    this.#isStarted = true
+    this.#schedule()
+  }
+
+  stop(): void {
+    this.#isStarted = false
+    this.#schedule()
+    this.#copies.stop()
+    this.#taker.stop()
+    this.#participant.end()
+    this.#requests.close()
+    this.jobs.stopAll()
+    this.cutJobs.stopAll()
+  }
+
+  /** Resolves when the store has a whole cut that was taken after the call. `job` is told what the cut waits for. */
+  async takeCut(mode: CutMode, job: Job): Promise<TakenCut> {
+    const { metadata, nodeId } = this.parts
+    if (this.#cutRefusal !== null) throw notNow(this.#cutRefusal)
+    const first = firstBroker(metadata.image)
+    if (first === null) throw notNow('no broker is live')
+    try {
+      if (first === nodeId) return await this.#takeCutHere(mode, job)
+      return await this.#requests.ask(first, { kind: 'take', mode }, job)
+    } catch (error) {
+      if (!isFailure(error) || error.code === 'ERR_CLOSED' || firstBroker(metadata.image) === first) throw error
+      return await this.takeCut(mode, job)
+    }
+  }
+
+  /** A failure is only logged. */
+  async takeCutBeforeStop(): Promise<void> {
+    const { clock, logger, tiering } = this.parts
+    if (this.#cutRefusal !== null || tiering.access.health?.failure) return
+    let waitsFor = WAITS_FOR.take
+    const reached = (next: string): void => {
+      waitsFor = next
+    }
+    const error = await new Promise<unknown>(resolve => {
+      const limit = clock.after(CUT_AT_STOP_MS, () =>
+        resolve(notNow(`it takes longer than ${CUT_AT_STOP_MS} ms, and is waiting for ${waitsFor}`))
+      )
+      const taken = this.takeCut('quick', { check() {}, reached }).finally(() => limit.cancel())
+      taken.then(() => resolve(null), resolve)
+    })
+    if (isFailure(error)) logger.warn({ reason: error.message }, 'no-backup-at-stop')
+    else if (error !== null) logger.error({ err: error }, 'no-backup-at-stop')
+  }
+
+  /** A request of another broker. */
+  async answer(request: CutRequest, job: Job): Promise<unknown> {
+    if (this.#cutRefusal !== null && request.kind !== 'end') throw notNow(this.#cutRefusal)
+    if (request.kind === 'take') return await this.#takeCutHere(request.mode, job)
+    return await this.#participant.take(request.cutId, request, job)
+  }
+
+  async #takeCutHere(mode: CutMode, job: Job): Promise<TakenCut> {
+    const { clock, nodeId } = this.parts
+    const sinceMs = Math.floor(clock.nowMs())
+    this.#taker.want(mode)
+    await polling(clock, this.#rounds.cuts.now(), () => job.reached(this.#taker.waitsFor))
+    const takenMs = this.#taker.current?.currentMs ?? -1
+    if (takenMs < sinceMs) throw notNow('another broker has started to take the backup snapshots; try again')
+    job.reached(`the upload of the metadata on broker ${nodeId}`)
+    await this.#rounds.metadata.now()
+    return { takenMs }
+  }
+
+  get #cutRefusal(): string | null {
+    const { tiering, config, metadata } = this.parts
+    if (!tiering.access.isNamed) return 'no object store is configured; see moldau.remote.store'
+    if (!this.#isStarted) return 'the broker is starting or stopping'
+    if (config.get(BACKUP_INTERVAL) < 0) return `backups are turned off: ${BACKUP_INTERVAL}=-1`
+    if (isRestoring(metadata.image)) return 'a restore is unfinished; repeat it'
+    const old = nodeWithout(KNOWS_CUTS, metadata.image, [])
+    return old && `${old} cannot take part in a snapshot; upgrade it, or unregister it if it is gone`
+  }
+
+  /** Without cuts, each partition and each coordinator is saved alone, so that one partition without a leader does not
+   *  leave all others without a back-up. */
+  get #hasRecentCut(): boolean {
+    const { clock, config } = this.parts
+    const ageMs = clock.nowMs() - Math.max(this.#participant.takenMs, this.#sinceMs)
+    return this.#cutRefusal === null && ageMs <= lateAfterMs(config.get(BACKUP_INTERVAL))
+  }
+
+  #schedule(): void {
+    const { tiering, config, clock } = this.parts
+    const isOn = this.#isStarted && tiering.access.isNamed
+    if (!isOn) this.#sinceMs = -1
+    else if (this.#sinceMs < 0) this.#sinceMs = clock.nowMs()
+    const runs = isOn && !this.#isRestoring
+    const intervalMs = runs && config.get(BACKUP_INTERVAL) > 0 ? config.get(BACKUP_INTERVAL) : null
+    const deletionsMs = Math.min(DELETIONS_EVERY_MS, config.get('moldau.remote.sweep.interval.ms'))
+    this.#rounds.metadata.every(intervalMs)
+    this.#rounds.groups.every(intervalMs)
+    this.#rounds.cuts.every(intervalMs)
+    this.#rounds.copies.every(runs ? (intervalMs ?? deletionsMs) : null)
+    this.#rounds.history.every(runs ? config.get('remote.log.manager.task.interval.ms') : null)
+  }
+
+  #changed(delta: MetadataDelta): void {
+    const { metadata, producerIds, clock } = this.parts
+    const { image } = metadata
+    const restore = restoreOf(image) ?? restoredOf(image)
+    if (restore !== null) producerIds.skipBelow(restore.firstProducerId)
+    if (isRestoring(image) !== this.#isRestoring) {
+      this.#isRestoring = !this.#isRestoring
+      if (this.#sinceMs >= 0) this.#sinceMs = clock.nowMs()
+      this.#schedule()
+    }
+    if (this.#sinceMs < 0) return
+    if (delta.deletedTopics.size > 0 || havePurgesChanged(delta)) this.#rounds.history.hurry()
+    const { claim } = ownerOf(image)
+    if (changesTopics(delta) || (this.#claim !== null && claim !== this.#claim)) this.#rounds.cuts.hurry()
+    this.#claim = claim
+    // A restore should bring back no right that was taken away.
+    if (changesTopics(delta) || delta.acls.size > 0 || delta.scramChanged) this.#rounds.metadata.hurry()
+  }
+}
+
+function changesTopics({ createdTopics, deletedTopics, configs }: MetadataDelta): boolean {
+  return createdTopics.size + deletedTopics.size > 0 || configs.some(each => each.resourceType === ResourceType.TOPIC)
+}

@@ -1,0 +1,60 @@
+// What the broker that takes a cut asks of every broker. A step begins only when all brokers have ended the one before.
+import { MoldauError } from '../../../../protocol/failure.ts'
+import type { LeaderEpoch } from '../../../../protocol/types.ts'
+import type { CutDocument } from '../stored/cuts.ts'
+import type { Kind } from '../stored/folders.ts'
+import type { CurrentCut } from '../stored/sign-of-life.ts'
+
+/** `checked`: first makes sure that the store has the packs of the last cut. `full`: uses none of them, and replaces
+ *  damaged copies. */
+export type CutMode = 'quick' | 'checked' | 'full'
+
+export type CutStep =
+  | { readonly kind: 'check-copies' }
+  /** Uploads large tails as segments. Fails if a hold would be in vain. */
+  | { readonly kind: 'prepare' }
+  /** Holds back commits, and waits for the markers of earlier ones. */
+  | { readonly kind: 'hold'; readonly limitMs: number }
+  | { readonly kind: 'offsets' }
+  | { readonly kind: 'ends' }
+  | { readonly kind: 'release' }
+  /** `isFull`: without any pack of an earlier cut. */
+  | { readonly kind: 'save'; readonly number: number; readonly claim: string; readonly isFull: boolean }
+  /** `whole` is the cut that has what the brokers have saved; null after a failure. */
+  | { readonly kind: 'end'; readonly whole: CurrentCut | null }
+
+/** `take` goes to the first broker, and asks it for a whole cut. */
+export type CutRequest = (CutStep & { readonly cutId: string }) | { readonly kind: 'take'; readonly mode: CutMode }
+
+/** What each request waits for, in messages. */
+export const WAITS_FOR: Readonly<Record<CutRequest['kind'], string>> = {
+  take: 'the snapshot',
+  'check-copies': 'the check of the uploaded segments',
+  prepare: 'the upload of segments',
+  hold: 'the markers of committed transactions',
+  offsets: 'the offsets of the groups',
+  ends: 'the log end offsets',
+  release: 'the release of transaction commits',
+  save: 'the upload of the latest records',
+  end: 'the end of the snapshot'
+}
+
+/** Brokers up to 0.5.0 respond with null instead. */
+export interface Prepared {
+  readonly uploadMs: number
+}
+
+/** The partitions for which a broker has spoken, by `resourceOf`. */
+export type Leaderships = Record<string, readonly [LeaderEpoch, Kind | null]>
+
+export interface Released {
+  /** False if a commit was let through before this step. */
+  readonly hasHeld: boolean
+  readonly leaderships: Leaderships
+}
+
+export type SavedSections = Omit<CutDocument, 'cluster'>
+
+export function notNow(why: string): MoldauError {
+  return new MoldauError('ERR_REQUEST_FAILED', why)
+}

@@ -1,0 +1,184 @@
+// Brings one topic from the store's history into the running cluster, as a new topic with copies of the objects.
+
+import { finalName, type PartitionRange } from '../../../../protocol/cluster/replacement.ts'
+import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
+import type { TimestampMs, Uuid } from '../../../../protocol/types.ts'
+import { newTopicRefusals } from '../../../../replication/controller/restore.ts'
+import { storeDeletionOf, storeDeletions } from '../../../../replication/metadata/store-deletions.ts'
+import { expiryMs, latestMs } from '../../../../storage/files/storage-clock.ts'
+import type { ObjectStore } from '../../../../storage/store/store.ts'
+import { changeDeletion } from '../history/deleted-topics.ts'
+import type { Job } from '../jobs.ts'
+import type { BackupParts } from '../parts.ts'
+import type { TopicRestoreOptions, TopicRestoreReport } from '../reports.ts'
+import type { SavedCluster } from '../stored/cluster.ts'
+import { purgedTopicIds, readCutDocument, readSection, type SavedPartition } from '../stored/cuts.ts'
+import { type ChosenCut, cutsUpTo, isInHistory, openCut } from './chosen-cut.ts'
+import { cutsAfter, groupsOfTopic, lastCertainOffsets, withLaterRecords } from './later-cuts.ts'
+import { LOSS_REFUSAL, planRestore } from './plan.ts'
+import { type FoundTopic, findTopics } from './source.ts'
+import { createTopic, refuse } from './steps.ts'
+import { Transfer } from './transfer.ts'
+
+/** The objects of a copy that was interrupted are deleted after this time. */
+const ABANDONED_MS = 7 * 86_400_000
+
+export async function restoreTopic(
+  o: BackupParts,
+  options: TopicRestoreOptions,
+  isPreview: boolean,
+  job: Job
+): Promise<TopicRestoreReport> {
+  const { tiering, metadata, config, clock, dataClock, random } = o
+  const { as: name, keepsExpired, acceptsLosses } = options
+  if (!tiering.access.isNamed)
+    throw new MoldauError('ERR_CONFIG', 'this cluster has no object store; see moldau.remote.store')
+  await tiering.state.catchUp()
+  const store = await tiering.access.openForWriting()
+  const { cut, cluster, damage, earlierMs, ...source } = await chosenSource(o, store, options, job)
+  const { image } = metadata
+  const originalId = source.found.topicId
+  const follows = options.takesLater !== undefined && image.topicsByName.get(finalName(name))?.topicId === originalId
+  const later = follows ? await cutsAfter({ store, image, job }, cut.name, originalId) : []
+  const joined = options.takesLater === 'records' ? later : []
+  const { found, gaps } = await withLaterRecords(store, source.found, joined)
+  const last = joined.at(-1)?.partitions ?? [...cut.partitions.values()].filter(each => each.topicId === originalId)
+  const topicId = random.uuid()
+  const target = {
+    image: metadata.image,
+    broker: (key: string) => config.textOf(key),
+    nowMs: expiryMs(dataClock),
+    keepsExpired
+  }
+  const saved = lastCertainOffsets(found, groupsOfTopic(cut.groups, originalId), later).map(group => ({
+    ...group,
+    topics: group.topics.map(each => ({ ...each, topicId }))
+  }))
+  const { topics, groups, ...plan } = planRestore(cluster, [{ ...found, name, topicId }], saved, target)
+  const notes = [...plan.notes]
+  if (earlierMs !== null)
+    notes.push(`an earlier topic of this name was deleted; for that one, add --at ${new Date(earlierMs).toISOString()}`)
+  const losses = damage === null ? plan.losses : [`a later snapshot cannot be read: ${damage}`, ...plan.losses]
+  const { coverage, restored } = topics[0]!
+  const refusals = [
+    ...newTopicRefusals(metadata.image, name),
+    ...(found.kind === null ? [`the records of ${options.topic} were not covered by the backup`] : []),
+    ...plan.refusals,
+    ...(losses.length > 0 && !acceptsLosses ? [LOSS_REFUSAL] : [])
+  ]
+  const report = {
+    cutMs: cut.name.takenMs,
+    topic: coverage,
+    originalId,
+    gaps,
+    undecided: last.flatMap(undecidedIn),
+    wasCompacted: later.some(each => each.compacts),
+    settings: { ...cluster.defaults, ...restored.settings },
+    groups,
+    notes,
+    losses,
+    refusals
+  }
+  if (isPreview) return report
+  refuse(refusals)
+  await changeDeletion(o, topicId, null, {
+    name: options.topic,
+    notBeforeMs: Math.floor(latestMs(clock)) + ABANDONED_MS
+  })
+  const entries = await new Transfer(o, { source: store, own: store, job, acceptsLosses }).entriesOf(found, restored)
+  await createTopic(o, job, restored, entries)
+  await tiering.state.catchUp()
+  if (!metadata.image.topicsById.has(topicId)) refuse(['the active controller cannot restore a topic; upgrade it'])
+  o.logger.info({ topic: options.topic, as: name, cutMs: report.cutMs }, 'topic-restored')
+  return report
+}
+
+function undecidedIn(saved: SavedPartition | undefined): PartitionRange[] {
+  return saved?.openFrom === undefined
+    ? []
+    : [{ partition: saved.partition, from: saved.openFrom, to: saved.endOffset }]
+}
+
+interface Source {
+  readonly cut: ChosenCut
+  /** Has only this topic. */
+  readonly cluster: SavedCluster
+  readonly found: FoundTopic
+  /** Why a later cut cannot be read, or null. */
+  readonly damage: string | null
+}
+
+/** Running clients create a deleted topic again. Unless a time is given, such a topic is passed over if it was never
+ *  written to. `earlierMs` is the time of the last cut with an earlier topic of the name. */
+async function chosenSource(
+  o: BackupParts,
+  store: ObjectStore,
+  options: TopicRestoreOptions,
+  job: Job
+): Promise<Source & { earlierMs: TimestampMs | null }> {
+  const deleted = [...storeDeletions(o.metadata.image)].filter(([, each]) => each.name === options.topic)
+  const passed = new Set<Uuid>()
+  let source = await sourceOf(o, store, options, job, passed)
+  for (;;) {
+    passed.add(source.found.topicId)
+    const mayHaveEarlier = options.atMs === undefined && deleted.some(([topicId]) => !passed.has(topicId))
+    const earlier = mayHaveEarlier ? await sourceOf(o, store, options, job, passed).catch(noneIfAbsent) : null
+    const isUnused = source.found.partitions.every(each => each.endOffset === 0 && !each.tail?.pieces.length)
+    if (earlier === null || !isUnused) return { ...source, earlierMs: earlier?.cut.name.takenMs ?? null }
+    source = earlier
+  }
+}
+
+function noneIfAbsent(error: unknown): null {
+  if (isFailure(error, 'ERR_REQUEST_FAILED') || isFailure(error, 'ERR_REMOTE_CORRUPT')) return null
+  throw error
+}
+
+async function sourceOf(
+  o: BackupParts,
+  store: ObjectStore,
+  options: TopicRestoreOptions,
+  job: Job,
+  passed: ReadonlySet<Uuid>
+): Promise<Source> {
+  const { cut, damage } = await cutWith(o, store, options, job, passed)
+  const topics = cut.cluster.topics.filter(each => each.name === options.topic)
+  const cluster = { ...cut.cluster, topics, resources: [] }
+  const [found] = await findTopics({ store, cluster, cut, job, laterUploads: null })
+  if (found === undefined) throw new MoldauError('ERR_REQUEST_FAILED', `topic ${options.topic} was purged`)
+  return { cut, cluster, found, damage }
+}
+
+/** The newest readable cut up to the wanted time that has a topic of the name, other than those in `passed`. */
+async function cutWith(
+  o: BackupParts,
+  store: ObjectStore,
+  { topic, atMs }: TopicRestoreOptions,
+  job: Job,
+  passed: ReadonlySet<Uuid>
+): Promise<Pick<Source, 'cut' | 'damage'>> {
+  const own = o.tiering.access.claim!
+  const purged = await purgedTopicIds(store)
+  const isPurged = (topicId: string): boolean =>
+    purged.has(topicId) || storeDeletionOf(o.metadata.image, topicId)?.isPurged === true
+  const searched = new Set<string>()
+  let damage: string | null = null
+  for (const name of await cutsUpTo(store, atMs, each => isInHistory(each, own))) {
+    job.reached(`looking for ${topic} in the snapshot of ${new Date(name.takenMs).toISOString()}`)
+    try {
+      const { cluster } = await readCutDocument(store, name)
+      if (searched.has(cluster.pack)) continue
+      const { topics } = await readSection<SavedCluster>(store, name, cluster)
+      if (topics.some(each => each.name === topic && !isPurged(each.topicId) && !passed.has(each.topicId)))
+        return { cut: await openCut(store, name), damage }
+      searched.add(cluster.pack)
+    } catch (error) {
+      if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
+      damage ??= error.message
+    }
+  }
+  if (damage !== null)
+    throw new MoldauError('ERR_REMOTE_CORRUPT', `no readable snapshot has a topic ${topic}: ${damage}`)
+  const when = atMs === undefined ? '' : ' up to that time'
+  throw new MoldauError('ERR_REQUEST_FAILED', `the history in ${store.url} has no topic ${topic}${when}`)
+}

@@ -1,0 +1,46 @@
+// Sends the steps of a restore to the controller (replication/controller/restore.ts).
+import { MoldauError } from '../../../../protocol/failure.ts'
+import type { RestoredEntry, RestoredTopic, RestoreStep } from '../../../../replication/controller/restore.ts'
+import type { Job } from '../jobs.ts'
+import type { BackupParts } from '../parts.ts'
+
+/** Keeps a step far below the size limit of a batch of the metadata log. */
+const ENTRIES_PER_STEP = 100
+
+/** Returns the controller's refusals. */
+export async function takeStep(
+  { channel, nodeId, brokerEpoch }: BackupParts,
+  job: Job,
+  step: RestoreStep
+): Promise<readonly string[]> {
+  job.check()
+  const restoreStep = Buffer.from(JSON.stringify(step))
+  const response = await channel.alterPartition({
+    brokerId: nodeId,
+    brokerEpoch: brokerEpoch(),
+    storeChanges: [],
+    restoreStep
+  })
+  return response.restoreRefusals ?? ['the active controller cannot restore; upgrade it']
+}
+
+export async function createTopic(
+  o: BackupParts,
+  job: Job,
+  topic: RestoredTopic,
+  all: readonly RestoredEntry[]
+): Promise<void> {
+  for (const entries of slicesOf(all, ENTRIES_PER_STEP))
+    refuse(await takeStep(o, job, { kind: 'entries', topicId: topic.topicId, entries }))
+  const isOfRegistry = topic.name === o.config.get('moldau.schema.registry.topic')
+  const failover = isOfRegistry ? { schemaFailoverMs: Math.floor(o.clock.nowMs()) } : {}
+  refuse(await takeStep(o, job, { kind: 'topic', topic: { ...topic, ...failover } }))
+}
+
+export function refuse(refusals: readonly string[]): void {
+  if (refusals.length > 0) throw new MoldauError('ERR_REQUEST_FAILED', refusals[0]!)
+}
+
+export function slicesOf<T>(items: readonly T[], size: number): T[][] {
+  return Array.from({ length: Math.ceil(items.length / size) }, (_, at) => items.slice(at * size, (at + 1) * size))
+}

@@ -1,0 +1,297 @@
+// Compares the store with what the cluster's metadata says about it. Nothing is written. The cluster goes on meanwhile, so
+// a fault counts only if the entry still names the object afterwards.
+
+import { isList, type RemoteLog, type RemoteSegment, rangesOf } from '../../../protocol/cluster/remote-log.ts'
+import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import type { Uuid } from '../../../protocol/types.ts'
+import {
+  isRestoring,
+  type PartitionId,
+  partitionsAmong,
+  resourceOf
+} from '../../../replication/metadata/store-state.ts'
+import { Limiter, severalAtOnce } from '../../../storage/files/limiter.ts'
+import { MissingObject } from '../../../storage/remote/documents.ts'
+import { dataKey } from '../../../storage/remote/keys.ts'
+import { readPacked } from '../../../storage/remote/packs.ts'
+import { readIndex, sizeOfObject } from '../../../storage/remote/segment-index.ts'
+import { readList } from '../../../storage/remote/segment-lists.ts'
+import type { ObjectStore } from '../../../storage/store/store.ts'
+import { uncoveredTopics } from './coverage.ts'
+import type { Job } from './jobs.ts'
+import type { BackupParts } from './parts.ts'
+import { lateAfterMs, type Problem, type VerifyReport } from './reports.ts'
+import {
+  type ChosenCut,
+  cutsUpTo,
+  hasExtent,
+  isInHistory,
+  lastOwnCut,
+  leadsUpTo,
+  openCut
+} from './restore/chosen-cut.ts'
+import { CLUSTER } from './stored/cluster.ts'
+import { cutKey, listCuts, packsFolder } from './stored/cuts.ts'
+import { entryOf, folderOf, KINDS, type Kind, partitionsIn, topicIdsIn } from './stored/folders.ts'
+import { type ListedObject, objectsIn, readObject } from './stored/objects.ts'
+import { ALIVE } from './stored/sign-of-life.ts'
+import { listVersions, readNewest, versionKey } from './stored/versions.ts'
+import { HistoryCheck } from './verify-history.ts'
+
+const AT_ONCE = 8
+const PROBLEMS_MAX = 1000
+const REMEDY = '; moldau store backup --full replaces it'
+
+type Fault = Omit<Problem, 'partition'>
+type Place = PartitionId & { readonly kind: Kind }
+
+export async function verifyStore(o: BackupParts, readsAll: boolean, job: Job): Promise<VerifyReport> {
+  const { access, state } = o.tiering
+  if (!access.isNamed) throw new MoldauError('ERR_CONFIG', 'this cluster has no object store; see moldau.remote.store')
+  await state.catchUp()
+  return await new Verification(o, await access.open(), readsAll, job).run()
+}
+
+class Verification {
+  readonly #o: BackupParts
+  readonly #store: ObjectStore
+  readonly #readsAll: boolean
+  readonly #job: Job
+  /** Limits the data objects in memory. */
+  readonly #reads = new Limiter(AT_ONCE)
+  readonly #problems: Problem[] = []
+  /** Those with records in the store. */
+  readonly #partitions = new Set<string>()
+  readonly #totals = { segments: 0, sizeInBytes: 0 }
+  readonly #leftovers = { objects: 0, sizeInBytes: 0 }
+
+  constructor(o: BackupParts, store: ObjectStore, readsAll: boolean, job: Job) {
+    this.#o = o
+    this.#store = store
+    this.#readsAll = readsAll
+    this.#job = job
+  }
+
+  async run(): Promise<VerifyReport> {
+    // A store that does not answer ends the verification here, and is not taken for that of another owner.
+    const backedUpMs = await this.#checkDocuments()
+    const isOwned = await this.#checkOwner()
+    const cuts = isOwned ? await this.#checkCuts() : null
+    const places = await this.#places(isOwned)
+    let count = 0
+    await severalAtOnce(AT_ONCE, places, place => {
+      this.#job.reached(`checking partition ${++count} of ${places.length}`)
+      return this.#checkPartition(place)
+    })
+    if (isOwned) await this.#checkHistory()
+    const problems = this.#problems.sort(
+      (a, b) => (a.partition ?? '').localeCompare(b.partition ?? '') || a.message.localeCompare(b.message)
+    )
+    return {
+      store: this.#store.url,
+      partitions: this.#partitions.size,
+      ...this.#totals,
+      backedUpMs,
+      cuts,
+      uncovered: uncoveredTopics(this.#o),
+      problems: problems.slice(0, PROBLEMS_MAX),
+      moreProblems: Math.max(0, problems.length - PROBLEMS_MAX),
+      leftovers: this.#leftovers
+    }
+  }
+
+  #note(kind: Problem['kind'], message: string): void {
+    this.#problems.push({ kind, partition: null, message })
+  }
+
+  async #checkOwner(): Promise<boolean> {
+    const { access } = this.#o.tiering
+    try {
+      await access.openForWriting()
+      await access.confirmOwner()
+      return true
+    } catch (error) {
+      if (!isFailure(error)) throw error
+      this.#note('owner', error.message)
+      return false
+    }
+  }
+
+  /** Returns the time of the back-up. */
+  async #checkDocuments(): Promise<number | null> {
+    const { config, clock, metadata } = this.#o
+    const store = this.#store
+    const versions = await listVersions(store)
+    const newest = [...versions].filter(([series]) => series !== ALIVE).map(([, all]) => all[0]!)
+    const damages = await severalAtOnce(AT_ONCE, newest, async version => {
+      const [message] = (await readNewest(store, [version])).damages
+      return message === undefined ? [] : [{ version, message }]
+    })
+    const now = damages.flat().length > 0 ? await listVersions(store) : versions
+    for (const { version, message } of damages.flat())
+      if (now.get(version.series)?.slice(0, 1).map(versionKey)[0] === versionKey(version))
+        this.#note('damaged', message)
+    const cluster = versions.get(CLUSTER)?.[0]
+    const sign = versions.get(ALIVE)?.[0]
+    const backedUpMs = cluster ? Math.max(cluster.takenMs, sign?.takenMs ?? 0) : null
+    const intervalMs = config.get('moldau.remote.backup.interval.ms')
+    const ageMs = clock.nowMs() - (backedUpMs ?? 0)
+    if (isRestoring(metadata.image))
+      this.#note('backup', 'a restore is unfinished, and nothing is backed up until it is repeated')
+    else if (intervalMs > 0 && backedUpMs === null)
+      this.#note('backup', 'the object store has no backup of the metadata')
+    else if (intervalMs > 0 && ageMs > lateAfterMs(intervalMs))
+      this.#note('backup', `the backup of the metadata is ${Math.round(ageMs / 1000)} s old`)
+    return backedUpMs
+  }
+
+  /** Checks the newest cut. Its segments are checked with the partitions. */
+  async #checkCuts(): Promise<NonNullable<VerifyReport['cuts']> | null> {
+    const store = this.#store
+    const claim = this.#o.tiering.access.claim!
+    const last = lastOwnCut(this.#o.metadata.image)
+    const history = await cutsUpTo(store, undefined, each => isInHistory(each, claim))
+    const newest = last && history.find(each => leadsUpTo(each, last))
+    const oldest = history.at(-1)
+    // The metadata names a cut before its document is written, so only a second cut shows that there was a document.
+    if (
+      newest === undefined &&
+      last?.writer === claim.writer &&
+      last.generation === claim.generation &&
+      last.number > 1
+    )
+      this.#note('missing', `the snapshot ${cutKey(last)} in ${store.url} is missing${REMEDY}`)
+    if (oldest === undefined || newest === undefined) return null
+    const cut = await this.#read(() => openCut(store, newest))
+    const faults = 'fault' in cut ? [{ ...cut.fault, partition: null }] : await this.#faultsOfTails(cut.value)
+    const isKept = faults.length > 0 && (await listCuts(store, newest)).some(each => each.number === newest.number)
+    for (const fault of isKept ? faults : []) this.#problems.push({ ...fault, message: `${fault.message}${REMEDY}` })
+    return { oldestMs: oldest.takenMs, newestMs: newest.takenMs }
+  }
+
+  /** A partition whose present objects have a fault is not reported a second time. */
+  async #checkHistory(): Promise<void> {
+    const claim = this.#o.tiering.access.claim!
+    const history = await cutsUpTo(this.#store, undefined, each => isInHistory(each, claim))
+    const reported = new Set(this.#problems.filter(each => each.kind !== 'backup').map(each => each.partition))
+    for (const problem of await new HistoryCheck(this.#store).problemsOf(history, this.#job))
+      if (!reported.has(problem.partition)) this.#problems.push(problem)
+  }
+
+  async #faultsOfTails(cut: ChosenCut): Promise<Problem[]> {
+    const faults = await severalAtOnce(AT_ONCE, [...cut.partitions.values()], async ({ topicId, partition, tail }) => {
+      for (const piece of tail) {
+        this.#totals.sizeInBytes += piece.length
+        if (!this.#readsAll && hasExtent(cut, piece)) continue
+        const read = await this.#read(() => readPacked(this.#store, packsFolder(cut.name), piece))
+        const name = this.#o.metadata.image.topicsById.get(topicId)?.name
+        if ('fault' in read && name !== undefined) return [{ ...read.fault, partition: `${name}-${partition}` }]
+      }
+      if (tail.length > 0) this.#partitions.add(resourceOf({ topicId, partition }))
+      return []
+    })
+    return faults.flat()
+  }
+
+  /** The partitions that have an entry or a folder. The folders of another owner are no leftovers. */
+  async #places(isOwned: boolean): Promise<Place[]> {
+    const { metadata, tiering } = this.#o
+    const places = new Map<string, Place>()
+    const add = (place: Place) => places.set(folderOf(place.kind, place), place)
+    for (const kind of isOwned ? KINDS : []) {
+      const listOne = async (topicId: Uuid): Promise<void> => {
+        for (const partition of await partitionsIn(this.#store, kind, topicId)) add({ kind, topicId, partition })
+      }
+      await severalAtOnce(AT_ONCE, await topicIdsIn(this.#store, kind), listOne)
+    }
+    await tiering.state.catchUp()
+    for (const id of partitionsAmong(metadata.image.configResources()))
+      for (const kind of KINDS) if (entryOf(metadata.image, kind, id).sequence > 0) add({ kind, ...id })
+    return [...places.values()]
+  }
+
+  async #checkPartition(place: Place): Promise<void> {
+    const { metadata, tiering } = this.#o
+    const folder = folderOf(place.kind, place)
+    const log = entryOf(metadata.image, place.kind, place)
+    const objects = await objectsIn(this.#store, folder)
+    const name = metadata.image.topicsById.get(place.topicId)?.name
+    if (name === undefined) return this.#countLeftovers(isRestoring(metadata.image) ? [] : objects)
+    const sizes = new Map(objects.map(each => [each.key, each.sizeInBytes]))
+    const { segments, faults } = await this.#segmentsOf(folder, log)
+    const isWhole = faults.size === 0
+    await severalAtOnce(AT_ONCE, segments, async segment => {
+      const found = await this.#faultsOf(folder, segment, sizes)
+      if (found.length > 0) faults.set(segment.id, found)
+    })
+    const named = new Set([...log.lists, ...segments].map(each => each.id))
+    if (isWhole) this.#countLeftovers(objects.filter(each => each.sequence <= log.sequence && !named.has(each.id)))
+    if (segments.length > 0) this.#partitions.add(resourceOf(place))
+    this.#totals.segments += segments.length
+    for (const each of segments) this.#totals.sizeInBytes += each.sizeInBytes
+    if (faults.size === 0) return
+    await tiering.state.catchUp()
+    if (!metadata.image.topicsById.has(place.topicId)) return
+    const remedy = place.kind === 'compacted' ? REMEDY : ''
+    const current = entryOf(metadata.image, place.kind, place)
+    for (const { id } of [...current.lists, ...(await this.#segmentsOf(folder, current)).segments])
+      for (const fault of faults.get(id) ?? [])
+        this.#problems.push({ ...fault, message: fault.message + remedy, partition: `${name}-${place.partition}` })
+  }
+
+  #countLeftovers(objects: readonly ListedObject[]): void {
+    this.#leftovers.objects += objects.length
+    for (const each of objects) this.#leftovers.sizeInBytes += each.sizeInBytes
+  }
+
+  /** `faults` has the lists that cannot be read, by their ids. */
+  async #segmentsOf(
+    folder: string,
+    log: RemoteLog
+  ): Promise<{ segments: RemoteSegment[]; faults: Map<string, Fault[]> }> {
+    const faults = new Map<string, Fault[]>()
+    const segments = await severalAtOnce(AT_ONCE, rangesOf(log), async range => {
+      if (!isList(range)) return [range]
+      const read = await this.#read(() => readList(this.#store, folder, range))
+      if ('fault' in read) faults.set(range.id, [read.fault])
+      return 'fault' in read ? [] : read.value
+    })
+    return { segments: segments.flat(), faults }
+  }
+
+  async #faultsOf(folder: string, segment: RemoteSegment, sizes: ReadonlyMap<string, number>): Promise<Fault[]> {
+    const store = this.#store
+    const index = await this.#read(() => readIndex(store, folder, segment))
+    const faults: Fault[] = 'fault' in index ? [index.fault] : []
+    for (let object = 0; object < segment.objects; object++) {
+      const key = dataKey(folder, segment, object)
+      const size = sizes.get(key)
+      if (size === undefined) faults.push({ kind: 'missing', message: `${key} in ${store.url} is missing` })
+      if (size === undefined || 'fault' in index) continue
+      const expected = sizeOfObject(index.value, object)
+      if (size !== expected)
+        faults.push({ kind: 'size', message: `${key} in ${store.url} has ${size} bytes instead of ${expected}` })
+      else if (this.#readsAll) {
+        const read = await this.#read(async () => {
+          await readObject(store, folder, index.value, object)
+        })
+        if ('fault' in read) faults.push(read.fault)
+      }
+    }
+    return faults
+  }
+
+  /** Reads a second time before it blames the object, because bytes may also be damaged on their way. */
+  async #read<T>(read: () => Promise<T>): Promise<{ value: T } | { fault: Fault }> {
+    for (let attempt = 1; ; attempt++) {
+      this.#job.check()
+      try {
+        return { value: await this.#reads.run(read) }
+      } catch (error) {
+        if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
+        const kind = error instanceof MissingObject ? 'missing' : 'damaged'
+        if (attempt === 2) return { fault: { kind, message: error.message } }
+      }
+    }
+  }
+}

@@ -1,0 +1,242 @@
+// One connection of kafkajs: what it is used for, and the links on which its requests go to other brokers. Each
+// connection has links of its own, so that its requests keep their order and delay those of no other client.
+
+import { forwardFor, forwardStamp, type Stamp } from '../../../../protocol/cluster/kafkajs-messages.ts'
+import { ignoreFailure, isFailure, MoldauError } from '../../../../protocol/failure.ts'
+import { completed } from '../../../../protocol/frame.ts'
+import { produce } from '../../../../protocol/messages/produce.ts'
+import { NO_PRODUCER_ID } from '../../../../protocol/records/batch.ts'
+import type { Api, RequestDraft, ResponseOf } from '../../../../protocol/schema.ts'
+import type { BrokerId } from '../../../../protocol/types.ts'
+import { addressOfBroker } from '../../../controller/links.ts'
+import type { Connection } from '../../../net/connection.ts'
+import { PeerLink } from '../../../net/peers.ts'
+import type { RequestContext } from '../../../net/request-context.ts'
+import { FORWARDER_CLIENT_ID } from '../../../net/roles.ts'
+import { isExpired } from './order-rules.ts'
+import { Rejoins } from './rejoins.ts'
+import type { Stamps } from './stamps.ts'
+import { isInCluster, knowsKafkajs, type Surroundings } from './surroundings.ts'
+import { versionOf } from './versions.ts'
+
+export const NEVER = Number.NEGATIVE_INFINITY
+/** Above the time that a coordinator waits for a commit. */
+const RESPONSE_MS = 7000
+const TOLD_THROTTLE_MS = 500
+/** Well below the 30 s after which kafkajs gives up a request. */
+const UNREAD_MS_MAX = 15_000
+/** A slow rate of gzip, in its output. */
+const COMPRESSED_BYTES_PER_MS = 1000
+
+export interface KafkajsContext extends RequestContext {
+  /** Set if kafkajs has sent the request. */
+  kafkajs?: Client | undefined
+  /** Set if another broker has forwarded the request with a stamp. */
+  stamp?: Stamp | undefined
+}
+
+interface AskOptions {
+  readonly version?: number
+  readonly timeoutMs?: number
+  readonly stamp?: Stamp | undefined
+}
+
+export class Client {
+  readonly connection: Connection
+  readonly broker: Surroundings
+  readonly stamps: Stamps
+  /** The monotonic time of the first request. */
+  readonly sinceMs: number
+  /** Set once the connection has served a member of a group. */
+  groupId: string | null = null
+  memberId = ''
+  readonly rejoins = new Rejoins()
+  /** Whether the member takes this broker for its coordinator. */
+  isCoordinatedHere = false
+  producerId = NO_PRODUCER_ID
+  /** Set by a write, and also by a look for the coordinator. */
+  transactionalId: string | null = null
+  /** The size of the producer's largest compressed request; 0 if it does not compress. */
+  compressedBytes = 0
+  /** False for a producer with acks=0, which nothing can make pause or refresh. */
+  awaitsResponses = true
+  /** Monotonic times of the latest use as a producer, for Fetch, and as a member. */
+  wroteMs = NEVER
+  fetchedMs = NEVER
+  heardMs = NEVER
+  /** The latest time at which a batch had to go to another broker. */
+  forwardedMs = NEVER
+  /** True if a graceful shutdown has closed the connection. The sends of its producer are still in progress then. */
+  isEndedByStop = false
+  /** On the connection of a forwarder: the stamp for its next request. */
+  nextStamp: Stamp | undefined
+  /** Until then, the client keeps its requests to itself. */
+  throttledUntilMs = NEVER
+  /** Since when each Fetch has had a partition whose leader could not be reached. */
+  unreadSinceMs: number | null = null
+  readonly #links = new Map<BrokerId, PeerLink>()
+  #toSelf: Client | null = null
+  #requestCount = 0
+  #lastInTurn: { readonly memberId: string; readonly result: Promise<unknown> } | null = null
+  #isClosed = false
+
+  constructor(connection: Connection, broker: Surroundings, stamps: Stamps) {
+    this.stamps = stamps
+    this.connection = connection
+    this.broker = broker
+    this.sinceMs = broker.clock.monotonicMs()
+  }
+
+  /** True if another broker sends the requests for its client. */
+  get isForwarded(): boolean {
+    return this.connection.forwardedFor !== null
+  }
+
+  /** A request makes at most one hop, and `moldau/kafkajs` follows leaders and coordinators itself. */
+  get needsForwarding(): boolean {
+    return !this.isForwarded && !this.connection.isMoldauKafkajs
+  }
+
+  /** True if nobody waits for the responses any more. */
+  get hasLeft(): boolean {
+    return this.connection.isClosing && !this.isEndedByStop
+  }
+
+  get clientId(): string {
+    return this.connection.clientId ?? ''
+  }
+
+  /** How long the producer may take to compress a request. */
+  get compressionMs(): number {
+    return this.compressedBytes / COMPRESSED_BYTES_PER_MS
+  }
+
+  /** Apache Kafka and older releases would apply this broker's ACLs instead of the client's. */
+  canReach(brokerId: BrokerId): boolean {
+    const { nodeId, authorizer } = this.broker
+    if (this.#isClosed || brokerId < 0) return false
+    return brokerId === nodeId || knowsKafkajs(this.broker, brokerId) || !authorizer.isEnabled
+  }
+
+  /** Like `canReach`, for a request of the client itself. */
+  canForwardTo(brokerId: BrokerId): boolean {
+    return this.needsForwarding && this.canReach(brokerId)
+  }
+
+  /** Throws for an expired stamp. That closes the connection, so that no later request on it overtakes this one. */
+  takeStamp(): Stamp | undefined {
+    const stamp = this.nextStamp
+    this.nextStamp = undefined
+    if (stamp === undefined || !isExpired(stamp, this.broker.clock.monotonicMs())) return stamp
+    throw new MoldauError('ERR_CLOSED', `a request that broker ${stamp.brokerId} has forwarded arrived too late`)
+  }
+
+  /** Has a broker, which may be this one, handle a request with the rights of this client. Resolves with null if no
+   *  response arrives. The request may have had its effect anyway. */
+  async ask<A extends Api>(
+    brokerId: BrokerId,
+    api: A,
+    request: RequestDraft<A>,
+    { version = versionOf(api), timeoutMs = RESPONSE_MS, stamp }: AskOptions = {}
+  ): Promise<ResponseOf<A> | null> {
+    if (!this.canReach(brokerId)) return null
+    this.#requestCount++
+    try {
+      if (brokerId !== this.broker.nodeId) {
+        const link = this.#linkTo(brokerId)
+        if (stamp) link.send(forwardStamp, 0, { stamps: [stamp] }, timeoutMs).catch(ignoreFailure)
+        return await link.send(api, version, request, timeoutMs)
+      }
+      const context = { ...this.#context(api, version), stamp }
+      const response = await this.broker.handle(api, completed(api.request, version, request), context)
+      return completed(api.response, version, response) as ResponseOf<A>
+    } catch (error) {
+      if (!isFailure(error)) throw error
+      return null
+    } finally {
+      this.#requestCount--
+      this.closeUnusedLinks()
+    }
+  }
+
+  /** A throttled producer holds back one part of a send while the others leave, and would lose it at a stop. So that
+   *  part waits in the muted connection instead. */
+  readonly shortenThrottle = (throttleMs: number): number => {
+    if (this.wroteMs === NEVER || !isInCluster(this.broker)) return throttleMs
+    const toldMs = Math.max(Math.min(throttleMs, TOLD_THROTTLE_MS), throttleMs - UNREAD_MS_MAX)
+    this.throttledUntilMs = Math.max(this.throttledUntilMs, this.broker.clock.monotonicMs() + toldMs)
+    return toldMs
+  }
+
+  /** Begins `work` when the call before it has ended, if that was for the same member. */
+  inTurn<T>(memberId: string, work: () => Promise<T>): Promise<T> {
+    const last = this.#lastInTurn
+    const result = last?.memberId === memberId ? last.result.then(work, work) : work()
+    this.#lastInTurn = { memberId, result }
+    return result
+  }
+
+  /** Requests in progress outlive their connection, because a producer with acks=0 does not wait for them. */
+  closeUnusedLinks(): void {
+    if (this.#requestCount > 0 || !this.connection.signal.aborted) return
+    for (const brokerId of this.#links.keys()) this.closeLink(brokerId)
+  }
+
+  closeLink(brokerId: BrokerId): void {
+    this.#links.get(brokerId)?.close()
+    if (this.#links.delete(brokerId)) this.connection.sockets.giveOutgoing()
+  }
+
+  /** Called when the broker stops. */
+  close(): void {
+    this.#isClosed = true
+    for (const brokerId of this.#links.keys()) this.closeLink(brokerId)
+  }
+
+  #linkTo(brokerId: BrokerId): PeerLink {
+    const open = this.#links.get(brokerId)
+    if (open) return open
+    if (!this.connection.sockets.takeOutgoing()) throw new MoldauError('ERR_LIMIT', 'no file descriptor is left')
+    const { network, clock } = this.broker
+    const link = new PeerLink({
+      network,
+      clock,
+      clientId: this.clientId,
+      firstClientId: knowsKafkajs(this.broker, brokerId) ? FORWARDER_CLIENT_ID : undefined,
+      address: () => addressOfBroker(brokerId, this.broker),
+      timeoutMs: () => RESPONSE_MS,
+      checksIdle: true,
+      // A link must not connect again by itself, because the new connection would have this broker's rights.
+      onDown: () => this.closeLink(brokerId)
+    })
+    this.#links.set(brokerId, link)
+    if (knowsKafkajs(this.broker, brokerId)) {
+      link.send(forwardFor, 0, { ...this.connection.requester, groupId: this.groupId }).catch(error => {
+        if (this.#links.get(brokerId) === link) this.closeLink(brokerId)
+        ignoreFailure(error)
+      })
+    }
+    return link
+  }
+
+  #context(api: Api, apiVersion: number): KafkajsContext {
+    const { requester, clientId, listenerName, localAddress, localPort, id: connectionId, signal } = this.connection
+    const place = { listener: 'broker', listenerName, localAddress, localPort, connectionId } as const
+    this.#toSelf ??= new ForwardedToSelf(this)
+    const kafkajs = api === produce ? this.#toSelf : undefined
+    return { kafkajs, ...requester, ...place, apiVersion, correlationId: 0, clientId, isForwarded: false, signal }
+  }
+}
+
+/** The sender of a batch that was to be forwarded, when this broker leads again. If that leadership ends too, the
+ *  refusal names the copy, as for any forwarded batch. */
+class ForwardedToSelf extends Client {
+  constructor(origin: Client) {
+    super(origin.connection, origin.broker, origin.stamps)
+    this.ask = origin.ask.bind(origin)
+  }
+
+  override get isForwarded(): boolean {
+    return true
+  }
+}

@@ -1,0 +1,68 @@
+// Dates the requests of kafkajs, and stamps them for the broker that they are forwarded to. A stamp has times of that
+// broker's own clock, so it also reveals a delay in a frozen forwarder, in the network or in the receiver's socket.
+import { forwardStamp, type Stamp } from '../../../../protocol/cluster/kafkajs-messages.ts'
+import type { BrokerId } from '../../../../protocol/types.ts'
+import { CHECKS_STAMPS, hasMark } from '../../../../replication/metadata/programs.ts'
+import { PATIENCE_MS } from './order-rules.ts'
+import { OtherBrokers } from './other-brokers.ts'
+import { Outages } from './outages.ts'
+import type { Surroundings } from './surroundings.ts'
+
+/** Takes `sentMs` on this broker's clock. Returns undefined for a receiver that checks no stamps. */
+export type Stamper = (request: Pick<Stamp, 'sentMs' | 'patienceMs' | 'isAcknowledged'>) => Stamp | undefined
+
+export class Stamps {
+  readonly #broker: Surroundings
+  /** On a client's own link, a reading would wait behind the responses to its writes. */
+  readonly #others: OtherBrokers
+  readonly #outages = new Outages()
+  readonly #readings = new Map<BrokerId, Promise<Stamper | null>>()
+  #isolatedSinceMs: number | null = null
+
+  constructor(broker: Surroundings) {
+    this.#broker = broker
+    this.#others = new OtherBrokers(broker, PATIENCE_MS)
+    broker.stalls.onStall((fromMs, untilMs) => this.#outages.add(fromMs, untilMs))
+    broker.health.onIsolation(() => this.#isolationChanged())
+  }
+
+  /** The earliest time at which the client may have sent a request that is being handled. */
+  sentMs(arrivedMs = this.#broker.clock.monotonicMs()): number {
+    this.#broker.stalls.check()
+    return Math.min(this.#outages.sentMs(arrivedMs), this.#isolatedSinceMs ?? arrivedMs)
+  }
+
+  /** Reads the receiver's clock. The caller must check afterwards that its client still waits. Null without a response. */
+  stamperFor(brokerId: BrokerId): Promise<Stamper | null> {
+    const reading = this.#readings.get(brokerId) ?? this.#read(brokerId).finally(() => this.#readings.delete(brokerId))
+    this.#readings.set(brokerId, reading)
+    return reading
+  }
+
+  close(): void {
+    this.#others.close()
+  }
+
+  async #read(brokerId: BrokerId): Promise<Stamper | null> {
+    const { clock, metadata, nodeId } = this.#broker
+    const receiver = metadata.image.brokers.get(brokerId)
+    if (receiver === undefined) return null
+    if (!hasMark(receiver, CHECKS_STAMPS)) return () => undefined
+    const reading =
+      brokerId === nodeId ? { clockMs: clock.monotonicMs() } : await this.#others.askOne(brokerId, forwardStamp, {})
+    if (reading === null) return null
+    // The reading is older than its arrival, so converted times are too early, and never too late.
+    const aheadMs = reading.clockMs - clock.monotonicMs()
+    return request => ({ ...request, brokerId: nodeId, checkedMs: reading.clockMs, sentMs: request.sentMs + aheadMs })
+  }
+
+  /** The clients may have been cut off together with the other brokers, since the first ping that got no answer. */
+  #isolationChanged(): void {
+    const { clock, health } = this.#broker
+    const nowMs = clock.monotonicMs()
+    this.#isolatedSinceMs ??= nowMs - Math.max(0, ...health.links.map(link => link.waitMs))
+    if (health.isolation !== 'none') return
+    this.#outages.add(this.#isolatedSinceMs, nowMs)
+    this.#isolatedSinceMs = null
+  }
+}

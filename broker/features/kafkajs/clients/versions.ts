@@ -1,0 +1,69 @@
+// Recognises kafkajs. It does not name its software, but always uses its highest version of each API. Java's client,
+// librdkafka and franz-go begin each connection with a newer ApiVersions.
+import type { RequestHeader } from '../../../../protocol/frame.ts'
+import { addOffsetsToTxn } from '../../../../protocol/messages/add-offsets-to-txn.ts'
+import { addPartitionsToTxn } from '../../../../protocol/messages/add-partitions-to-txn.ts'
+import { apiVersions } from '../../../../protocol/messages/api-versions.ts'
+import { consumerGroupHeartbeat } from '../../../../protocol/messages/consumer-group-heartbeat.ts'
+import { endTxn } from '../../../../protocol/messages/end-txn.ts'
+import { fetch } from '../../../../protocol/messages/fetch.ts'
+import { findCoordinator } from '../../../../protocol/messages/find-coordinator.ts'
+import { heartbeat } from '../../../../protocol/messages/heartbeat.ts'
+import { initProducerId } from '../../../../protocol/messages/init-producer-id.ts'
+import { joinGroup } from '../../../../protocol/messages/join-group.ts'
+import { leaveGroup } from '../../../../protocol/messages/leave-group.ts'
+import { listOffsets } from '../../../../protocol/messages/list-offsets.ts'
+import { metadata } from '../../../../protocol/messages/metadata.ts'
+import { offsetCommit } from '../../../../protocol/messages/offset-commit.ts'
+import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
+import { produce } from '../../../../protocol/messages/produce.ts'
+import { syncGroup } from '../../../../protocol/messages/sync-group.ts'
+import { txnOffsetCommit } from '../../../../protocol/messages/txn-offset-commit.ts'
+import type { Api } from '../../../../protocol/schema.ts'
+
+export const PRODUCE_VERSION = 7
+/** The first version with tagged fields. Brokers forward batches without a producer id in it. */
+export const PRODUCE_WITH_COPIES = 9
+
+const VERSIONS: ReadonlyMap<number, number> = new Map([
+  [produce.key, PRODUCE_VERSION],
+  [fetch.key, 11],
+  [listOffsets.key, 3],
+  [metadata.key, 6],
+  [offsetCommit.key, 5],
+  [offsetFetch.key, 4],
+  [findCoordinator.key, 2],
+  [joinGroup.key, 5],
+  [heartbeat.key, 3],
+  [leaveGroup.key, 3],
+  [syncGroup.key, 3],
+  [apiVersions.key, 2],
+  [initProducerId.key, 1],
+  [addPartitionsToTxn.key, 1],
+  [addOffsetsToTxn.key, 1],
+  [endTxn.key, 1],
+  [txnOffsetCommit.key, 1]
+])
+
+const OF_MEMBERS: ReadonlySet<number> = new Set(
+  [consumerGroupHeartbeat, joinGroup, syncGroup, heartbeat, leaveGroup, offsetCommit, offsetFetch, listOffsets].map(
+    api => api.key
+  )
+)
+
+/** The only requests of `moldau/kafkajs` to which workarounds apply. */
+export function isOfMember({ apiKey }: RequestHeader): boolean {
+  return OF_MEMBERS.has(apiKey)
+}
+
+/** The version that kafkajs sends, or the lowest one of an API that the table lacks. */
+export function versionOf(api: Api): number {
+  return VERSIONS.get(api.key) ?? api.versions[0]
+}
+
+export function senderOf({ apiKey, apiVersion }: RequestHeader, isForwarded: boolean): 'kafkajs' | 'other' | 'unknown' {
+  if (isForwarded && apiKey === produce.key && apiVersion === PRODUCE_WITH_COPIES) return 'kafkajs'
+  const version = VERSIONS.get(apiKey)
+  if (version === undefined) return 'unknown'
+  return version === apiVersion ? 'kafkajs' : 'other'
+}

@@ -1,0 +1,46 @@
+// Which refused batches of kafkajs the broker tries again by itself, and for how long. After any error kafkajs refreshes
+// its metadata, and repeats a send only to the brokers that have not answered it. It drops a part whose partition has
+// moved to a broker that has answered, and doubles a part that has moved the other way.
+import { ErrorCode } from '../../../../protocol/errors.ts'
+
+/** Longer than the failover after a silent leader. */
+const MOVE_MS = 10_000
+const SHORT_MS = 2000
+
+export interface RefusedBatch {
+  readonly errorCode: number
+  readonly isTransactional: boolean
+  /** Whether the client has not waited for the result. */
+  readonly isUnawaited?: boolean
+  readonly isTopicKnown: boolean
+  /** Whether another broker than this one is in sync, and so could lead. */
+  readonly hasSuccessor: boolean
+  /** Whether a running replica is out of sync, and so may join the in-sync replicas. */
+  readonly hasSpareReplica: boolean
+}
+
+/** For how long after its first refusal a batch is tried again; 0 if the client gets the error. */
+export function retryLimitMs(batch: RefusedBatch): number {
+  const { errorCode, isTransactional, isTopicKnown, hasSuccessor, hasSpareReplica } = batch
+  switch (errorCode) {
+    case ErrorCode.NOT_LEADER_OR_FOLLOWER:
+      return MOVE_MS
+    // The batch before this one may still be on its way through the former leader.
+    case ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER:
+      return SHORT_MS
+    // The client may have heard of an added partition before this broker.
+    case ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+      return isTopicKnown ? SHORT_MS : 0
+    // The verification of a transaction also fails with this code, while its coordinator moves.
+    case ErrorCode.NOT_ENOUGH_REPLICAS:
+      return hasSpareReplica || isTransactional ? SHORT_MS : 0
+    // A broker whose disk is full or has failed hands over its leaderships.
+    case ErrorCode.KAFKA_STORAGE_ERROR:
+      return hasSuccessor ? SHORT_MS : 0
+    // Only a client that gets this error can divide its records anew (features/undelete/outdated-producers.ts).
+    case ErrorCode.LEADER_NOT_AVAILABLE:
+      return batch.isUnawaited ? MOVE_MS : 0
+    default:
+      return 0
+  }
+}

@@ -1,0 +1,132 @@
+// The kafkajs clients of this broker, and the parts that work for them.
+import type { RequestHeader } from '../../../protocol/frame.ts'
+import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
+import { produce } from '../../../protocol/messages/produce.ts'
+import type { Connection } from '../../net/connection.ts'
+import { Client, NEVER } from './clients/client.ts'
+import { KAFKAJS } from './clients/defaults.ts'
+import { OtherBrokers } from './clients/other-brokers.ts'
+import { Stamps } from './clients/stamps.ts'
+import type { Surroundings } from './clients/surroundings.ts'
+import { isOfMember, senderOf } from './clients/versions.ts'
+import { RecentWriters } from './forwarding/recent-writers.ts'
+import { ForwardedWrites } from './forwarding/writes.ts'
+import { GrownTopics } from './grown-topics.ts'
+import { SlowBroker } from './slow-broker.ts'
+import { StartOffsets } from './start-offsets.ts'
+import { Departure } from './stop/departure.ts'
+import { StaleProducers } from './stop/stale-producers.ts'
+import { StoppingBrokers } from './stop/stopping-brokers.ts'
+import { HANDOVER_MS } from './stop/timeline.ts'
+
+const NAMED_PRODUCERS_MAX = 10
+
+export class Kafkajs {
+  readonly writes = new ForwardedWrites()
+  readonly slowBroker: SlowBroker
+  readonly stamps: Stamps
+  readonly writers: RecentWriters
+  readonly startOffsets: StartOffsets
+  readonly grownTopics: GrownTopics
+  readonly stopping: StoppingBrokers
+  readonly staleProducers: StaleProducers
+  /** Set once this broker sends its clients away. */
+  departure: Departure | null = null
+  readonly #broker: Surroundings
+  readonly #others: OtherBrokers
+  readonly #clients = new Map<Connection, Client>()
+  readonly #isEnabled: boolean
+  #stopBeganMs = NEVER
+
+  constructor(broker: Surroundings) {
+    this.#broker = broker
+    this.#isEnabled = broker.config.get('moldau.kafkajs.workarounds.enable')
+    this.#others = new OtherBrokers(broker)
+    this.slowBroker = new SlowBroker(broker)
+    this.stamps = new Stamps(broker)
+    this.writers = new RecentWriters(broker)
+    this.stopping = new StoppingBrokers(broker.clock)
+    this.staleProducers = new StaleProducers(broker)
+    this.startOffsets = new StartOffsets(broker, this.#others)
+    this.grownTopics = new GrownTopics(broker)
+    if (this.#isEnabled) this.grownTopics.watch()
+    // Requests that wait for a silent broker go to its successor.
+    broker.metadata.onBrokerLost(brokerId => {
+      for (const each of this.#clients.values()) each.closeLink(brokerId)
+    })
+  }
+
+  get isStopping(): boolean {
+    return this.#stopBeganMs !== NEVER
+  }
+
+  /** The client ids of the first few producers whose writes have lately gone through this broker to another. */
+  get forwardedProducers(): string[] {
+    const sinceMs = this.#broker.clock.monotonicMs() - KAFKAJS.requestTimeoutMs
+    const producers = this.#direct().filter(client => client.forwardedMs > sinceMs)
+    return [...new Set(producers.map(client => client.clientId))].sort().slice(0, NAMED_PRODUCERS_MAX)
+  }
+
+  /** False beside a node of Apache Kafka or of an older release. */
+  get isKnownToAll(): boolean {
+    return this.#others.allKnowKafkajs
+  }
+
+  /** Called for each request. Returns the client of the connection if the workarounds apply to the request. */
+  recognise(connection: Connection, header: RequestHeader): Client | undefined {
+    if (connection.isMoldauKafkajs && this.#isEnabled && isOfMember(header)) return this.clientOf(connection)
+    if (!connection.mayBeKafkajs) return undefined
+    const isForwarded = connection.forwardedFor !== null
+    const sender = this.#isEnabled ? senderOf(header, isForwarded) : 'other'
+    if (sender === 'other' && !isForwarded) connection.mayBeKafkajs = false
+    if (sender !== 'kafkajs') return undefined
+    // kafkajs leaves Nagle's algorithm on, so its next request waits for the ACK that would come with the response.
+    if (!isForwarded && this.#waitsForSlowSync(header)) connection.quickAck()
+    return this.clientOf(connection)
+  }
+
+  #waitsForSlowSync({ apiKey }: RequestHeader): boolean {
+    return this.#broker.syncSpeed.isSlow && (apiKey === produce.key || apiKey === offsetCommit.key)
+  }
+
+  clientOf(connection: Connection): Client {
+    const known = this.#clients.get(connection)
+    if (known) return known
+    const client = new Client(connection, this.#broker, this.stamps)
+    if (connection.signal.aborted) return client
+    this.#clients.set(connection, client)
+    connection.signal.addEventListener('abort', () => {
+      this.#clients.delete(connection)
+      client.closeUnusedLinks()
+      const { groupId, memberId, isForwarded } = client
+      if (groupId !== null && !isForwarded) this.#broker.groups.memberDisconnected(groupId, memberId)
+    })
+    return client
+  }
+
+  stopBegins(): void {
+    this.#stopBeganMs = this.#broker.clock.monotonicMs()
+  }
+
+  /** Called after the controlled shutdown. Resolves when the connections can be closed. */
+  async sendClientsOn(refuseConnections: () => void): Promise<void> {
+    const clients = (): Client[] => this.#direct()
+    if (clients().length + this.writes.clients.length === 0 || this.#others.live.length === 0) return
+    const beganMs = Math.min(this.#broker.clock.monotonicMs(), this.#stopBeganMs + HANDOVER_MS)
+    const parts = { broker: this.#broker, others: this.#others, writes: this.writes, beganMs }
+    this.departure = new Departure({ ...parts, clients, refuseConnections })
+    await this.departure.run()
+    // Beside other programs, producers have not paused, and their last requests are still to be answered.
+    if (this.#others.allKnowKafkajs) this.close()
+  }
+
+  close(): void {
+    this.#others.close()
+    this.stamps.close()
+    for (const each of [...this.#clients.values(), ...this.writes.clients]) each.close()
+  }
+
+  #direct(): Client[] {
+    return [...this.#clients.values()].filter(each => !each.isForwarded && each.connection.mayBeKafkajs)
+  }
+}

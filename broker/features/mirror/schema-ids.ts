@@ -1,0 +1,31 @@
+// Before the registry's topic is promoted: keeps the registry from giving ids that clients know and the topic lacks.
+import type { Mirror, TopicEnds } from '../../../protocol/cluster/mirror.ts'
+import { ignoreFailure } from '../../../protocol/failure.ts'
+import type { TimestampMs } from '../../../protocol/types.ts'
+import { isPromotedName } from '../../../replication/metadata/mirror-state.ts'
+import type { Mirrors } from './mirrors.ts'
+import { registryTopic } from './rounds/topic-plan.ts'
+import { describeAt } from './source/settings.ts'
+import type { Source } from './source/source.ts'
+import { change } from './steps.ts'
+
+/** A controller of 0.3.0 refuses, which must not stop a failover. */
+export async function skipSchemaIds(mirrors: Mirrors, mirror: Mirror, ends: TopicEnds): Promise<void> {
+  const { parts } = mirrors
+  const topic = registryTopic(parts)
+  const isCopied = mirror.settings.copiesSchemas || mirrors.topicsOf(mirror.name).has(topic)
+  if (!isCopied || isPromotedName(parts.metadata.image, mirror.name, topic)) return
+  const hasAll = ends.some(([name, known]) => name === topic && known !== null)
+  const nowMs = hasAll
+    ? await mirrors.running(mirror)?.source().then(lastFailoverAt).catch(ignoreFailure)
+    : Math.floor(parts.clock.nowMs())
+  if (nowMs) await change(parts, mirror, { kind: 'schema-failover', nowMs })
+}
+
+/** The topic shows a failover of the source only from the next new schema on. */
+async function lastFailoverAt(source: Source): Promise<TimestampMs | null> {
+  const described = (await describeAt(source, 'BROKER', [''])).get('')
+  if (typeof described !== 'object') return null
+  const ms = Number(described.find(each => each.name === 'moldau.schema.registry.failover.ms')?.value)
+  return Number.isSafeInteger(ms) && ms > 0 ? ms : null
+}

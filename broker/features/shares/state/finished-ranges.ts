@@ -1,0 +1,48 @@
+// Stores and reads ranges of finished records for tools. A leader sees them when it next loads the state.
+import { ErrorCode } from '../../../../protocol/errors.ts'
+import type { Offset } from '../../../../protocol/types.ts'
+import type { Persister, SharePartitionKey, StateResult } from './persister.ts'
+
+const ACKNOWLEDGED = 2
+const ARCHIVED = 4
+
+interface Finished {
+  readonly from: Offset
+  /** Exclusive. */
+  readonly to: Offset
+}
+
+export async function storeFinished(
+  persister: Persister,
+  key: SharePartitionKey,
+  ranges: readonly Finished[]
+): Promise<StateResult> {
+  const summary = await persister.summary(key)
+  if (summary.errorCode !== ErrorCode.NONE) return summary
+  const { stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount } = summary
+  const count = ranges.reduce((sum, { from, to }) => sum + to - from, 0)
+  return await persister.write(key, {
+    stateEpoch,
+    leaderEpoch,
+    startOffset,
+    // The request may be a repeated one. The leader corrects the count with its first write.
+    deliveryCompleteCount: Math.min(2 ** 31 - 1, Math.max(deliveryCompleteCount, count)),
+    stateBatches: ranges.map(({ from, to }) => ({
+      firstOffset: from,
+      lastOffset: to - 1,
+      deliveryState: ACKNOWLEDGED,
+      deliveryCount: 1
+    }))
+  })
+}
+
+/** `leaderEpoch` is the stored one, so that no leader is fenced. A state in pages may have further finished records. */
+export async function readFinished(persister: Persister, key: SharePartitionKey, leaderEpoch: number) {
+  const { errorCode, errorMessage, stateBatches } = await persister.read(key, leaderEpoch)
+  const batches = stateBatches.filter(each => each.deliveryState === ACKNOWLEDGED || each.deliveryState === ARCHIVED)
+  return {
+    errorCode,
+    errorMessage,
+    finished: batches.map(each => ({ from: each.firstOffset, to: each.lastOffset + 1 }))
+  }
+}

@@ -1,0 +1,70 @@
+// What the work on kept topics needs of the broker, and its way to the controller.
+
+import type { KeptPositions } from '../../../protocol/cluster/kept-topics.ts'
+import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
+import type { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
+import type { RequestOf } from '../../../protocol/schema.ts'
+import type { BrokerId, Uuid } from '../../../protocol/types.ts'
+import { keepingRefusal } from '../../../replication/controller/deletions/kept-entries.ts'
+import type { KeptStep } from '../../../replication/controller/undelete/kept-steps.ts'
+import type { KeptOutcome } from '../../../replication/controller/undelete/undelete.ts'
+import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
+import type { Catalogs } from '../../../storage/catalog/catalogs.ts'
+import type { BrokerConfig } from '../../config/config.ts'
+import type { Channel } from '../../controller/channel.ts'
+import { whenShown } from '../../controller/shown.ts'
+import type { Network } from '../../net/network.ts'
+import type { Partitions } from '../../partitions/partitions.ts'
+import type { Clock, Random } from '../../runtime/clock.ts'
+import type { Logger } from '../../runtime/logger.ts'
+import type { Persister } from '../shares/state/persister.ts'
+
+export interface KeptParts {
+  readonly nodeId: BrokerId
+  readonly config: BrokerConfig
+  readonly clock: Clock
+  /** The clock by which records and transactions age. */
+  readonly dataClock: Clock
+  readonly logger: Logger
+  /** For connections to the other brokers. */
+  readonly network: Network
+  readonly metadata: MetadataCache
+  readonly catalog: Catalogs
+  readonly partitions: Partitions
+  readonly channel: Channel
+  readonly brokerEpoch: () => number
+  readonly random: Random
+  /** They are assembled after these parts. */
+  readonly coordinators: () => { readonly groups: Groups; readonly persister: Persister }
+}
+
+interface Groups {
+  /** See `ReplacementFacts`. */
+  awaitsMembers(topic: string): boolean
+  readersOfKept(topicId: Uuid): KeptPositions[] | null
+}
+
+export type KeptRequest = RequestOf<typeof describeCluster>['keptRequest'][number]
+
+/** Resolves when this broker's metadata shows the step. Rejects with ERR_REQUEST_FAILED if it is refused. */
+export async function takeStep(o: KeptParts, step: KeptStep): Promise<KeptOutcome['notes']> {
+  const { errorCode, keptOutcome } = await o.channel.alterPartition({
+    brokerId: o.nodeId,
+    brokerEpoch: o.brokerEpoch(),
+    storeChanges: [],
+    keptStep: Buffer.from(JSON.stringify(step))
+  })
+  const [outcome] = keptOutcome
+  if (errorCode !== ErrorCode.NONE) throw new MoldauError('ERR_REQUEST_FAILED', errorMessage(errorCode))
+  if (outcome === undefined)
+    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the active controller does not support soft delete')
+  if (outcome.refusal !== null) throw new MoldauError('ERR_REQUEST_FAILED', outcome.refusal)
+  await whenShown(o, outcome.metadataEnd)
+  return outcome.notes
+}
+
+/** Another broker may have answered a deletion or an undelete a moment ago. */
+export async function catchUp(o: KeptParts): Promise<void> {
+  if (keepingRefusal(o.metadata.image, []) === null) await takeStep(o, { kind: 'drop', topics: [] })
+}

@@ -1,0 +1,164 @@
+// Lists, undeletes and purges kept topics. The caller's rights on the names have been checked.
+
+import { CLUSTER_NAME } from '../../../protocol/acls.ts'
+import { type KeptAnswers, lastOfNameNote } from '../../../protocol/cluster/kept-topics.ts'
+import { finalName, isStagedName } from '../../../protocol/cluster/replacement.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
+import { keepingRefusal } from '../../../replication/controller/deletions/kept-entries.ts'
+import { purgeableIds } from '../../../replication/controller/undelete/kept-steps.ts'
+import { decideUndelete } from '../../../replication/controller/undelete/undelete.ts'
+import {
+  aclsOfTopic,
+  isKept,
+  type KeptTopic,
+  keptDetailsOf,
+  keptTopics
+} from '../../../replication/metadata/kept-topics.ts'
+import type { RequestContext } from '../../net/request-context.ts'
+import type { Authorizer } from '../../security/acls/authorizer.ts'
+import { ownPositions } from './group-positions.ts'
+import type { KeptTopics } from './kept-topics.ts'
+import { newReader, type ReaderCheck, readerText } from './new-readers.ts'
+import { catchUp, type KeptParts, type KeptRequest, takeStep } from './parts.ts'
+import { finishJobs, holdReads, inspect, pauseWrites, replace, saveProgress } from './replacement.ts'
+import { allCopies, allPositions, allSizes, areOfAllBrokers, ownCopies, ownFacts, ownSizes } from './survey.ts'
+
+export function carryOut(
+  topics: KeptTopics,
+  request: KeptRequest,
+  context: RequestContext,
+  authorizer: Authorizer
+): Promise<KeptAnswers[keyof KeptAnswers]> {
+  const o = topics.parts
+  const maySeeAcls = authorizer.wouldAllow(context, 'DESCRIBE', 'CLUSTER', CLUSTER_NAME)
+  const check = authorizer.isEnabled && !request.allowsNewReaders ? { maySeeAcls } : null
+  switch (request.action) {
+    case 'list':
+      return list(o, name => authorizer.wouldAllow(context, 'DESCRIBE', 'TOPIC', name))
+    case 'undelete':
+      return undelete(o, request, check)
+    case 'preview':
+      return preview(o, request, check, group => authorizer.wouldAllow(context, 'DESCRIBE', 'GROUP', group))
+    case 'positions':
+      return ownPositions(o, request.topicId ?? '')
+    case 'purge':
+      return purge(o, request)
+    case 'sizes':
+      return ownSizes(o)
+    case 'copies':
+      return ownCopies(o, request.topicId ?? '', request.metadataEnd, request.acceptsLoss)
+    case 'inspect':
+      return inspect(o, request.name, check)
+    case 'claim':
+    case 'save':
+      return saveProgress(o, request.action, request)
+    case 'pause':
+      return pauseWrites(o, request)
+    case 'replace':
+      return replace(o, request, topics.keepingFor(context))
+    case 'hold':
+      return holdReads(o, request)
+    case 'finish':
+      return finishJobs(o, request, group => authorizer.wouldAllow(context, 'READ', 'GROUP', group))
+    case 'facts':
+      return ownFacts(o, request.topicId ?? '', request.metadataEnd, request.details)
+    default:
+      throw new MoldauError('ERR_USAGE', 'this broker does not know the action')
+  }
+}
+
+async function list(o: KeptParts, isVisible: (name: string) => boolean): Promise<KeptAnswers['list']> {
+  const visible = keptTopics(o.metadata.image).filter(each => isVisible(each.name))
+  const sizes = visible.length === 0 ? [] : await allSizes(o)
+  return visible.reverse().map(({ name, topicId, partitionCount, deletedMs, deletedBy, isReplaced }) => ({
+    name,
+    topicId,
+    partitions: partitionCount,
+    bytes: sizes.reduce((sum, each) => sum + (each[topicId] ?? 0), 0),
+    deletedMs,
+    expiresMs: deletedMs + o.config.get('moldau.deleted.topics.retention.ms'),
+    deletedBy,
+    ...(isReplaced && { isReplaced })
+  }))
+}
+
+async function undelete(o: KeptParts, request: KeptRequest, check: ReaderCheck): Promise<KeptAnswers['undelete']> {
+  await catchUp(o)
+  const name = request.newName ?? request.name
+  // A client repeats a request whose answer was lost.
+  if (o.metadata.image.topicsByName.get(name)?.topicId === request.topicId)
+    return { name, topicId: request.topicId, notes: [] }
+  const { kept, notes } = chosenTopic(o, request, check)
+  const { topicId, leaderEpoch } = kept
+  const { acceptsLoss } = request
+  const reports = await allCopies(o, topicId, acceptsLoss)
+  const ofPartitions = await takeStep(o, { kind: 'undelete', topicId, leaderEpoch, name, acceptsLoss, reports })
+  await o.partitions.settled()
+  return { name, topicId, notes: [...ofPartitions, ...notes] }
+}
+
+async function preview(
+  o: KeptParts,
+  request: KeptRequest,
+  check: ReaderCheck,
+  isVisible: (group: string) => boolean
+): Promise<KeptAnswers['preview']> {
+  await catchUp(o)
+  const { kept, notes } = chosenTopic(o, request, check)
+  const { topicId } = kept
+  const [reports, positions] = await Promise.all([allCopies(o, topicId, false), allPositions(o, topicId)])
+  const { image } = o.metadata
+  const step = { ...kept, name: request.newName ?? request.name, acceptsLoss: request.acceptsLoss, reports }
+  const { response } = decideUndelete(image, step, { voters: [] })
+  if (response.refusal !== null || !isKept(image, topicId))
+    throw new MoldauError('ERR_REQUEST_FAILED', response.refusal ?? 'it has just been undeleted')
+  if (!areOfAllBrokers(o, positions)) notes.push('a broker has not reported its groups, so they are not considered')
+  const ends = new Array<number>(kept.partitionCount).fill(0)
+  for (const { partition, endOffset } of reports.flatMap(each => each.copies))
+    ends[partition] = Math.max(ends[partition] ?? 0, endOffset)
+  const own = Object.fromEntries(keptDetailsOf(image, topicId).settings)
+  return {
+    ends,
+    settings: { 'cleanup.policy': own['cleanup.policy'] ?? o.config.textOf('log.cleanup.policy') ?? '' },
+    groups: positions.flat().filter(each => isVisible(each.groupId)),
+    notes: [...response.notes, ...notes]
+  }
+}
+
+function chosenTopic(o: KeptParts, request: KeptRequest, check: ReaderCheck): { kept: KeptTopic; notes: string[] } {
+  const name = request.newName ?? request.name
+  const named = keptTopics(o.metadata.image).filter(each => each.name === request.name)
+  const kept = named.findLast(each => request.topicId === null || each.topicId === request.topicId)
+  if (kept === undefined) {
+    const advice = keepingRefusal(o.metadata.image, []) ?? "see 'moldau topic list --deleted'"
+    throw new MoldauError('ERR_UNKNOWN_NAME', `there is no such soft-deleted topic; ${advice}`)
+  }
+  if (check) checkReaders(o, kept, name, check.maySeeAcls)
+  if (check && isStagedName(name)) checkReaders(o, kept, finalName(name), check.maySeeAcls)
+  return { kept, notes: request.topicId === null && named.length > 1 ? [lastOfNameNote(named.length)] : [] }
+}
+
+function checkReaders(
+  { metadata: { image }, config }: KeptParts,
+  kept: KeptTopic,
+  name: string,
+  maySeeAcls: boolean
+): void {
+  const before = { name: kept.name, acls: keptDetailsOf(image, kept.topicId).acls }
+  const after = { name, acls: aclsOfTopic(image, name) }
+  const reader = newReader(before, after, config.get('super.users'), config.get('allow.everyone.if.no.acl.found'))
+  if (reader === null) return
+  throw new MoldauError(
+    'ERR_REQUEST_FAILED',
+    `the ACLs of the name ${name} admit readers who could not read the topic when it was deleted (${readerText(reader, maySeeAcls)}); choose another name with --as, or add --allow-new-readers`
+  )
+}
+
+async function purge(o: KeptParts, { name, topicId }: KeptRequest): Promise<KeptAnswers['purge']> {
+  await catchUp(o)
+  const topicIds = purgeableIds(o.metadata.image, name).filter(each => topicId === null || each === topicId)
+  if (topicIds.length === 0) return { count: 0 }
+  await takeStep(o, { kind: 'purge', name, topicIds })
+  await o.partitions.keptLogsClosed()
+  return { count: topicIds.length }
+}

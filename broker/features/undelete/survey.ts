@@ -1,0 +1,153 @@
+// Asks the running brokers what they have of kept topics and know of paused ones, and gives this broker's answers.
+
+import type { CopiesReport, KeptAnswers, KeptCopy } from '../../../protocol/cluster/kept-topics.ts'
+import type { PartitionRange } from '../../../protocol/cluster/replacement.ts'
+import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
+import type { BrokerId, Offset, Uuid } from '../../../protocol/types.ts'
+import { isActive } from '../../../replication/controller/decision.ts'
+import { isKept } from '../../../replication/metadata/kept-topics.ts'
+import { PAUSED_WRITES, pausesOf } from '../../../replication/metadata/replacements.ts'
+import type { Catalog } from '../../../storage/catalog/catalog.ts'
+import { severalAtOnce } from '../../../storage/files/limiter.ts'
+import { linkTo } from '../../controller/links.ts'
+import { whenShown } from '../../controller/shown.ts'
+import { ownPositions } from './group-positions.ts'
+import type { KeptParts } from './parts.ts'
+
+const READ_AT_ONCE = 16
+const TIMEOUTS_MS = { sizes: 2000, copies: 10_000, positions: 10_000, facts: 1000 }
+
+export async function ownSizes({ catalog, partitions }: KeptParts): Promise<KeptAnswers['sizes']> {
+  await partitions.keptLogsClosed()
+  const sizes: Record<Uuid, number> = {}
+  for (const { parts } of catalog.online) {
+    for (const topicId of parts.kept.topicIds)
+      sizes[topicId] = (sizes[topicId] ?? 0) + (await parts.kept.bytesOf(topicId))
+  }
+  return sizes
+}
+
+/** Answers only when this broker has applied the deletion, which is below `metadataEnd`. Its logs cannot change then. */
+export async function ownCopies(
+  o: KeptParts,
+  topicId: Uuid,
+  metadataEnd: Offset,
+  acceptsLoss: boolean
+): Promise<CopiesReport> {
+  const brokerEpoch = o.brokerEpoch()
+  await whenShown(o, metadataEnd)
+  await o.partitions.keptLogsClosed()
+  const copies: KeptCopy[] = []
+  const damaged: number[] = []
+  for (const member of o.catalog.online) {
+    const { parts, directoryId } = member
+    if (parts.kept.withoutRoom.has(topicId))
+      throw new MoldauError('ERR_NO_SPACE', 'the disk had no free space to keep it')
+    await severalAtOnce(READ_AT_ONCE, parts.kept.partitionsOf(topicId), async partition => {
+      const facts = await parts.kept.factsOf(topicId, partition)
+      if (facts === null) {
+        damaged.push(partition)
+        // A leader would refuse these files, and the partition would stay offline.
+        if (acceptsLoss && isKept(o.metadata.image, topicId)) await setAside(member, topicId, partition)
+        return
+      }
+      const { lastEpoch, endOffset, transactions } = facts
+      copies.push({ partition, directoryId, lastEpoch, endOffset, transactions })
+    })
+  }
+  if (!isKept(o.metadata.image, topicId)) throw new MoldauError('ERR_UNKNOWN_NAME', 'it is no longer retained')
+  return { brokerId: o.nodeId, brokerEpoch, copies, damaged }
+}
+
+async function setAside(member: Catalog, topicId: Uuid, partition: number): Promise<void> {
+  const renamed = await member.parts.kept.setAside(topicId, partition, place => member.pathFor(place, 'stray'))
+  if (renamed !== null) member.parts.reports.setAside(renamed)
+}
+
+/** Answers only when this broker has applied the pause, which is below `metadataEnd`. `holds` is empty, or JSON. */
+export async function ownFacts(
+  o: KeptParts,
+  topicId: Uuid,
+  metadataEnd: Offset,
+  holds: Buffer
+): Promise<KeptAnswers['facts']> {
+  if (holds.length > 0) o.partitions.readHolds.set(topicId, JSON.parse(holds.toString()))
+  await whenShown(o, metadataEnd)
+  const topic = o.metadata.image.topicsById.get(topicId)
+  const isPaused = pausesOf(o.metadata.image, PAUSED_WRITES).has(topicId)
+  const stableEnds = (topic && isPaused ? topic.partitions : []).flatMap(({ leaderEpoch }, index) => {
+    const { partition } = o.partitions.locate(null, topicId, index)
+    if (partition?.leaderEpoch !== leaderEpoch || !partition.clientRules.pausesWrites) return []
+    return partition.lastStableOffset === partition.logEndOffset ? [[index, partition.logEndOffset] as const] : []
+  })
+  return {
+    stableEnds,
+    awaitsMembers: topic !== undefined && o.coordinators().groups.awaitsMembers(topic.name),
+    isDiskLow: o.catalog.online.some(each => each.diskSpace.isLow)
+  }
+}
+
+export function allFacts(
+  o: KeptParts,
+  topicId: Uuid,
+  holds?: readonly PartitionRange[]
+): Promise<KeptAnswers['facts'][]> {
+  const metadataEnd = o.metadata.endOffset
+  const details = Buffer.from(holds ? JSON.stringify(holds) : '')
+  return askAll(o, { action: 'facts', topicId, metadataEnd, details }, () => ownFacts(o, topicId, metadataEnd, details))
+}
+
+export function haveMembersRejoined(o: KeptParts, facts: readonly KeptAnswers['facts'][]): boolean {
+  return areOfAllBrokers(o, facts) && !facts.some(each => each.awaitsMembers)
+}
+
+export function areOfAllBrokers({ metadata }: KeptParts, answers: readonly unknown[]): boolean {
+  return answers.length === [...metadata.image.brokers.values()].filter(isActive).length
+}
+
+export function allPositions(o: KeptParts, topicId: Uuid): Promise<KeptAnswers['positions'][]> {
+  return askAll(o, { action: 'positions', topicId }, () => ownPositions(o, topicId))
+}
+
+export function allSizes(o: KeptParts): Promise<KeptAnswers['sizes'][]> {
+  return askAll(o, { action: 'sizes' }, () => ownSizes(o))
+}
+
+export function allCopies(o: KeptParts, topicId: Uuid, acceptsLoss: boolean): Promise<CopiesReport[]> {
+  const metadataEnd = o.metadata.endOffset
+  return askAll(o, { action: 'copies', topicId, metadataEnd, acceptsLoss }, () =>
+    ownCopies(o, topicId, metadataEnd, acceptsLoss)
+  )
+}
+
+interface Question {
+  readonly action: keyof typeof TIMEOUTS_MS
+  readonly topicId?: Uuid
+  readonly metadataEnd?: Offset
+  readonly acceptsLoss?: boolean
+  readonly details?: Buffer
+}
+
+/** Leaves out the brokers that do not answer. */
+async function askAll<T>(o: KeptParts, question: Question, own: () => Promise<T>): Promise<T[]> {
+  const asked = [...o.metadata.image.brokers.values()].filter(isActive).map(async ({ brokerId }): Promise<T[]> => {
+    try {
+      return brokerId === o.nodeId ? [await own()] : await ask(o, brokerId, question)
+    } catch (error) {
+      if (!isFailure(error)) throw error
+      return []
+    }
+  })
+  return (await Promise.all(asked)).flat()
+}
+
+async function ask<T>(o: KeptParts, brokerId: BrokerId, question: Question): Promise<T[]> {
+  const link = linkTo(brokerId, o, 'undelete', () => TIMEOUTS_MS[question.action])
+  try {
+    const { keptResponse } = await link.send(describeCluster, 2, { keptRequest: [question] })
+    return keptResponse.filter(each => each.failure === null).map(each => JSON.parse(each.report.toString()))
+  } finally {
+    link.close()
+  }
+}

@@ -1,0 +1,136 @@
+// What a cut waits for, and for how long. All time is simulated.
+import { type Test, test } from 'tap'
+import type { Link } from '../../../../broker/coordination/broker-calls.ts'
+import { TAIL_BYTES } from '../../../../broker/features/backup/coverage.ts'
+import { CutRequests } from '../../../../broker/features/backup/cuts/cut-requests.ts'
+import { systemRandom } from '../../../../broker/runtime/clock.ts'
+import { takeSnapshot } from '../../../../clients/admin/store/backup.ts'
+import type { Remote } from '../../../../clients/remote/remote.ts'
+import { buildBatch } from '../../../../protocol/records/builder.ts'
+import { pause } from '../../../../storage/files/pause.ts'
+import { TestClock } from '../../../harness/clock.ts'
+import { TieredCluster } from '../tiering/uploads/tiered-cluster.ts'
+
+const JOB = { check() {}, reached() {} }
+const COPIED = { 'remote.storage.enable': false, 'internal.segment.bytes': 1 << 30 }
+/** Makes the deadline 17 s. */
+const SETTINGS = {
+  'moldau.remote.backup.interval.ms': 3_600_000,
+  'remote.log.manager.task.interval.ms': 3_600_000,
+  'log.retention.check.interval.ms': 3_600_000,
+  'moldau.remote.store.request.timeout.ms': 2000,
+  'request.timeout.ms': 2000
+}
+
+async function start(t: Test, settings = {}, brokers = 1): Promise<TieredCluster> {
+  const cluster = await TieredCluster.start(t, { brokers, topic: COPIED, settings: { ...SETTINGS, ...settings } })
+  await cluster.world.run(1000)
+  return cluster
+}
+
+function cut({ world }: TieredCluster, nodeId = 1) {
+  return world.until(world.node(nodeId).services!.backup.takeCut('quick', JOB), 60_000)
+}
+
+test('a cut does not wait for the copies that are made because cuts are late', async t => {
+  const cluster = await start(t, { 'moldau.remote.backup.interval.ms': 2000 })
+  const { store, world } = cluster
+  Object.assign(store.faults, { down: 'refuses', only: (_: string, key: string) => key.endsWith('.pack') })
+  const copy = store.hold((kind, key) => kind === 'put' && key.startsWith('compacted/'))
+  await cluster.produce(1)
+  await world.until(copy.reached, 60_000)
+  store.heal()
+  await t.resolves(cut(cluster))
+})
+
+test('a step without progress is reported, fails with what it waited for, and does not block the next cut', async t => {
+  const cluster = await start(t, { 'moldau.remote.backup.interval.ms': 2000 }, 2)
+  const { world } = cluster
+  const { transactions } = world.node(2).services!
+  const { backup } = world.node(1).services!
+  const { whenCommitsEnded } = transactions
+  transactions.whenCommitsEnded = () => {
+    transactions.whenCommitsEnded = whenCommitsEnded
+    return new Promise(() => {})
+  }
+  const markers = 'the markers of committed transactions'
+  const failed = t.rejects(backup.takeCut('quick', JOB), {
+    message: `broker 2: no progress for 17000 ms while waiting for ${markers}`
+  })
+  await cluster.until('a warning', () => world.heard.has('backup-slow'))
+  t.equal(backup.status!.failure, `the snapshot is waiting for ${markers} on broker 2`)
+  await world.until(failed, 60_000)
+  await t.resolves(cut(cluster))
+})
+
+for (const [folder, bytes] of [
+  ['compacted/', TAIL_BYTES],
+  ['cuts/', 50_000]
+] as const)
+  test(`an upload to ${folder} that makes progress may take longer than the deadline`, async t => {
+    const cluster = await start(t, { 'remote.log.manager.copy.max.bytes.per.second': Math.floor(bytes / 25) })
+    const { leader, store } = cluster
+    const records = [{ timestamp: Math.floor(cluster.nowMs), key: null, value: Buffer.alloc(bytes / 8) }]
+    for (let count = 0; count < 8; count++) leader.append(buildBatch({ records }))
+    await cluster.until('the commit', () => leader.highWatermark === 8)
+    await cut(cluster)
+    t.ok(store.keys(folder).some(key => store.objects.get(key)!.length > bytes))
+  })
+
+test('a broker that has taken no slow cut yet finds the hold that a slow cluster needs', async t => {
+  const cluster = await start(t)
+  const { transactions, clock } = cluster.services
+  const holdCommits = transactions.holdCommits.bind(transactions)
+  transactions.holdCommits = limitMs => {
+    const hold = holdCommits(limitMs)
+    void hold.whenReleased()
+    return hold
+  }
+  transactions.whenCommitsEnded = () => pause(clock, 1000).then(() => true)
+  await t.resolves(cut(cluster))
+})
+
+test('a cut passes to a broker with a lower id that returns', async t => {
+  const cluster = await start(t, {}, 3)
+  const { world } = cluster
+  await world.until(world.node(1).stop(), 60_000)
+  const { transactions, backup } = world.node(2).services!
+  const { whenCommitsEnded } = transactions
+  transactions.whenCommitsEnded = () => new Promise(() => {})
+  const taken = backup.takeCut('quick', JOB)
+  await world.run(100)
+  transactions.whenCommitsEnded = whenCommitsEnded
+  await world.start()
+  await world.until(taken, 60_000)
+  t.notOk(world.heard.has('backup-failed'))
+})
+
+/** Each response takes 10 s, and the hundredth has the result. */
+function slowJob(clock: TestClock, message: string) {
+  let count = 0
+  return async () => {
+    clock.advance(10_000)
+    return { errorCode: 0, storeResponse: [{ failure: null, message, report: Buffer.from(++count < 100 ? '' : '7') }] }
+  }
+}
+
+test('only a broker that does not report what it waits for gets a fixed deadline', async t => {
+  const clock = new TestClock()
+  const ask = (kind: 'prepare' | 'ends', message: string) => {
+    const openLink = () => ({ send: slowJob(clock, message) }) as unknown as Link
+    return new CutRequests({ clock, random: systemRandom, openLink }).ask(2, { kind, cutId: 'a' }, JOB)
+  }
+  await t.rejects(ask('ends', ''), { message: 'broker 2: waited 30000 ms for the log end offsets' })
+  await t.rejects(ask('prepare', ''), { message: 'broker 2: waited 900000 ms for the upload of segments' })
+  t.equal(await ask('prepare', 'the upload of segments'), 7)
+})
+
+test('store backup names what it waits for, in its notes and at its timeout', async t => {
+  const clock = new TestClock()
+  const remote = { any: slowJob(clock, 'the disk'), persist: (send: () => unknown) => send() } as unknown as Remote
+  const notes: string[] = []
+  const after = (time: string) => `the snapshot is not complete after ${time}, and is waiting for the disk`
+  const taken = takeSnapshot(remote, { isFull: false, timeoutMs: 60_000, clock }, { onWait: text => notes.push(text) })
+  await t.rejects(taken, { message: after('1m') })
+  t.strictSame(notes, [after('10s')])
+})

@@ -1,0 +1,77 @@
+// For each rule of `moldau cluster can-roll-back`, the releases to which it applies.
+import { test } from 'tap'
+import { loadConfig } from '../../../../broker/config/config.ts'
+import { RELEASES } from '../../../../broker/features/rollback/releases.ts'
+import { type RollbackFacts, rollbackFindings } from '../../../../broker/features/rollback/rules.ts'
+import { stagedName } from '../../../../protocol/cluster/replacement.ts'
+import { ResourceType, TRANSACTION_STATE } from '../../../../protocol/constants.ts'
+import { MetadataImage } from '../../../../replication/metadata/image.ts'
+import { KEPT_RESOURCE } from '../../../../replication/metadata/kept-topics.ts'
+import { MIRROR_RESOURCE, OF_MIRRORS, promotedResource } from '../../../../replication/metadata/mirror-state.ts'
+import { type MetadataRecord, recordAt } from '../../../../replication/metadata/records.ts'
+import { LOWERED_MIN_ISR, RECOVERY, RECOVERY_OFFSET } from '../../../../replication/metadata/recovery-state.ts'
+import { PAUSED_READS, PAUSED_WRITES } from '../../../../replication/metadata/replacements.ts'
+import { STORE_RESOURCE } from '../../../../replication/metadata/store-state.ts'
+
+const ID = `${'A'.repeat(21)}w`
+const ORDINARY = {
+  config: loadConfig({}).config,
+  clusterId: 'ours',
+  kraftVersion: 0,
+  queues: [],
+  pagedQueues: [],
+  awaitsSnapshot: false
+}
+
+const topic = (name = 'orders') => recordAt(30, 'TopicRecord', { name, topicId: ID })
+const entry = (resourceType: number, resourceName: string, name: string, value: unknown) =>
+  recordAt(30, 'ConfigRecord', { resourceType, resourceName, name, value: JSON.stringify(value) })
+const mirror = (more: object = {}) =>
+  entry(MIRROR_RESOURCE, OF_MIRRORS, 'old', { name: 'old', promotedMs: -1, settings: {}, ...more })
+
+/** The level of the matching finding for 0.1.0 to 0.4.0. */
+function levelsOf(text: RegExp, records: readonly MetadataRecord[], more: Partial<RollbackFacts> = {}): string {
+  const image = new MetadataImage()
+  for (const record of records) image.apply(record)
+  const findings = RELEASES.slice(0, 4).map(target => rollbackFindings({ ...ORDINARY, image, ...more }, target))
+  return findings.map(all => all.find(each => text.test(each.text))?.level ?? '-').join(' ')
+}
+
+test('an ordinary cluster gets only the note about shutting down', async t => {
+  t.equal(levelsOf(/^(?!each node must shut down)/, [topic()]), '- - - -')
+})
+
+test('what 0.1.0 and 0.2.0 lack', async t => {
+  const { config } = loadConfig({ set: ['log.dirs=a,b'] })
+  const tiered = entry(ResourceType.TOPIC, 'orders', 'remote.storage.enable', true)
+  t.equal(levelsOf(/transactions/, [topic(TRANSACTION_STATE)]), 'blocker - - -')
+  t.equal(levelsOf(/several log directories/, [], { config }), 'blocker - - -')
+  t.equal(levelsOf(/kraft.version/, [], { kraftVersion: 1 }), 'blocker - - -')
+  t.equal(levelsOf(/is tiered/, [topic(), tiered]), 'blocker blocker - -')
+  t.equal(levelsOf(/cluster id/, [], { clusterId: 'a+b' }), 'blocker blocker - -')
+  t.equal(levelsOf(/schemas/, [topic('_schemas')]), 'note note - -')
+})
+
+test('0.3.0 keeps a mirror, unless it is reversed or partly promoted', async t => {
+  const settings = { isReverse: true }
+  const promoted = entry(MIRROR_RESOURCE, promotedResource('old'), 'orders', {})
+  t.equal(levelsOf(/mirror old/, [mirror()]), 'blocker blocker note -')
+  t.equal(levelsOf(/reversed mirror/, [mirror({ settings })]), 'blocker blocker blocker -')
+  t.equal(levelsOf(/partly promoted/, [mirror(), promoted]), 'blocker blocker blocker -')
+  t.equal(levelsOf(/mirror old/, [mirror({ settings, promotedMs: 1 }), promoted]), 'blocker blocker note -')
+})
+
+test('an undelete must be finished, and in a snapshot', async t => {
+  const paused = [PAUSED_READS, PAUSED_WRITES].map(kind => [topic(), entry(KEPT_RESOURCE, kind, ID, 'token')])
+  for (const records of [[topic(stagedName('orders'))], ...paused])
+    t.equal(levelsOf(/unfinished undelete/, records), 'blocker blocker blocker blocker')
+  t.equal(levelsOf(/no metadata snapshot/, [], { awaitsSnapshot: true }), 'blocker blocker blocker -')
+})
+
+test('a quorum recovery blocks a rollback until min.insync.replicas is restored', async t => {
+  const recovered = [topic(), entry(STORE_RESOURCE, RECOVERY, RECOVERY_OFFSET, 1000)]
+  const lowered = entry(STORE_RESOURCE, LOWERED_MIN_ISR, ID, { setting: null, from: 2, to: 1 })
+  t.equal(levelsOf(/lost majority/, recovered), 'note note note note')
+  t.equal(levelsOf(/min.insync.replicas/, recovered), '- - - -')
+  t.equal(levelsOf(/min.insync.replicas/, [...recovered, lowered]), 'blocker blocker blocker blocker')
+})
