@@ -309,7 +309,7 @@ async function enter(
   running.services.tiering.start()
   running.services.backup.start()
   running.services.mirrors.start()
-  running.services.keptTopics.start()
+  running.services.softDeletedTopics.start()
   running.services.repairs.scrub.start()
   progress.stage = 'entered'
   logger.info(node, 'broker-started')
@@ -340,7 +340,7 @@ async function stopBackgroundWork({ services, partitions }: Running): Promise<vo
   services.tiering.uploads.stop()
   services.backup.stop()
   services.mirrors.stop()
-  services.keptTopics.stop()
+  services.softDeletedTopics.stop()
 }
 
 function closeSchemas({ services }: Running): Promise<void> {
@@ -356,7 +356,7 @@ async function leave(listeners: Listeners, running: Running): Promise<void> {
   listeners.admission.isStopping = true
   kafkajs.stopBegins()
   partitions.beginHandOver()
-  if (running.services.tiering.access.isNamed) await running.services.backup.takeCutBeforeStop()
+  if (running.services.tiering.access.isNamed) await running.services.backup.takeSnapshotBeforeStop()
   await stopBackgroundWork(running)
   const hasOthers = !controller.metadataLog.isOnlyVoter || controller.metadata.image.brokers.size > 1
   if (hasOthers) {

@@ -45,7 +45,7 @@ export interface Follower {
   leaderHighWatermark: Offset
   leaderLogStartOffset: Offset
   /** True if the received records have to be appended after the truncation. */
-  appendsAfterCut: boolean
+  appendsAfterTruncation: boolean
   /** Number of consecutive responses without progress. */
   failures: number
   /** True if a read from the object store has failed. The store is then asked only if the leader lacks the records. */
@@ -138,7 +138,7 @@ export function follow(options: FollowerOptions): Follower {
     highWatermark: within(options.log, options.highWatermark),
     leaderHighWatermark: -1,
     leaderLogStartOffset: -1,
-    appendsAfterCut: false,
+    appendsAfterTruncation: false,
     failures: 0,
     hasStoreFailed: false
   }
@@ -160,7 +160,7 @@ export function endPositionOf({ status, leaderEpoch, log }: Follower): FetchPosi
 /** Whether a truncation to `to` may remove records that were committed. The high watermark alone cannot tell: it lags,
  *  most of all after a crash. `firstEpoch` is the epoch of the record at `to`, and `uncleanEpoch` the one that began
  *  with the last election whose leader may have lacked committed records. */
-export function mayCutCommitted(
+export function mayTruncateCommitted(
   follower: Follower,
   to: Offset,
   firstEpoch: LeaderEpoch,
@@ -376,7 +376,7 @@ function refused(follower: Follower, input: Input & { kind: 'refused' }, effects
   // the whole batch, so restart the log at the batch's base offset and append again (Partition.scala,
   // appendRecordsToFollowerOrFutureReplica).
   if (log.logStartOffset === log.logEndOffset && baseOffset >= 0 && baseOffset < log.logEndOffset) {
-    follower.appendsAfterCut = true
+    follower.appendsAfterTruncation = true
     restart(follower, baseOffset, effects)
     return
   }
@@ -392,8 +392,8 @@ function cut(follower: Follower, { log, isOutdated }: Input & { kind: 'cut' }, e
   follower.log = log
   // After an unclean election, a truncation can remove committed records, so the high watermark can decrease.
   follower.highWatermark = within(log, follower.highWatermark)
-  if (follower.appendsAfterCut) {
-    follower.appendsAfterCut = false
+  if (follower.appendsAfterTruncation) {
+    follower.appendsAfterTruncation = false
     follower.status = 'appending'
     effects.push({ kind: 'append' })
     return

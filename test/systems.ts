@@ -18,8 +18,8 @@ export function needsLinux(what: string): { skip: string | false } {
   return { skip: !isLinux && missingTool('linux', what) }
 }
 
-/** Whether other users are kept from reading. On Windows that is so if a file inherits no rights, which icacls marks
- *  with (I); folders there keep their rights. */
+/** Whether other users are kept from reading. On Windows that is so if a file inherits no permissions, which icacls marks
+ *  with (I); folders there keep their permissions. */
 export function isPrivate(path: string): boolean {
   if (!isWindows) return (statSync(path).mode & 0o077) === 0
   return statSync(path).isDirectory() || !execFileSync('icacls', [path], { encoding: 'utf8' }).includes('(I)')

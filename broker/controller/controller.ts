@@ -48,7 +48,7 @@ import {
   decideCreateTopics,
   decideDeleteTopics
 } from '../../replication/controller/topics/topics.ts'
-import { decideKeptStep, parseKeptStep } from '../../replication/controller/undelete/kept-steps.ts'
+import { decideUndeleteStep, parseUndeleteStep } from '../../replication/controller/undelete/kept-steps.ts'
 import type { Broker, MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
@@ -460,7 +460,7 @@ export class Controller implements MachineState<MetadataRecord> {
   alterPartition(request: RequestOf<typeof alterPartition>): Promise<ResponseDraft<typeof alterPartition>> {
     if (request.restoreStep !== null) return this.#takeRestoreStep(request, request.restoreStep)
     if (request.mirrorStep !== null) return this.#takeMirrorStep(request, request.mirrorStep)
-    if (request.keptStep !== null) return this.#takeKeptStep(request, request.keptStep)
+    if (request.undeleteStep !== null) return this.#takeUndeleteStep(request, request.undeleteStep)
     if (request.storeChanges.length > 0) return this.#changeStoreState(request)
     return this.decide((image, rules) => decideAlterPartition(image, request, rules))
   }
@@ -481,18 +481,18 @@ export class Controller implements MachineState<MetadataRecord> {
     return { mirrorOutcome: [{ refusals, metadataEnd }] }
   }
 
-  async #takeKeptStep(request: RequestOf<typeof alterPartition>, step: Buffer) {
+  async #takeUndeleteStep(request: RequestOf<typeof alterPartition>, step: Buffer) {
     let notes: readonly string[] = []
     let createsTopic = false
     const [refusal = null] = await this.#takeStep(request, (image, rules) => {
-      const { records, response } = decideKeptStep(image, parseKeptStep(step), rules)
+      const { records, response } = decideUndeleteStep(image, parseUndeleteStep(step), rules)
       notes = response.notes
       createsTopic = records.some(each => each.type === 'TopicRecord')
       return { records, response: response.refusal === null ? [] : [response.refusal] }
     })
     const metadataEnd = this.metadataLog.highWatermark
     if (createsTopic) await this.metadataLog.whenKnown(this.metadata.endOffset, KNOWN_MS)
-    return { keptOutcome: [{ refusal, notes, metadataEnd }] }
+    return { undeleteOutcome: [{ refusal, notes, metadataEnd }] }
   }
 
   /** Returns the refusals. */

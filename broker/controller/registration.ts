@@ -40,7 +40,7 @@ const RETRY_MS = 20
 /** The pause after the controller has refused a registration temporarily, or has repeated a question about logs. */
 const AGAIN_MS = 100
 /** The pause after the controller has denied a request. The request is retried, because an operator may grant the
- *  missing right while this broker runs. */
+ *  missing permission while this broker runs. */
 const DENIED_MS = 500
 /** How long a stopping broker waits for the end of the controlled shutdown. */
 const STOP_MS = 5000

@@ -86,7 +86,7 @@ export class IdleTargets<T extends Target> {
     if (this.size > 0) this.#timer ??= clock.after(CONSUMER_IDLE_MS, () => this.wakeAll())
   }
 
-  /** Reads all partitions again if the metadata has changed, because it may have taken a right from the consumer. */
+  /** Reads all partitions again if the metadata has changed, because it may have taken a permission from the consumer. */
   noteMetadata(endOffset: Offset): void {
     if (endOffset === this.#metadataOffset) return
     this.#metadataOffset = endOffset

@@ -2,7 +2,7 @@
 // groups of that partition. For each request, this class finds the shard, or returns an error if this broker does not
 // coordinate the group. The error codes follow GroupCoordinatorService.java.
 
-import type { KeptPositions } from '../../protocol/cluster/kept-topics.ts'
+import type { SoftDeletedPositions } from '../../protocol/cluster/kept-topics.ts'
 import type { Marker } from '../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'
@@ -241,9 +241,9 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     if (typeof shard !== 'number') shard.kafkajs.storeStartOffsets(groupId, starts)
   }
 
-  hasKeptOffsets(groupId: string): boolean {
+  hasSoftDeletedOffsets(groupId: string): boolean {
     const shard = this.#shardOf(groupId, true)
-    return typeof shard !== 'number' && shard.hasKeptOffsets(groupId)
+    return typeof shard !== 'number' && shard.hasSoftDeletedOffsets(groupId)
   }
 
   hasUnstableOffsets(groupId: string, topics: readonly { name: string; partitionIndexes: number[] }[]): boolean {
@@ -274,9 +274,9 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
   }
 
   /** Null while a shard is loading. */
-  readersOfKept(topicId: Uuid): KeptPositions[] | null {
+  readersOfSoftDeleted(topicId: Uuid): SoftDeletedPositions[] | null {
     const shards = this.activeShards()
-    return typeof shards === 'number' ? null : shards.flatMap(shard => shard.readersOfKept(topicId))
+    return typeof shards === 'number' ? null : shards.flatMap(shard => shard.readersOfSoftDeleted(topicId))
   }
 
   memberDisconnected(groupId: string, memberId: string): void {

@@ -6,7 +6,7 @@ import type { AssignedGroup } from './assigned/group.ts'
 import { AddedPartitions, isAssignmentCurrent, partitionsAddedSince } from './classic/added-partitions.ts'
 import { type ClassicGroup, isLeader, type Now } from './classic/group.ts'
 import type { LiveGroups } from './classic/live-groups.ts'
-import { keptName } from './kept-offsets.ts'
+import { softDeletedName } from './kept-offsets.ts'
 import type { StalePositions } from './stale-positions.ts'
 import { decideStarts, forgottenStarts, type StartOf, type StartOffset, startOffsetsOf } from './start-offsets.ts'
 import type { GroupMetadata, GroupRecord } from './state/records.ts'
@@ -89,11 +89,11 @@ export class KafkajsGroups {
     const length = topics.byName.get(topic)?.partitions.length ?? 0
     const starts = Array.from({ length }, (_, partition) => ({ topic, partition, offset: 0 }))
     for (const [groupId, group] of live().all) {
-      if (!state.offsets.get(groupId)?.has(keptName(deletedId))) continue
+      if (!state.offsets.get(groupId)?.has(softDeletedName(deletedId))) continue
       if (this.#added.has(group)) stalePositions.removeReaders(groupId, topic)
       this.#store(groupId, starts)
     }
-    for (const groupId of this.#consumerGroupsWith(keptName(deletedId))) this.#store(groupId, starts)
+    for (const groupId of this.#consumerGroupsWith(softDeletedName(deletedId))) this.#store(groupId, starts)
   }
 
   /** The stopped groups of KIP-848 that have offsets under this name. Running members find new partitions themselves. */

@@ -7,7 +7,7 @@ import { type Offset, type TimestampMs, type Uuid, ZERO_UUID } from '../../proto
 import { CommittingGroup } from './assigned/group.ts'
 import { type ClassicGroup, isSubscribedTo } from './classic/group.ts'
 import { checkMember } from './classic/join.ts'
-import { isKeptName } from './kept-offsets.ts'
+import { isSoftDeletedName } from './kept-offsets.ts'
 import { isStart } from './start-offsets.ts'
 import { type CommitRequest, type FetchRequest, isFromOutside } from './state/offset-requests.ts'
 import type { CommittedOffset, GroupMetadata, GroupRecord } from './state/records.ts'
@@ -136,7 +136,7 @@ export function fetchOffsets(
     partitions: partitionIndexes.map(partition => {
       const isUnstable = request.requireStable && state.isUnstable(request.groupId, name, partition)
       if (isUnstable) return noOffset(partition, ErrorCode.UNSTABLE_OFFSET_COMMIT)
-      return fetchOne(isKeptName(name) ? undefined : offsets?.get(name)?.get(partition), topicId, partition)
+      return fetchOne(isSoftDeletedName(name) ? undefined : offsets?.get(name)?.get(partition), topicId, partition)
     })
   }))
 }
@@ -162,7 +162,9 @@ function fetchOne(found: CommittedOffset | undefined, topicId: Uuid, partition: 
 function allTopics(offsets: OffsetsByTopic | undefined): NonNullable<FetchRequest['topics']> {
   return [...(offsets ?? [])].flatMap(([name, partitions]) => {
     const partitionIndexes = [...partitions].filter(([, value]) => !isStart(value)).map(([index]) => index)
-    return partitionIndexes.length === 0 || isKeptName(name) ? [] : { name, topicId: ZERO_UUID, partitionIndexes }
+    return partitionIndexes.length === 0 || isSoftDeletedName(name)
+      ? []
+      : { name, topicId: ZERO_UUID, partitionIndexes }
   })
 }
 
@@ -257,12 +259,12 @@ export function expiredOffsets(
   const classic = group instanceof CommittingGroup ? undefined : group
   const since = expiryBasis(classic)
   for (const { topic, partition, value } of state.offsetsOf(groupId)) {
-    const isKept = since === null || isRead(group, topic) || isKeptName(topic)
+    const isSoftDeleted = since === null || isRead(group, topic) || isSoftDeletedName(topic)
     const isExpired =
       value.expireTimestamp !== -1
         ? nowMs >= value.expireTimestamp
         : nowMs - (since === 'state' ? emptySince(classic, value) : value.commitTimestamp) >= retentionMs
-    if (!isKept && isExpired && !state.isUnstable(groupId, topic, partition)) {
+    if (!isSoftDeleted && isExpired && !state.isUnstable(groupId, topic, partition)) {
       records.push(offsetTombstone(groupId, topic, partition))
     } else remain++
   }

@@ -5,7 +5,12 @@ import { CONSUMER_OFFSETS } from '../../protocol/constants.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
-import { haveKeptTopicsChanged, isKept, keptTopics, noLongerKept } from '../../replication/metadata/kept-topics.ts'
+import {
+  haveSoftDeletedTopicsChanged,
+  isSoftDeleted,
+  noLongerSoftDeleted,
+  softDeletedTopics
+} from '../../replication/metadata/kept-topics.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { takeoverEpochOf } from '../../replication/metadata/replacements.ts'
 import type { SnapshotCache } from '../../storage/catalog/directory/snapshot-cache.ts'
@@ -59,7 +64,7 @@ export function coordinateGroups(parts: GroupParts): GroupCoordinator {
   })
   // Not queued behind the partitions, because the next request may commit an offset for a new topic of the same name.
   metadata.onChange((image, delta) => {
-    if (delta.deletedTopics.size > 0 || haveKeptTopicsChanged(delta))
+    if (delta.deletedTopics.size > 0 || haveSoftDeletedTopicsChanged(delta))
       coordinator.moveOffsets(new Map(Array.from(delta.deletedTopics.values(), each => [each.name, each.topicId])))
     if (delta.createdTopics.size > 0) followReusedNames(coordinator, image, delta)
   })
@@ -67,8 +72,8 @@ export function coordinateGroups(parts: GroupParts): GroupCoordinator {
 }
 
 function followReusedNames(coordinator: GroupCoordinator, image: MetadataImage, delta: MetadataDelta): void {
-  const undeleted = new Set([...noLongerKept(image, delta), ...delta.deletedTopics.keys()])
-  const lastDeleted = new Map(keptTopics(image).map(each => [each.name, each.topicId]))
+  const undeleted = new Set([...noLongerSoftDeleted(image, delta), ...delta.deletedTopics.keys()])
+  const lastDeleted = new Map(softDeletedTopics(image).map(each => [each.name, each.topicId]))
   for (const topicId of delta.createdTopics) {
     const { name } = image.topicsById.get(topicId)!
     const deletedId = lastDeleted.get(name)
@@ -100,7 +105,7 @@ function topicsOf(metadata: MetadataCache): Topics {
     get byId() {
       return metadata.image.topicsById
     },
-    isKept: (topicId: Uuid) => isKept(metadata.image, topicId),
+    isSoftDeleted: (topicId: Uuid) => isSoftDeleted(metadata.image, topicId),
     hasTakenOverName: (topicId: Uuid) => takeoverEpochOf(metadata.image, topicId) >= 0,
     version: 0,
     namesVersion: 0

@@ -1,7 +1,7 @@
 // The groups of one partition of __consumer_offsets. On the leader, this class runs the groups' steps and decisions,
 // and answers requests. coordination/shard.ts loads the state and appends the records.
 
-import type { KeptPositions } from '../../protocol/cluster/kept-topics.ts'
+import type { SoftDeletedPositions } from '../../protocol/cluster/kept-topics.ts'
 import type { Marker } from '../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
@@ -21,7 +21,7 @@ import type { HeartbeatResponse, Input } from './classic/step-context.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import { type DescribedGroup, describeGroup, type ListedGroup, listGroups } from './describe.ts'
 import { KafkajsGroups } from './kafkajs-groups.ts'
-import { isKeptName, keptName, offsetMoves } from './kept-offsets.ts'
+import { isSoftDeletedName, offsetMoves, softDeletedName } from './kept-offsets.ts'
 import {
   checkCommit,
   checkTransactionalCommit,
@@ -252,13 +252,13 @@ export class GroupShard extends Shard<GroupChange> {
   }
 
   /** The offsets of share groups are left out, because the share coordinator has them. */
-  readersOfKept(topicId: Uuid): KeptPositions[] {
-    const readers: KeptPositions[] = []
+  readersOfSoftDeleted(topicId: Uuid): SoftDeletedPositions[] {
+    const readers: SoftDeletedPositions[] = []
     for (const [groupId, group] of this.assigned.all)
       if (group instanceof ShareGroup && group.initialized.has(topicId))
         readers.push({ groupId, isShare: true, offsets: [] })
     for (const [groupId, topics] of this.#state.offsets) {
-      const offsets = Array.from(topics.get(keptName(topicId)) ?? [], ([partition, { offset }]) => ({
+      const offsets = Array.from(topics.get(softDeletedName(topicId)) ?? [], ([partition, { offset }]) => ({
         partition,
         offset
       }))
@@ -267,8 +267,8 @@ export class GroupShard extends Shard<GroupChange> {
     return readers
   }
 
-  hasKeptOffsets(groupId: string): boolean {
-    return [...(this.#state.offsets.get(groupId)?.keys() ?? [])].some(isKeptName)
+  hasSoftDeletedOffsets(groupId: string): boolean {
+    return [...(this.#state.offsets.get(groupId)?.keys() ?? [])].some(isSoftDeletedName)
   }
 
   offsetCountOf(groupId: string): number {

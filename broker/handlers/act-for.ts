@@ -1,5 +1,5 @@
 // Handles an empty Envelope (one with no request inside) on a client listener. All later requests on the connection get
-// the rights and quotas of the principal in the envelope. The console uses an empty Envelope to act for its user. The
+// the permissions and quotas of the principal in the envelope. The console uses an empty Envelope to act for its user. The
 // sender needs ClusterAction, which already lets a broker forward requests as any user. Apache Kafka has no such
 // request.
 

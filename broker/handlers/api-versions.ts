@@ -21,7 +21,7 @@ const SHOWS_ZERO_MINIMUM = 4
 export function apiVersionsOf(handlers: () => readonly Pick<Handler, 'api' | 'forwards'>[]) {
   return handler({
     api: apiVersions,
-    rights: {},
+    permissions: {},
     guard: null,
     handle: (request, { apiVersion, listener, signal, correlationId }, services) => {
       if (request.endsWaits) endEarlierWaits({ signal, correlationId })

@@ -1,5 +1,5 @@
 // Answers the requests that brokers send each other for their kafkajs clients, pings, and the reports of followers. The sender needs ClusterAction. A
-// refusal closes the connection, so that no forwarded request runs with the rights of its sender.
+// refusal closes the connection, so that no forwarded request runs with the permissions of its sender.
 import { CLUSTER_NAME } from '../../protocol/acls.ts'
 import * as messages from '../../protocol/cluster/kafkajs-messages.ts'
 import { syncedEnds } from '../../protocol/cluster/synced-ends.ts'

@@ -20,7 +20,7 @@ type Answer = ResponseDraft<typeof envelope>
 export function envelopeHandler(handlers: () => readonly Handler[]) {
   return handler({
     api: envelope,
-    rights: { node: on('CLUSTER', 'CLUSTER_ACTION') },
+    permissions: { node: on('CLUSTER', 'CLUSTER_ACTION') },
     /** The request in the envelope passes through its own guard, with the principal and the address of the client. */
     guard: (request, check) => {
       // Until the ACLs are loaded, the client would be denied by mistake. Return NOT_CONTROLLER instead, so that the

@@ -175,7 +175,7 @@ const TOKENS = [onCreateDelegationToken, onDescribeDelegationToken, onRenewDeleg
 
 const CONNECTIONS = [onApiVersions, onSaslHandshake, onSaslAuthenticate, onGetTelemetrySubscriptions, onPushTelemetry]
 
-/** The handlers without their guards in front, in the order of the documented table of rights. */
+/** The handlers without their guards in front, in the order of the documented table of permissions. */
 export const DEFINITIONS = [
   ...RECORDS,
   ...TOPICS,

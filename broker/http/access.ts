@@ -154,7 +154,7 @@ export class Access {
   }
 
   /** Throws a Refusal unless the caller may read /metrics. */
-  requireMetricsRight(caller: HttpCaller): void {
+  requireMetricsPermission(caller: HttpCaller): void {
     const { config, broker } = this.#o
     if (!hasAcls(config) || broker.assembled?.authorizer.allows(caller, 'DESCRIBE', 'CLUSTER', CLUSTER_NAME)) return
     this.#requireStarted()

@@ -141,7 +141,7 @@ function routes(
   const read = async (request: FastifyRequest, response: FastifyReply): Promise<readonly (string | Buffer)[]> => {
     if (access === null) return await readAll()
     const caller = await access.callerOf(request, response)
-    access.requireMetricsRight(caller)
+    access.requireMetricsPermission(caller)
     return await visiblePieces(await readAll(), (type, name) => access.mayDescribe(caller, type, name))
   }
   app.get('/metrics', async (request, response) => {

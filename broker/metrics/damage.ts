@@ -6,12 +6,12 @@ export type DamageSources = Pick<Services, 'repairs' | 'catalog'>
 
 export function damageLines({ repairs: { counts, damage, scrub }, catalog }: DamageSources): string[] {
   const endedSeconds = Math.max(0, scrub.endedMs) / 1000
-  const setAside = catalog.online.reduce((sum, directory) => sum + directory.parts.cutRecords.count(), 0)
+  const quarantined = catalog.online.reduce((sum, directory) => sum + directory.parts.truncatedRecords.count(), 0)
   return [
     ...gauge(
       'moldau_set_aside_directories',
       'Directories of truncated records that may have been acknowledged.',
-      setAside
+      quarantined
     ),
     ...gauge('moldau_damaged_ranges', 'Offset ranges on this broker that are currently corrupt.', damage.length),
     ...counter('moldau_damage_found_total', 'Corrupt ranges that reads and the scrub have found.', counts.found),

@@ -31,7 +31,7 @@ export class PeerState {
     this.localPort = stream.localPort ?? 0
   }
 
-  /** Whose rights apply to the requests. */
+  /** Whose permissions apply to the requests. */
   get requester(): Caller {
     return this.forwardedFor ?? this.caller
   }

@@ -13,7 +13,7 @@ import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { Partition } from './partition/partition.ts'
 
-/** A disk that takes writes but fails all reads would otherwise fill up with logs that were set aside. */
+/** A disk that takes writes but fails all reads would otherwise fill up with logs that were quarantined. */
 const FIRST_PAUSE_MS = 1000
 const PAUSE_MS_MAX = 3_600_000
 /** A replacement within this time after the pause doubles the next pause. A large log takes long to fetch and to fail. */
@@ -150,7 +150,7 @@ export class DamagedLogs {
   }
 
   /** Renames the damaged log's files instead of deleting them (storage/README.md, rule 4). */
-  async setAside(topic: Topic, index: number): Promise<void> {
+  async quarantine(topic: Topic, index: number): Promise<void> {
     const { catalog, logger } = this.#o
     const leader = topic.partitions[index]?.leader
     logger.warn({ topic: topic.name, partition: index, leader }, 'damaged-log-fetched-again')

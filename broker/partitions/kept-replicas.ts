@@ -1,14 +1,14 @@
 // Closes and keeps this broker's logs of deleted topics, and erases them when the metadata has given the topic up. The
-// catalog brings a kept log back by itself when a partition with its topic id is opened.
+// catalog brings a soft-deleted log back by itself when a partition with its topic id is opened.
 import { ignoreFailure, isFailure } from '../../protocol/failure.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import {
-  existsOrIsKept,
-  isKept,
-  KEPT_RESOURCE,
-  keptDetailsOf,
-  OF_PURGED
+  existsOrIsSoftDeleted,
+  isSoftDeleted,
+  OF_PURGED,
+  softDeletedDetailsOf,
+  UNDELETE_RESOURCE
 } from '../../replication/metadata/kept-topics.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
@@ -19,7 +19,7 @@ import type { BrokerConfig } from '../config/config.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { Partition } from './partition/partition.ts'
 
-interface KeptReplicasOptions {
+interface SoftDeletedReplicasOptions {
   readonly nodeId: number
   readonly catalog: Catalogs
   readonly metadata: MetadataCache
@@ -28,22 +28,22 @@ interface KeptReplicasOptions {
   readonly openPartition: (topicId: Uuid, index: number) => Partition | undefined
 }
 
-export class KeptReplicas {
-  readonly #o: KeptReplicasOptions
-  /** The kept topics whose deletion waits in the queue of metadata changes. */
+export class SoftDeletedReplicas {
+  readonly #o: SoftDeletedReplicasOptions
+  /** The soft-deleted topics whose deletion waits in the queue of metadata changes. */
   readonly #queued = new Set<Topic>()
   readonly #closing = new Map<Uuid, Promise<unknown>>()
   /** Until then, the metadata may be older than the files. */
   #isCaughtUp = false
 
-  constructor(o: KeptReplicasOptions) {
+  constructor(o: SoftDeletedReplicasOptions) {
     this.#o = o
   }
 
   /** Called as soon as the image has changed. */
   noteDeletions({ deletedTopics }: MetadataDelta): void {
     for (const topic of deletedTopics.values()) {
-      if (existsOrIsKept(this.#o.metadata.image, topic.topicId)) this.#queued.add(topic)
+      if (existsOrIsSoftDeleted(this.#o.metadata.image, topic.topicId)) this.#queued.add(topic)
     }
   }
 
@@ -54,10 +54,10 @@ export class KeptReplicas {
     return false
   }
 
-  /** Whether opening a log for this description of a topic could take a kept log, or its name. */
+  /** Whether opening a log for this description of a topic could take a soft-deleted log, or its name. */
   forbidsOpening({ name, topicId }: Topic): boolean {
     const { image } = this.#o.metadata
-    const isOutdated = image.topicsById.get(topicId)?.name !== name && existsOrIsKept(image, topicId)
+    const isOutdated = image.topicsById.get(topicId)?.name !== name && existsOrIsSoftDeleted(image, topicId)
     return isOutdated || this.awaitsDeletion(name, topicId)
   }
 
@@ -72,10 +72,10 @@ export class KeptReplicas {
 
   mayHaveLog({ name, topicId }: Topic, index: number): boolean {
     if (this.#closing.has(topicId) || this.awaitsDeletion(name, topicId)) return true
-    return this.#o.catalog.members.some(each => each.parts.kept.has(topicId, index))
+    return this.#o.catalog.members.some(each => each.parts.softDeleted.has(topicId, index))
   }
 
-  /** Applies a deletion to the open partitions, which have no roles any more. Returns null if the topic is not kept. */
+  /** Applies a deletion to the open partitions, which have no roles any more. Returns null if the topic is not soft-deleted. */
   keep(topic: Topic, open: readonly Partition[]): Promise<void> | null {
     if (!this.#queued.delete(topic)) return null
     const { topicId } = topic
@@ -116,7 +116,7 @@ export class KeptReplicas {
         if (
           topicId === null ||
           this.#closing.has(topicId) ||
-          !existsOrIsKept(image, topicId) ||
+          !existsOrIsSoftDeleted(image, topicId) ||
           image.topicsById.get(topicId)?.name === topic
         )
           continue
@@ -131,7 +131,7 @@ export class KeptReplicas {
     const { metadata, config } = this.#o
     const name = metadata.image.topicsById.get(topicId)?.name
     const settings =
-      name === undefined ? new Map(keptDetailsOf(metadata.image, topicId).settings) : metadata.topicConfigs(name)
+      name === undefined ? new Map(softDeletedDetailsOf(metadata.image, topicId).settings) : metadata.topicConfigs(name)
     try {
       await member.getOrCreate(place, topicId, config.logConfig(settings))
     } catch (error) {
@@ -143,27 +143,27 @@ export class KeptReplicas {
   }
 
   eraseUnneeded(): void {
-    for (const topicId of new Set(this.#o.catalog.online.flatMap(each => each.parts.kept.topicIds)))
+    for (const topicId of new Set(this.#o.catalog.online.flatMap(each => each.parts.softDeleted.topicIds)))
       this.#eraseIfUnneeded(topicId)
   }
 
   /** After a failure of the disk, the next start tries again. */
   async erasePurged(): Promise<void> {
     const { catalog, metadata } = this.#o
-    const purged = metadata.image.configs(KEPT_RESOURCE, OF_PURGED)
+    const purged = metadata.image.configs(UNDELETE_RESOURCE, OF_PURGED)
     if (purged.size === 0) return
-    for (const { parts } of catalog.online) await parts.kept.eraseStrays(purged).catch(ignoreFailure)
+    for (const { parts } of catalog.online) await parts.softDeleted.eraseStrays(purged).catch(ignoreFailure)
   }
 
   /** A log is kept only after a recorded deletion, so a topic that the metadata lacks has been given up. */
   #eraseIfUnneeded(topicId: Uuid): void {
     const { catalog, metadata, nodeId, openPartition } = this.#o
-    if (!this.#isCaughtUp || isKept(metadata.image, topicId)) return
+    if (!this.#isCaughtUp || isSoftDeleted(metadata.image, topicId)) return
     for (const { parts } of catalog.online) {
-      for (const index of parts.kept.partitionsOf(topicId)) {
+      for (const index of parts.softDeleted.partitionsOf(topicId)) {
         const registered = metadata.image.partition(topicId, index)
         const isReplaced = registered?.isr.includes(nodeId) && openPartition(topicId, index) !== undefined
-        if (isReplaced || !registered?.replicas.includes(nodeId)) parts.kept.erase(topicId, index)
+        if (isReplaced || !registered?.replicas.includes(nodeId)) parts.softDeleted.erase(topicId, index)
       }
     }
   }

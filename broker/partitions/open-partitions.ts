@@ -27,7 +27,7 @@ export interface OpenPartitionsOptions {
   /** The catalog of a replica; undefined if the replica cannot be opened now. */
   readonly homeOf: (topic: Topic, index: number) => Catalog | undefined
   /** Whether the replica may have a log from before a deletion. */
-  readonly mayHaveKeptLog: (topic: Topic, index: number) => boolean
+  readonly mayHaveSoftDeletedLog: (topic: Topic, index: number) => boolean
   readonly metadata: MetadataCache
   readonly config: BrokerConfig
   readonly clock: Clock
@@ -116,7 +116,7 @@ export class OpenPartitions {
     if (topic.partitions[index]?.replicas.length !== 1 || INTERNAL_TOPICS.has(topic.name)) return false
     const { topicId, name } = topic
     if (this.get(topicId, index) || this.#o.catalog.has({ topic: name, partition: index })) return false
-    if (this.#o.mayHaveKeptLog(topic, index)) return false
+    if (this.#o.mayHaveSoftDeletedLog(topic, index)) return false
     return this.#o.metadata.image.configs(STORE_RESOURCE, resourceOf({ topicId, partition: index })).size === 0
   }
 

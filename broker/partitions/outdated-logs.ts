@@ -59,7 +59,7 @@ export class OutdatedLogs {
     return leaderEpoch === following.leaderEpoch && !isr.includes(nodeId) && !elr.includes(nodeId)
   }
 
-  async setAside({ log, topicId, topicPartition, leaderId }: Partition): Promise<void> {
+  async quarantine({ log, topicId, topicPartition, leaderId }: Partition): Promise<void> {
     const { catalog, logger } = this.#options
     logger.warn({ ...topicPartition, leader: leaderId, endOffset: log.logEndOffset }, 'outdated-log-fetched-again')
     const member = catalog.memberOf(log)

@@ -8,10 +8,10 @@ import { type LeaderEpoch, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import {
-  existsOrIsKept,
-  haveKeptTopicsChanged,
+  existsOrIsSoftDeleted,
   havePurgesChanged,
-  noLongerKept
+  haveSoftDeletedTopicsChanged,
+  noLongerSoftDeleted
 } from '../../replication/metadata/kept-topics.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
@@ -28,7 +28,7 @@ import { DirectoryMoves } from './directories/directory-moves.ts'
 import type { DirectoryChannel } from './directories/directory-reports.ts'
 import { ReplicaFetchers, type ReplicationOptions } from './fetchers/replica-fetchers.ts'
 import { FullIsrMark } from './full-isr-mark.ts'
-import { KeptReplicas } from './kept-replicas.ts'
+import { SoftDeletedReplicas } from './kept-replicas.ts'
 import type { Located } from './located.ts'
 import { OpenPartitions, type PartitionSize, type RetentionGuard } from './open-partitions.ts'
 import { OutdatedLogs } from './outdated-logs.ts'
@@ -76,7 +76,7 @@ export class Partitions {
   readonly #open: OpenPartitions
   readonly #damaged: DamagedLogs
   readonly #outdated: OutdatedLogs
-  readonly #kept: KeptReplicas
+  readonly #softDeleted: SoftDeletedReplicas
   readonly #roles: RoleChanges
   readonly #preparations: Preparations
   readonly #lifecycle: ReplicaLifecycle
@@ -105,17 +105,17 @@ export class Partitions {
     const withOpen = { ...options, openPartition: (topicId: Uuid, index: number) => this.get(topicId, index) }
     this.#damaged = new DamagedLogs(withOpen)
     this.#outdated = new OutdatedLogs(options)
-    this.#kept = new KeptReplicas(withOpen)
+    this.#softDeleted = new SoftDeletedReplicas(withOpen)
     this.directories = new ReplicaDirectories(withOpen)
     this.moves = new DirectoryMoves(withOpen, this.directories)
     const homeOf = (topic: Topic, index: number) => this.directories.homeOf(topic, index)
     const onFailedAssertion = (error: unknown): void => this.#assertionFailed(error)
-    const mayHaveKeptLog = (topic: Topic, index: number) => this.#kept.mayHaveLog(topic, index)
+    const mayHaveSoftDeletedLog = (topic: Topic, index: number) => this.#softDeleted.mayHaveLog(topic, index)
     this.readHolds = new ReadHolds(options.clock)
     this.#open = new OpenPartitions({
       ...options,
       homeOf,
-      mayHaveKeptLog,
+      mayHaveSoftDeletedLog,
       lagMs: this.lagMs,
       onFailedAssertion,
       onOutdated: partition => {
@@ -146,7 +146,7 @@ export class Partitions {
     options.metadata.onChange((image, delta) => {
       // The topic settings are applied first, because the handling of in-sync sets depends on min.insync.replicas.
       this.#open.configureTopics(delta)
-      this.#kept.noteDeletions(delta)
+      this.#softDeleted.noteDeletions(delta)
       this.#enqueue(() => this.#follow(image, delta))
     })
     options.config.onChange(() => this.#open.configureAll())
@@ -159,7 +159,7 @@ export class Partitions {
       open: this.#open,
       damaged: this.#damaged,
       outdated: this.#outdated,
-      kept: this.#kept,
+      softDeleted: this.#softDeleted,
       roles: this.#roles,
       directories: this.directories,
       moves: this.moves,
@@ -261,14 +261,14 @@ export class Partitions {
 
   /** Called when the metadata is current, before the registration. Resolves when all logs are open. */
   async openLogs(): Promise<void> {
-    this.#enqueue(() => this.#kept.caughtUp())
-    await this.keptLogsClosed()
+    this.#enqueue(() => this.#softDeleted.caughtUp())
+    await this.softDeletedLogsClosed()
     const undecided = await this.directories.caughtUp()
     const removed = this.#lifecycle.takePostponedRemovals()
     this.#enqueue(() => this.#placeAll([...undecided, ...removed]))
     await this.#applied()
-    await this.directories.setAsideStrays(topic => this.#kept.awaitsDeletion(topic, null))
-    await this.#kept.erasePurged()
+    await this.directories.quarantineStrays(topic => this.#softDeleted.awaitsDeletion(topic, null))
+    await this.#softDeleted.erasePurged()
     this.#placeUnblocked()
     await this.#applied()
   }
@@ -348,9 +348,9 @@ export class Partitions {
   }
 
   /** Like `settled`, and the logs of deleted topics are closed. That syncs each of them, so no deletion waits for it. */
-  async keptLogsClosed(): Promise<void> {
+  async softDeletedLogsClosed(): Promise<void> {
     await this.#applied()
-    await this.#kept.allClosed()
+    await this.#softDeleted.allClosed()
   }
 
   async #applied(): Promise<void> {
@@ -444,9 +444,9 @@ export class Partitions {
 
   async #follow(image: MetadataImage, delta: MetadataDelta): Promise<void> {
     if (this.#stopped) return
-    if (delta.deletedTopics.size > 0 || haveKeptTopicsChanged(delta)) await this.#followDeletions(delta)
-    if (havePurgesChanged(delta) && this.#kept.isCaughtUp)
-      this.#lifecycle.trackRemovals([this.#lifecycle.removals.then(() => this.#kept.erasePurged())])
+    if (delta.deletedTopics.size > 0 || haveSoftDeletedTopicsChanged(delta)) await this.#followDeletions(delta)
+    if (havePurgesChanged(delta) && this.#softDeleted.isCaughtUp)
+      this.#lifecycle.trackRemovals([this.#lifecycle.removals.then(() => this.#softDeleted.erasePurged())])
     await this.#placeAll(
       (function* () {
         for (const [topicId, indexes] of delta.partitions) {
@@ -465,15 +465,15 @@ export class Partitions {
   }
 
   async #followDeletions(delta: MetadataDelta): Promise<void> {
-    await this.#kept.keepUnopened()
+    await this.#softDeleted.keepUnopened()
     for (const topic of delta.deletedTopics.values()) await this.#lifecycle.deleteTopic(topic)
-    this.#kept.eraseUnneeded()
+    this.#softDeleted.eraseUnneeded()
     const { image } = this.#options.metadata
     const ended = [
       ...delta.deletedTopics.values(),
-      ...noLongerKept(image, delta).map(topicId => ({ name: '', topicId }))
+      ...noLongerSoftDeleted(image, delta).map(topicId => ({ name: '', topicId }))
     ]
-    const gone = ended.filter(each => !existsOrIsKept(image, each.topicId))
+    const gone = ended.filter(each => !existsOrIsSoftDeleted(image, each.topicId))
     this.#roles.deleted(gone)
     if (gone.length > 0) for (const { parts } of this.#options.catalog.online) parts.journal?.erase()
   }

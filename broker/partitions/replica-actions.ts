@@ -1,4 +1,4 @@
-// Decides whether a replica's log is opened, replaced, set aside or deleted. replica-lifecycle.ts collects the facts and
+// Decides whether a replica's log is opened, replaced, quarantined or deleted. replica-lifecycle.ts collects the facts and
 // performs the actions. Only a log whose topic id was checked is deleted when its replica moves away, and a log is
 // replaced only when other replicas have all its records (storage/README.md, rule 4).
 

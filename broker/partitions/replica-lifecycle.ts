@@ -1,4 +1,4 @@
-// Opens, replaces, sets aside and deletes the logs of this broker's replicas, as replica-actions.ts decides.
+// Opens, replaces, quarantines and deletes the logs of this broker's replicas, as replica-actions.ts decides.
 
 import type { Uuid } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
@@ -8,7 +8,7 @@ import type { Logger } from '../runtime/logger.ts'
 import type { DamagedLogs } from './damaged-logs.ts'
 import type { ReplicaDirectories } from './directories/directories.ts'
 import type { DirectoryMoves } from './directories/directory-moves.ts'
-import type { KeptReplicas } from './kept-replicas.ts'
+import type { SoftDeletedReplicas } from './kept-replicas.ts'
 import type { OpenPartitions } from './open-partitions.ts'
 import type { OutdatedLogs } from './outdated-logs.ts'
 import type { Partition } from './partition/partition.ts'
@@ -23,7 +23,7 @@ export interface ReplicaLifecycleOptions {
   readonly open: OpenPartitions
   readonly damaged: DamagedLogs
   readonly outdated: OutdatedLogs
-  readonly kept: KeptReplicas
+  readonly softDeleted: SoftDeletedReplicas
   readonly roles: RoleChanges
   readonly directories: ReplicaDirectories
   readonly moves: DirectoryMoves
@@ -76,13 +76,13 @@ export class ReplicaLifecycle {
     previous: Step | null,
     registered = topic.partitions[index]
   ): Promise<void> | undefined {
-    const { open, kept, directories, catalog, assignRole } = this.#options
+    const { open, softDeleted, directories, catalog, assignRole } = this.#options
     const partition = open.get(topic.topicId, index)
     const action = actionFor(this.#factsOf(topic, index, partition), previous)
     const next = (step: Step) => this.#act(topic, index, step, registered)
     switch (action) {
       case 'await-closing':
-        return kept.closing(topic.topicId)!.then(() => this.#act(topic, index, action))
+        return softDeleted.closing(topic.topicId)!.then(() => this.#act(topic, index, action))
       case 'release-name':
         this.trackRemovals([catalog.remove({ topic: topic.name, partition: index })])
         return next(action)
@@ -107,15 +107,15 @@ export class ReplicaLifecycle {
   }
 
   #factsOf(topic: Topic, index: number, partition: Partition | undefined): ReplicaFacts {
-    const { nodeId, directories, kept, damaged, outdated, hasEntered } = this.#options
+    const { nodeId, directories, softDeleted, damaged, outdated, hasEntered } = this.#options
     const replicas = topic.partitions[index]?.replicas
     const isHere = replicas?.includes(nodeId) === true
     return {
       assignment: isHere ? 'here' : replicas ? 'elsewhere' : 'unknown',
       isCaughtUp: directories.isCaughtUp,
       hasEntered: hasEntered(),
-      isClosing: kept.closing(topic.topicId) !== undefined,
-      isOpeningForbidden: kept.forbidsOpening(topic),
+      isClosing: softDeleted.closing(topic.topicId) !== undefined,
+      isOpeningForbidden: softDeleted.forbidsOpening(topic),
       isOpen: partition !== undefined,
       isRefused: damaged.isRefused(topic.name, index),
       isBlocked: damaged.isBlocked(topic.name, index),
@@ -134,8 +134,8 @@ export class ReplicaLifecycle {
       open.drop(topic.topicId, index)
       await this.#released(old)
     }
-    if (isOutdated) await outdated.setAside(old)
-    else await damaged.setAside(topic, index)
+    if (isOutdated) await outdated.quarantine(old)
+    else await damaged.quarantine(topic, index)
     const empty = await open.open(topic, index)
     if (empty !== null) await assignRole(empty, topic, registered)
   }
@@ -151,7 +151,7 @@ export class ReplicaLifecycle {
   }
 
   async deleteTopic(topic: Topic): Promise<void> {
-    const { open, directories, roles, kept, damaged, catalog, metadata, onDirectoriesRemoved } = this.#options
+    const { open, directories, roles, softDeleted, damaged, catalog, metadata, onDirectoriesRemoved } = this.#options
     const { topicId, name } = topic
     const partitions = open.of(topicId) ?? new Map<number, Partition>()
     open.dropTopic(topicId)
@@ -161,14 +161,14 @@ export class ReplicaLifecycle {
       roles.dropped(name, index)
     }
     for (const partition of partitions.values()) await this.#released(partition)
-    const keeping = kept.keep(topic, [...partitions.values()])
+    const keeping = softDeleted.keep(topic, [...partitions.values()])
     void keeping?.then(onDirectoriesRemoved)
     const removals: Promise<void>[] = []
     for (const partition of topic.partitions.keys()) {
       const action = actionAfterDeletion({
         isSoftDeleted: keeping !== null,
         isUndeleted: metadata.image.topicsById.get(topicId)?.name === name,
-        isCaughtUp: kept.isCaughtUp,
+        isCaughtUp: softDeleted.isCaughtUp,
         wasOpen: partitions.has(partition),
         isUnusable: damaged.isRefused(name, partition) || damaged.isBlocked(name, partition)
       })

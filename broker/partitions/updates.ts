@@ -29,7 +29,7 @@ export async function updateFewAtOnce(clock: Clock, targets: Iterable<Target>, u
   const turns = new Limiter(AT_ONCE, { clock })
   const failures: unknown[] = []
   await severalAtOnce(AT_ONCE, [...targets], target =>
-    // A log that was never asked for would be set aside as a stray, so a failure must not stop the others.
+    // A log that was never asked for would be quarantined as a stray, so a failure must not stop the others.
     turns.run(async () => await update(target)).catch(error => void failures.push(error))
   )
   if (failures.length > 0) throw failures[0]

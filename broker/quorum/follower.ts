@@ -338,7 +338,7 @@ export class QuorumFollower {
   async #truncate(end: { epoch: number; endOffset: number }, { leaderId: from, epoch }: Following) {
     const { log, logger, committedEnd, quorum, onTruncated } = this.#o
     const before = log.log.logEndOffset
-    const to = log.cutFor(end)
+    const to = log.truncateFor(end)
     if (to >= before)
       throw new MoldauError('ERR_LOG_CORRUPT', `${log.directory}: this log and the leader's have no epoch in common`)
     await log.truncateTo(to, Math.max(committedEnd(), quorum.highWatermark))

@@ -48,7 +48,7 @@ export class LeadersClusterId {
   async #askAt(link: PeerLink): Promise<Uuid | null> {
     const { errorCode, clusterId } = await link.send(describeCluster, 1, { endpointType: CONTROLLERS })
     if (errorCode === ErrorCode.NONE && clusterId !== '') return clusterId
-    // That request needs the right Alter, which a node may lack. Any fetch tells whether an id is the right one.
+    // That request needs the permission Alter, which a node may lack. Any fetch tells whether an id is the right one.
     const { cluster, view } = this.#participant
     const named = cluster.clusterId
     if (named !== null) {

@@ -443,7 +443,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
   }
 
   /** Called when the metadata of a recovered cluster has replaced this node's. A node that has acted on its own metadata
-   *  would delete the partitions that the recovered cluster lacks, whereas a start sets them aside. */
+   *  would delete the partitions that the recovered cluster lacks, whereas a start quarantines them. */
   #leaveFormerQuorum(): void {
     const what = "the cluster was recovered with 'moldau quorum recover' on another node"
     const effect = `joins as an observer, and sets aside the records that the cluster lacks (${RECOVERY_GUIDE})`

@@ -73,7 +73,7 @@ function isBetweenBrokers(api: Api, request: object, context: RequestContext, ne
   }
 }
 
-/** The registry, dead letters and the steps of a cut use the same requests as clients. */
+/** The registry, dead letters and the steps of a backup snapshot use the same requests as clients. */
 function isOwnClient(clientId: string): boolean {
   return clientId === CONDITIONAL_CLIENT_ID || OF_LINKS.test(clientId)
 }

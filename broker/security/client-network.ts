@@ -118,7 +118,7 @@ export function securedNetwork(plain: Network, { tls, credentials, onRefused }: 
 }
 
 /**
- * Wraps a network so that each connection, after logging in, switches to the rights of `caller` (handlers/act-for.ts).
+ * Wraps a network so that each connection, after logging in, switches to the permissions of `caller` (handlers/act-for.ts).
  */
 export function actingFor(network: Network, caller: Caller): Network {
   const loginAt = (address: Address): Login => {

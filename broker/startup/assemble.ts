@@ -29,8 +29,8 @@ import { RegistryThread } from '../features/schemas/registry-thread.ts'
 import { type Shares, setUpShares } from '../features/shares/setup.ts'
 import { type ShareStateServices, setUpShareState } from '../features/shares/state/setup.ts'
 import { Tiering, type TieringOptions } from '../features/tiering/tiering.ts'
-import { KeptTopics } from '../features/undelete/kept-topics.ts'
-import type { KeptParts } from '../features/undelete/parts.ts'
+import { SoftDeletedTopics } from '../features/undelete/kept-topics.ts'
+import type { UndeleteParts } from '../features/undelete/parts.ts'
 import { FetchSessions } from '../fetch/sessions.ts'
 import { WokenFetches } from '../fetch/woken.ts'
 import type { GroupCoordinator } from '../groups/coordinator.ts'
@@ -164,12 +164,23 @@ export async function assemble(
   )
   const ofBroker = { ...o, nodeId, metadata, channel, partitions, brokerEpoch: () => registration.brokerEpoch }
   const tiering = new Tiering(ofBroker)
-  const coordinators: KeptParts['coordinators'] = () => ({
+  const coordinators: UndeleteParts['coordinators'] = () => ({
     groups: parts.groups,
     persister: parts.shareState.persister
   })
-  const keptTopics = new KeptTopics({ ...ofBroker, catalog, network: toBrokers, coordinators })
-  const base = { catalog, controller, channel, partitions, stalls, measures, health, producerIds, tiering, keptTopics }
+  const softDeletedTopics = new SoftDeletedTopics({ ...ofBroker, catalog, network: toBrokers, coordinators })
+  const base = {
+    catalog,
+    controller,
+    channel,
+    partitions,
+    stalls,
+    measures,
+    health,
+    producerIds,
+    tiering,
+    softDeletedTopics
+  }
   const parts = { ...base, ...coordinatorsOf({ ...o, network: toBrokers }, base) }
   const identity = { incarnationId, endpoints: advertised(config, bound), controllerEndPoints }
   const registration: Registration = registrationOf(o, base, identity)
@@ -251,7 +262,7 @@ function copiesOf(
 function coordinatorsOf(
   o: AssemblyOptions,
   base: Pick<Running, 'catalog' | 'controller' | 'channel' | 'partitions' | 'stalls'> &
-    Pick<Services, 'measures' | 'producerIds' | 'tiering' | 'keptTopics'>
+    Pick<Services, 'measures' | 'producerIds' | 'tiering' | 'softDeletedTopics'>
 ) {
   const { catalog, controller, stalls } = base
   const awakeMs = (): number => o.dataClock.monotonicMs() - stalls.totalMs
@@ -317,7 +328,10 @@ function registrationOf(
 function servicesOf(
   { config, clock, random, logger, hostGateway, security, limits }: AssemblyOptions,
   parts: Omit<Running, 'services' | 'stalls' | 'registration'> &
-    Pick<Services, 'measures' | 'health' | 'producerIds' | 'tiering' | 'backup' | 'mirrors' | 'repairs' | 'keptTopics'>,
+    Pick<
+      Services,
+      'measures' | 'health' | 'producerIds' | 'tiering' | 'backup' | 'mirrors' | 'repairs' | 'softDeletedTopics'
+    >,
   bound: readonly BoundListener[]
 ): Omit<Services, 'kafkajs'> {
   const { catalog, controller, channel, partitions, groups, transactions, shareState, shares, measures, producerIds } =
@@ -366,7 +380,7 @@ function servicesOf(
     repairs: parts.repairs,
     backup: parts.backup,
     mirrors: parts.mirrors,
-    keptTopics: parts.keptTopics,
+    softDeletedTopics: parts.softDeletedTopics,
     groups,
     shareState,
     shares,

@@ -1,5 +1,5 @@
 // Lists, undeletes and purges deleted topics that the cluster still keeps. Any broker answers for all.
-import type { KeptAnswers } from '../../protocol/cluster/kept-topics.ts'
+import type { UndeleteAnswers } from '../../protocol/cluster/kept-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
@@ -19,19 +19,19 @@ export interface Undeletion extends DeletedName {
 
 type AnyBroker = Pick<Requests, 'any'>
 
-export function deletedTopics(remote: AnyBroker): Promise<KeptAnswers['list']> {
+export function deletedTopics(remote: AnyBroker): Promise<UndeleteAnswers['list']> {
   return askAboutDeleted(remote, 'list', { name: '' }, '')
 }
 
-export function undeleteTopic(remote: AnyBroker, wanted: Undeletion): Promise<KeptAnswers['undelete']> {
-  return askAboutDeleted(remote, 'undelete', wanted, rightsToUndelete(wanted))
+export function undeleteTopic(remote: AnyBroker, wanted: Undeletion): Promise<UndeleteAnswers['undelete']> {
+  return askAboutDeleted(remote, 'undelete', wanted, permissionsToUndelete(wanted))
 }
 
-export function previewUndeletion(remote: AnyBroker, wanted: Undeletion): Promise<KeptAnswers['preview']> {
-  return askAboutDeleted(remote, 'preview', wanted, rightsToUndelete(wanted))
+export function previewUndeletion(remote: AnyBroker, wanted: Undeletion): Promise<UndeleteAnswers['preview']> {
+  return askAboutDeleted(remote, 'preview', wanted, permissionsToUndelete(wanted))
 }
 
-function rightsToUndelete({ name, newName = name }: Undeletion): string {
+function permissionsToUndelete({ name, newName = name }: Undeletion): string {
   return newName === name ? `DELETE and CREATE on ${name}` : `DELETE and READ on ${name}, and CREATE on ${newName}`
 }
 
@@ -40,16 +40,16 @@ export async function purgeTopic(remote: AnyBroker, wanted: DeletedName): Promis
   return (await askAboutDeleted(remote, 'purge', wanted, `DELETE on ${wanted.name}`)).count
 }
 
-/** `rights` says what the user needs. */
-export async function askAboutDeleted<Action extends keyof KeptAnswers>(
+/** `permissions` says what the user needs. */
+export async function askAboutDeleted<Action extends keyof UndeleteAnswers>(
   remote: AnyBroker,
   action: Action,
   wanted: Undeletion & { readonly details?: Buffer },
-  rights: string
-): Promise<KeptAnswers[Action]> {
+  permissions: string
+): Promise<UndeleteAnswers[Action]> {
   const what = action === 'list' ? 'deleted topics' : `topic ${wanted.name}`
-  const { errorCode, errorMessage, keptResponse } = await remote.any(describeCluster, {
-    keptRequest: [{ action, ...wanted }]
+  const { errorCode, errorMessage, undeleteResponse } = await remote.any(describeCluster, {
+    undeleteRequest: [{ action, ...wanted }]
   })
   if (errorCode !== ErrorCode.NONE) {
     const error = new ResponseError(
@@ -59,10 +59,10 @@ export async function askAboutDeleted<Action extends keyof KeptAnswers>(
       errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED ? 'ALTER' : undefined
     )
     if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
-      error.message = `${what}: this user needs ${rights}; see 'moldau acl allow'`
+      error.message = `${what}: this user needs ${permissions}; see 'moldau acl allow'`
     throw error
   }
-  const [answer] = keptResponse
+  const [answer] = undeleteResponse
   if (answer === undefined)
     throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker is Apache Kafka, or a moldau without soft delete')
   if (answer.failure === null) return JSON.parse(answer.report.toString())

@@ -103,7 +103,7 @@ export async function configureGroup(remote: Remote, group: string, change: Grou
   const given = splitChanges(settings)
   // If this is denied, the next request names the permission that the change needs.
   await unlessDenied(checkSettingNames(remote, ofGroup(group), Object.keys(settings)), null)
-  // Validates the settings first, so that an invalid value or a missing right fails before a topic is created.
+  // Validates the settings first, so that an invalid value or a missing permission fails before a topic is created.
   await alterSettings(remote, ofGroup(group), given.set, given.unset, { validateOnly: true })
   const topic = deadLetterTopic === undefined ? null : await checkedTopicName(remote, group, deadLetterTopic)
   const lines = topic === null ? [] : [await prepareTopic(remote, topic, change.topics ?? [])]

@@ -90,7 +90,7 @@ async function hangingOf(
   }))
 }
 
-/** Throws unless the user may describe all transactional ids. The right is tested with a random id. ListTransactions
+/** Throws unless the user may describe all transactional ids. The permission is tested with a random id. ListTransactions
  *  omits the ids that the user may not describe, so transactions with those ids would appear to be hanging. */
 async function checkSeesAllIds(remote: Remote): Promise<void> {
   const { transactionStates } = await remote.any(describeTransactions, { transactionalIds: [randomUUID()] })

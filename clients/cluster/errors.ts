@@ -155,9 +155,9 @@ export class ResponseError extends MoldauError {
   constructor(errorCode: number, what: string, message?: string | null, needed?: Operation) {
     // For an authorization error the broker's message is not used, because Kafka may put a dump of the whole request in
     // that message.
-    const right = needed === undefined ? 'a permission' : `the permission ${needed}`
+    const permission = needed === undefined ? 'a permission' : `the permission ${needed}`
     const resource = DENIED_RESOURCES[errorCode]
-    const denial = resource && `this user lacks ${right} on the ${resource}; see 'moldau acl allow'`
+    const denial = resource && `this user lacks ${permission} on the ${resource}; see 'moldau acl allow'`
     const reason = denial || message || errorMessage(errorCode)
     super('ERR_REQUEST_FAILED', `${what}: ${reason} (${errorName(errorCode)})`)
     this.errorCode = errorCode

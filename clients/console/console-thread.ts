@@ -52,7 +52,7 @@ const QUICK_BODY_BYTES = 16 * 1024
 const READS_IN_THREAD = 4
 const RECORDS_PATH = /^[^?]*\/records(\?|$|\/\d|\/export)/
 const COPY_PATH = /^[^?]*\/copy(\?|$)/
-/** How often the logins and the rights behind running replays are checked. */
+/** How often the logins and the permissions behind running replays are checked. */
 const REPLAY_CHECK_MS = 250
 
 const readsRecords = ({ method, url }: ApiRequest): boolean => (method === 'POST' ? COPY_PATH : RECORDS_PATH).test(url)

@@ -3,13 +3,13 @@
 import type { FastifyInstance } from 'fastify'
 import type { HttpContext } from '../../broker/http/server.ts'
 import { CLUSTER_NAME, OPERATIONS_OF, type ResourceKind } from '../../protocol/acls.ts'
-import type { Rights } from './contract/security.ts'
+import type { Permissions } from './contract/security.ts'
 
 type Query = Readonly<Record<'topic' | 'group', string | string[] | undefined>>
 
 const NAMES_MAX = 100
 
-export function addRightsRoute(app: FastifyInstance, { access }: HttpContext): void {
+export function addPermissionsRoute(app: FastifyInstance, { access }: HttpContext): void {
   app.get<{ Querystring: Query }>('/api/rights', async (request, response) => {
     const caller = await access?.callerOf(request, response)
     const topics = [request.query.topic ?? []].flat()
@@ -24,6 +24,6 @@ export function addRightsRoute(app: FastifyInstance, { access }: HttpContext): v
       someTopic: OPERATIONS_OF.TOPIC.filter(each => caller === undefined || access?.maySome(caller, each, 'TOPIC')),
       topics: topics.map(name => ({ name, operations: allowed('TOPIC', name) })),
       groups: groups.map(name => ({ name, operations: allowed('GROUP', name) }))
-    } satisfies Rights
+    } satisfies Permissions
   })
 }

@@ -16,7 +16,7 @@ import { addressText } from '../remote/addresses.ts'
 import type { ConsoleOptions, RequestSecurity } from './api/cluster/cluster.ts'
 import type { RunningReplay } from './api/records/replays.ts'
 import { type ApiResponse, ConsoleThread } from './console-thread.ts'
-import { addRightsRoute } from './rights-route.ts'
+import { addPermissionsRoute } from './rights-route.ts'
 import { addSessionRoutes } from './session-routes.ts'
 
 /** The maximum size of the body of a request. */
@@ -93,7 +93,7 @@ function addApi(app: FastifyInstance, context: HttpContext, thread: ConsoleThrea
     return problem === null ? undefined : refuse(response, problem)
   })
   addSessionRoutes(app, context)
-  addRightsRoute(app, context)
+  addPermissionsRoute(app, context)
   app.register(async scope => addThreadRoutes(scope, context, thread))
 }
 

@@ -87,7 +87,7 @@ function operationsOf(kind: ResourceKind, flags: Flags): Operation[] {
     if (flags.has('operation')) refuse('--operation cannot be combined with --producer or --consumer')
     if (!flags.has('topic')) refuse('--producer and --consumer need --topic')
     if (flags.has('consumer') && !flags.has('group')) refuse('--consumer needs --group')
-    return Object.entries(ROLES).flatMap(([role, rights]) => (flags.has(role) ? (rights[kind] ?? []) : []))
+    return Object.entries(ROLES).flatMap(([role, permissions]) => (flags.has(role) ? (permissions[kind] ?? []) : []))
   }
   if (flags.has('idempotent')) refuse('--idempotent needs --producer')
   if (!flags.has('operation')) return ['ALL']

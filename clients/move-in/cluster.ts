@@ -19,7 +19,7 @@ export interface Cluster {
   readonly ownFeatures: readonly string[]
   readonly ownsStore: boolean
   /** Without these, a part of the cluster was not seen. */
-  readonly lackingRights: readonly string[]
+  readonly lackingPermissions: readonly string[]
 }
 
 export interface Node {

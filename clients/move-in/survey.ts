@@ -51,11 +51,11 @@ export async function survey(remote: Remote, withSettings: boolean): Promise<Clu
     reassignments: [],
     ownFeatures: [],
     ownsStore: false,
-    lackingRights: []
+    lackingPermissions: []
   }
   if (mode !== 'kraft') return unseen
   const quorum = await unlessDenied(quorumAfterFetches(remote), null)
-  if (quorum === null) return { ...unseen, lackingRights: ['Describe on the cluster'] }
+  if (quorum === null) return { ...unseen, lackingPermissions: ['Describe on the cluster'] }
 
   const asked = brokers.map(
     async ({ nodeId }) => [nodeId, await answerOf(remote, nodeId).catch(ignoreFailure)] as const
@@ -78,7 +78,7 @@ export async function survey(remote: Remote, withSettings: boolean): Promise<Clu
     reassignments: await reassignmentsOf(remote),
     ownFeatures: (ofMoldau?.ownFeatures ?? []).map(ownFeatureText),
     ownsStore: ofMoldau?.ownsStore ?? false,
-    lackingRights: [...lacking]
+    lackingPermissions: [...lacking]
   }
 }
 

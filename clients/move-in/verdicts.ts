@@ -38,7 +38,7 @@ const RAISE = "raise it with Kafka's 'kafka-features upgrade --release-version 3
 /** `connection` is the flags with which the steps reach this cluster. */
 export function check(cluster: Cluster, connection: string): Check {
   const order = remainingOrder(cluster, 'moldau')
-  const remarks = [...kindRemarks(cluster), ...rightsRemarks(cluster)]
+  const remarks = [...kindRemarks(cluster), ...permissionsRemarks(cluster)]
   if (order.length > 0) {
     const advice = '; or accept that pause'
     const pauses = outages(cluster, order).map(each => ({ ...each, advice: each.advice + advice }))
@@ -60,7 +60,7 @@ export function check(cluster: Cluster, connection: string): Check {
 
 export function status(cluster: Cluster, target: Target): Status {
   const [next] = remainingOrder(cluster, target)
-  const remarks = [...kindRemarks(cluster), ...rightsRemarks(cluster), ...troubles(cluster)]
+  const remarks = [...kindRemarks(cluster), ...permissionsRemarks(cluster), ...troubles(cluster)]
   if (next !== undefined) {
     remarks.push(...outages(cluster, [next]).map(each => ({ ...each, isWarning: true as const })))
     if (target === 'moldau') remarks.push(...versionRemarks(cluster))
@@ -97,10 +97,13 @@ function kindRemarks({ mode, hosts }: Cluster): Remark[] {
   return mode === 'other' ? [{ text, needsMirror }] : []
 }
 
-function rightsRemarks({ lackingRights }: Cluster): Remark[] {
+function permissionsRemarks({ lackingPermissions }: Cluster): Remark[] {
   const advice =
     "authenticate as an administrator with --config FILE; if a provider runs the cluster, use 'moldau mirror'"
-  return lackingRights.map(right => ({ text: `not all was checked: this user lacks the permission ${right}`, advice }))
+  return lackingPermissions.map(permission => ({
+    text: `not all was checked: this user lacks the permission ${permission}`,
+    advice
+  }))
 }
 
 function versionRemarks({ nodes, levels }: Cluster): Remark[] {

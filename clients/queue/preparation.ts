@@ -61,7 +61,7 @@ async function warnIfCompacted(remote: Remote, topic: string, warn: Warn): Promi
 
 /** Sets the group's start offsets in topics that the group has never read. By default, a share group skips the records
  *  written before its first fetch, and the user of a queue does not expect that. The worker sets offsets instead of
- *  changing share.auto.offset.reset, because setting offsets needs only the rights of a consumer. */
+ *  changing share.auto.offset.reset, because setting offsets needs only the permissions of a consumer. */
 async function setStarts(
   remote: Remote,
   topics: readonly TopicInfo[],

@@ -92,8 +92,8 @@ export class RecordWriter {
     const writer = new RecordWriter(remote, options)
     const response = await remote.persist(async () => {
       const given = await remote.any(initProducerId, { transactionalId: null, transactionTimeoutMs: 0 }, { upTo: 5 })
-      // InitProducerId fails with this code if the user has the Write right on no topic. The error is reported as a
-      // missing right on the topic, because a producer needs no right on the cluster.
+      // InitProducerId fails with this code if the user has the Write permission on no topic. The error is reported as a
+      // missing permission on the topic, because a producer needs no permission on the cluster.
       if (given.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) {
         throw new ResponseError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, 'producer', null, 'WRITE')
       }

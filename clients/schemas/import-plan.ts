@@ -72,7 +72,7 @@ function hasReached({ versions, highestIds }: Contents, { context, id }: Highest
   )
 }
 
-/** The versions that the contents refer to and lack. A registry lists only the subjects that the user has a right for. */
+/** The versions that the contents refer to and lack. A registry lists only the subjects that the user has a permission for. */
 export function missingReferences({ versions }: Contents): readonly string[] {
   const present = new Set(versions.map(placeOf))
   return [...new Set(versions.flatMap(referencesOf))].filter(each => !present.has(each))

@@ -1,4 +1,4 @@
-// The schema registry of a cluster, reached through a Kafka connection and with the rights of that connection.
+// The schema registry of a cluster, reached through a Kafka connection and with the permissions of that connection.
 import type { CallRegistry } from '../../broker/features/schemas/registry/calls.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'

@@ -78,7 +78,7 @@ class Run {
       settings: settingsFor(seed, layout, rest, clients),
       skewMs: SKEW_MS,
       tieringOf: process =>
-        this.#store?.optionsFor(process, (kind, key) => kind === 'put' && this.#tiers?.cuts.sent(key)) ?? {}
+        this.#store?.optionsFor(process, (kind, key) => kind === 'put' && this.#tiers?.snapshots.sent(key)) ?? {}
     })
     this.#frame = new Frame(options, this.#world, {
       limitMs: HEAL_LIMIT_MS,
@@ -300,7 +300,7 @@ class Run {
       if (node.services !== null) this.#workload.queue?.watch.look(node.id, node.services)
       this.#tiers?.look(node)
     }
-    this.#tiers?.cuts.look()
+    this.#tiers?.snapshots.look()
     this.#workload.kafkajs?.lookAtCoordinator()
   }
 
@@ -326,7 +326,7 @@ class Run {
     s.voterChanges = this.#watch.voters.changes
     s.directoryMoves = this.#watch.directoryMoves
     s.remoteSegments = this.#tiers?.segmentCount ?? 0
-    s.cuts = this.#tiers?.cuts.written.length ?? 0
+    s.cuts = this.#tiers?.snapshots.written.length ?? 0
     s.leadersFromStore = this.#world.heard.get('leader-began-from-store') ?? 0
     s.lostMarkers = this.#world.heard.get('lost-markers-appended') ?? 0
     s.operations = this.#workload.operatorActs

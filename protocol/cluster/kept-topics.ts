@@ -9,7 +9,7 @@ export interface Deleter {
   readonly clientId: string
 }
 
-export interface ListedKeptTopic {
+export interface ListedSoftDeletedTopic {
   readonly name: string
   readonly topicId: Uuid
   readonly partitions: number
@@ -28,7 +28,7 @@ export interface OpenTransaction {
 }
 
 /** The closed log of one replica. */
-export interface KeptCopy {
+export interface SoftDeletedCopy {
   readonly partition: number
   readonly directoryId: Uuid
   /** The leader epoch of the last record, or -1. */
@@ -41,12 +41,12 @@ export interface KeptCopy {
 export interface CopiesReport {
   readonly brokerId: BrokerId
   readonly brokerEpoch: number
-  readonly copies: readonly KeptCopy[]
+  readonly copies: readonly SoftDeletedCopy[]
   /** The partitions whose kept files cannot be used. */
   readonly damaged?: readonly number[]
 }
 
-export interface KeptPositions {
+export interface SoftDeletedPositions {
   readonly groupId: string
   readonly isShare: boolean
   /** A negative offset stands for none. */
@@ -56,18 +56,18 @@ export interface KeptPositions {
 export interface UndeletePreview {
   readonly ends: readonly Offset[]
   readonly settings: Readonly<Record<string, string>>
-  readonly groups: readonly KeptPositions[]
+  readonly groups: readonly SoftDeletedPositions[]
   readonly notes: readonly string[]
 }
 
 /** The report for each action. Only brokers ask for `sizes`, `copies` and `positions`. */
-export interface KeptAnswers extends ReplacementAnswers {
+export interface UndeleteAnswers extends ReplacementAnswers {
   /** The last deletion comes first. */
-  readonly list: readonly ListedKeptTopic[]
+  readonly list: readonly ListedSoftDeletedTopic[]
   readonly undelete: { readonly name: string; readonly topicId: Uuid; readonly notes: readonly string[] }
   /** Is refused whenever the undelete would be. */
   readonly preview: UndeletePreview
-  readonly positions: readonly KeptPositions[]
+  readonly positions: readonly SoftDeletedPositions[]
   readonly purge: { readonly count: number }
   readonly sizes: Readonly<Record<Uuid, number>>
   readonly copies: CopiesReport

@@ -38,8 +38,8 @@ export const alterPartition = api({
     restoreStep: bytes.orNull().tag(1020, 2).default(null),
     /** A MirrorStep (replication/controller/mirrors/steps.ts) as JSON. */
     mirrorStep: bytes.orNull().tag(1030, 2).default(null),
-    /** A KeptStep (replication/controller/undelete/kept-steps.ts) as JSON. */
-    keptStep: bytes.orNull().tag(1060, 2).default(null)
+    /** An UndeleteStep (replication/controller/undelete/kept-steps.ts) as JSON. */
+    undeleteStep: bytes.orNull().tag(1060, 2).default(null)
   },
   response: {
     throttleTimeMs: i32,
@@ -63,6 +63,6 @@ export const alterPartition = api({
     /** One entry if the controller knows mirrors. */
     mirrorOutcome: array({ refusals: array(text), metadataEnd: i64 }).tag(1030, 2),
     /** One entry if the controller keeps deleted topics. */
-    keptOutcome: array({ refusal: text.orNull(), notes: array(text), metadataEnd: i64 }).tag(1060, 2)
+    undeleteOutcome: array({ refusal: text.orNull(), notes: array(text), metadataEnd: i64 }).tag(1060, 2)
   }
 })

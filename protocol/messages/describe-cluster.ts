@@ -61,7 +61,7 @@ export const describeCluster = api({
     includeTrafficHistory: bool.tag(1004, 0),
     /** Asks the coordinator of this group for `lagHistory`. */
     lagHistoryOf: text.orNull().tag(1005, 0).default(null),
-    /** At most one request of `moldau restore` or `moldau store`, or of a cut (broker/features/backup/reports.ts). It is repeated with
+    /** At most one request of `moldau restore` or `moldau store`, or of a backup snapshot (broker/features/backup/reports.ts). It is repeated with
      *  the same `jobId` until the response has a report. */
     storeRequest: array({
       action: text,
@@ -78,8 +78,8 @@ export const describeCluster = api({
     }).tag(1020, 0),
     /** A MirrorRequest (broker/features/mirror/reports.ts) as JSON. */
     mirrorRequest: bytes.orNull().tag(1030, 0).default(null),
-    /** At most one request about deleted topics. The actions are the keys of KeptAnswers (../cluster/kept-topics.ts). */
-    keptRequest: array({
+    /** At most one request about deleted topics. The actions are the keys of UndeleteAnswers (../cluster/kept-topics.ts). */
+    undeleteRequest: array({
       action: text,
       name: text,
       /** Chooses among the deleted topics of that name. */
@@ -183,10 +183,10 @@ export const describeCluster = api({
         isBackupLate: bool,
         backupFailure: text.orNull(),
         isRestoring: bool,
-        /** One element. `cutAgeMs` is -1 without a cut. `uncovered` has the first few topics for each reason. */
+        /** One element. `snapshotAgeMs` is -1 without a backup snapshot. `uncovered` has the first few topics for each reason. */
         coverage: array({
           isRefused: bool,
-          cutAgeMs: i64,
+          snapshotAgeMs: i64,
           fillingFailure: text.orNull(),
           deletionFailure: text.orNull(),
           uncovered: array({ reason: text, count: i32, names: array(text) })
@@ -220,11 +220,11 @@ export const describeCluster = api({
       refusals: array({ limit: text, connections: i32, clients: clientCounts }).tag(1007, 0),
       /** The host names whose look-ups are slow or fail (NameTrouble in broker/net/network.ts). */
       nameTroubles: array({ host: text, nodeId: i32, text, hasAddress: bool }).tag(1010, 0),
-      /** For each log directory that has any, the records that were set aside after unclean elections: the number of
+      /** For each log directory that has any, the records that were quarantined after unclean elections: the number of
        *  their directories, their size, and the path of the newest. */
-      cutRecords: array({ count: i32, bytes: i64, newest: text }).tag(1020, 0),
+      truncatedRecords: array({ count: i32, bytes: i64, newest: text }).tag(1020, 0),
       /** The number of further such directories, whose records were not committed. */
-      uncommittedCuts: i32.tag(1022, 0),
+      uncommittedTruncations: i32.tag(1022, 0),
       /** One element (broker/quorum/redundancy.ts). */
       redundancy: array({ expectedVoters: i32, controllerIds: array(i32), loweredTopics: i32 }).tag(1023, 0),
       /** One element: the node's own clock, how far it is ahead of the agreed time, and how far the clocks are apart if
@@ -256,7 +256,7 @@ export const describeCluster = api({
     /** One entry: the code and the message of a failure, or the report as JSON. */
     mirrorResponse: array({ failure: text.orNull(), message: text, report: bytes }).tag(1030, 0),
     /** Like `mirrorResponse`. */
-    keptResponse: array({ failure: text.orNull(), message: text, report: bytes }).tag(1060, 0),
+    undeleteResponse: array({ failure: text.orNull(), message: text, report: bytes }).tag(1060, 0),
     /** One entry. `isPending`: the old log is still in use, and stays so if the broker restarts. */
     rebuildResponse: array({
       refusal: text.orNull().default(null),

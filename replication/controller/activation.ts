@@ -20,7 +20,7 @@ import {
 } from '../metadata/programs.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
 import { type Decision, DONE, type Outcome, refused } from './decision.ts'
-import { droppedKeptEntries } from './deletions/kept-entries.ts'
+import { droppedSoftDeletedEntries } from './deletions/kept-entries.ts'
 import { FEATURES, initialFeatureRecords, LEVEL_WITH_CONTROLLERS, upToLevel } from './features/features.ts'
 import { KNOWS_TIERING } from './object-store/tiering-checks.ts'
 
@@ -106,7 +106,7 @@ export function decideRegisterController(
   if (!runsKafka(request)) return { records: [record], response: DONE }
   const refusal = kafkaJoinRefusal(image, controllerId)
   if (refusal !== null) return { records: [], response: refused(ErrorCode.UNSUPPORTED_VERSION, refusal) }
-  return { records: [...droppedStoreEntries(image).concat(droppedKeptEntries(image)), record], response: DONE }
+  return { records: [...droppedStoreEntries(image).concat(droppedSoftDeletedEntries(image)), record], response: DONE }
 }
 
 /** Unregisters a controller that is permanently gone (KIP-1312; ClusterControlManager.unregisterController). */

@@ -2,7 +2,7 @@
 // changes that some node would have no memory for, because every node has to apply what is committed.
 import type { BrokerId } from '../../protocol/types.ts'
 import { type MetadataImage, quotaKeyOf } from '../metadata/image.ts'
-import { KEPT_RESOURCE } from '../metadata/kept-topics.ts'
+import { UNDELETE_RESOURCE } from '../metadata/kept-topics.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 
 /** The sizes include the second image of the active controller, and the indexes that a broker derives. */
@@ -38,8 +38,8 @@ export function usageOf(image: MetadataImage): MetadataUsage {
     for (const { replicas } of partitions) usage.addReplicas(replicas)
   }
   for (const { resourceType, resourceName } of image.configResources()) {
-    // Kept topics have their own bound. A deletion must free memory, and must never be refused.
-    if (resourceType === KEPT_RESOURCE) continue
+    // Soft-deleted topics have their own bound. A deletion must free memory, and must never be refused.
+    if (resourceType === UNDELETE_RESOURCE) continue
     for (const [name, value] of image.configs(resourceType, resourceName)) {
       usage.sharedBytes += entryBytes([resourceName, name, value])
     }
@@ -75,7 +75,7 @@ function sharedGrowthOf(image: MetadataImage, { type, record }: MetadataRecord):
     case 'ConfigRecord': {
       const { resourceType, resourceName, name, value } = record
       const before = image.configs(resourceType, resourceName).get(name)
-      if (value === null || resourceType === KEPT_RESOURCE) return 0
+      if (value === null || resourceType === UNDELETE_RESOURCE) return 0
       return before === undefined ? entryBytes([resourceName, name, value]) : contentBytes(value) - contentBytes(before)
     }
     case 'ClientQuotaRecord': {

@@ -128,7 +128,7 @@ function withoutLeader(partition: Partition, { state, brokers }: BestReplicas, h
     leaderRecoveryState: state === 'out of sync' ? RECOVERING : partition.leaderRecoveryState,
     leaderEpoch,
     partitionEpoch: partition.partitionEpoch + SKIPPED_PARTITION_EPOCHS,
-    // A returning replica then sets aside what it truncates.
+    // A returning replica then quarantines what it truncates.
     uncleanEpoch: leaderEpoch + 1,
     lossEpoch: AS_UNCLEAN_EPOCH
   }

@@ -9,7 +9,7 @@ import { MoldauError } from '../../protocol/failure.ts'
 import { topicNameRefusal } from '../../protocol/topic-names.ts'
 import type { TimestampMs, Uuid } from '../../protocol/types.ts'
 import { type MetadataImage, quotaKeyOf } from '../metadata/image.ts'
-import { isKept } from '../metadata/kept-topics.ts'
+import { isSoftDeleted } from '../metadata/kept-topics.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { storeDeletionOf } from '../metadata/store-deletions.ts'
 import {
@@ -59,7 +59,7 @@ export interface RestoredTopic {
   readonly replicationFactor: number
   readonly leaderEpoch: number
   readonly settings: Readonly<Record<string, string>>
-  /** If it becomes the registry's topic: ids may have been given between its cut and this time. */
+  /** If it becomes the registry's topic: ids may have been given between its backup snapshot and this time. */
   readonly schemaFailoverMs?: TimestampMs
 }
 
@@ -197,7 +197,8 @@ function begin(image: MetadataImage, wanted: Omit<Restore, 'sequence'>, rules: R
 function createTopic(image: MetadataImage, topic: RestoredTopic, rules: Rules): Taken {
   const { name, topicId, partitionCount, replicationFactor, leaderEpoch } = topic
   if (image.topicsById.has(topicId)) return NOTHING
-  if (isKept(image, topicId)) return refuse(`topic ${name} was deleted, and is still retained; undelete or purge it`)
+  if (isSoftDeleted(image, topicId))
+    return refuse(`topic ${name} was deleted, and is still retained; undelete or purge it`)
   const advice = restoreOf(image) === null ? 'add --replace' : 'stop the clients that create it, and delete it'
   if (image.topicsByName.has(name)) return refuse(`topic ${name} was created during the restore; ${advice}`)
   const cancelled = cancelledStoreDeletion(image, topicId)

@@ -8,13 +8,13 @@ import type { MetadataDelta } from './delta.ts'
 import type { MetadataImage } from './image.ts'
 import type { Partition } from './partition.ts'
 
-export const KEPT_RESOURCE = 99
-/** This resource has a KeptTopic under each topic id, in the order of the deletions. */
+export const UNDELETE_RESOURCE = 99
+/** This resource has a SoftDeletedTopic under each topic id, in the order of the deletions. */
 export const OF_TOPICS = 'topics'
 /** Has an entry under the id of each of the last purged topics, for the brokers that were away. */
 export const OF_PURGED = 'purged'
 /** Bounds the memory of the entries, which the limit on the metadata does not count. */
-export const KEPT_PARTITIONS_MAX = 50_000
+export const SOFT_DELETED_PARTITIONS_MAX = 50_000
 
 const DETAILS_PREFIX = 'kept/'
 export const detailsResource = (topicId: Uuid): string => DETAILS_PREFIX + topicId
@@ -28,7 +28,7 @@ export const endingsResource = (topicId: Uuid): string => `endings/${topicId}`
 export const endingName = (partition: number, { producerId, firstOffset }: OpenTransaction): string =>
   `${partition}/${producerId}/${firstOffset}`
 
-export interface KeptTopic {
+export interface SoftDeletedTopic {
   readonly topicId: Uuid
   readonly name: string
   readonly partitionCount: number
@@ -42,16 +42,16 @@ export interface KeptTopic {
   readonly isReplaced?: boolean
 }
 
-export type KeptLayout = Pick<Partition, 'replicas' | 'directories' | 'addingReplicas' | 'removingReplicas'> & {
+export type SoftDeletedLayout = Pick<Partition, 'replicas' | 'directories' | 'addingReplicas' | 'removingReplicas'> & {
   /** The replicas that had all committed records. */
   readonly complete: readonly BrokerId[]
 }
 
-export interface KeptDetails {
+export interface SoftDeletedDetails {
   readonly settings: readonly (readonly [name: string, value: string])[]
   readonly acls: readonly Acl[]
   /** Many partitions have the same one. */
-  readonly layouts: readonly KeptLayout[]
+  readonly layouts: readonly SoftDeletedLayout[]
   readonly partitions: readonly (readonly [
     layout: number,
     leaderEpoch: LeaderEpoch,
@@ -60,30 +60,30 @@ export interface KeptDetails {
   ])[]
 }
 
-export function isKept(image: MetadataImage, topicId: Uuid): boolean {
-  return image.configs(KEPT_RESOURCE, OF_TOPICS).has(topicId)
+export function isSoftDeleted(image: MetadataImage, topicId: Uuid): boolean {
+  return image.configs(UNDELETE_RESOURCE, OF_TOPICS).has(topicId)
 }
 
-export function existsOrIsKept(image: MetadataImage, topicId: Uuid): boolean {
-  return image.topicsById.has(topicId) || isKept(image, topicId)
+export function existsOrIsSoftDeleted(image: MetadataImage, topicId: Uuid): boolean {
+  return image.topicsById.has(topicId) || isSoftDeleted(image, topicId)
 }
 
-export function keptTopicOf(image: MetadataImage, topicId: Uuid): KeptTopic | null {
-  return JSON.parse(image.configs(KEPT_RESOURCE, OF_TOPICS).get(topicId) ?? 'null')
+export function softDeletedTopicOf(image: MetadataImage, topicId: Uuid): SoftDeletedTopic | null {
+  return JSON.parse(image.configs(UNDELETE_RESOURCE, OF_TOPICS).get(topicId) ?? 'null')
 }
 
 /** The first deletion comes first. */
-export function keptTopics(image: MetadataImage): KeptTopic[] {
-  return Array.from(image.configs(KEPT_RESOURCE, OF_TOPICS).values(), each => JSON.parse(each))
+export function softDeletedTopics(image: MetadataImage): SoftDeletedTopic[] {
+  return Array.from(image.configs(UNDELETE_RESOURCE, OF_TOPICS).values(), each => JSON.parse(each))
 }
 
 /** The topic must be kept. */
-export function keptDetailsOf(image: MetadataImage, topicId: Uuid): KeptDetails {
+export function softDeletedDetailsOf(image: MetadataImage, topicId: Uuid): SoftDeletedDetails {
   return JSON.parse(joinedPieces(image, detailsResource(topicId)))
 }
 
 export function joinedPieces(image: MetadataImage, resource: string): string {
-  const entries = image.configs(KEPT_RESOURCE, resource)
+  const entries = image.configs(UNDELETE_RESOURCE, resource)
   let text = ''
   for (let piece = 0; entries.has(pieceName(piece)); piece++) text += entries.get(pieceName(piece))
   return text
@@ -91,7 +91,7 @@ export function joinedPieces(image: MetadataImage, resource: string): string {
 
 /** True for a commit, false for an abort, and null if neither is recorded. */
 export function outcomeOf(image: MetadataImage, topicId: Uuid, producerId: number): boolean | null {
-  return JSON.parse(image.configs(KEPT_RESOURCE, detailsResource(topicId)).get(outcomeName(producerId)) ?? 'null')
+  return JSON.parse(image.configs(UNDELETE_RESOURCE, detailsResource(topicId)).get(outcomeName(producerId)) ?? 'null')
 }
 
 /** Like `outcomeOf`, for a transaction that was open in the log at an undelete. */
@@ -101,23 +101,25 @@ export function endingOf(
   partition: number,
   open: OpenTransaction
 ): boolean | null {
-  return JSON.parse(image.configs(KEPT_RESOURCE, endingsResource(topicId)).get(endingName(partition, open)) ?? 'null')
+  return JSON.parse(
+    image.configs(UNDELETE_RESOURCE, endingsResource(topicId)).get(endingName(partition, open)) ?? 'null'
+  )
 }
 
-export function haveKeptTopicsChanged({ configs }: MetadataDelta): boolean {
-  return configs.some(each => each.resourceType === KEPT_RESOURCE && each.resourceName === OF_TOPICS)
+export function haveSoftDeletedTopicsChanged({ configs }: MetadataDelta): boolean {
+  return configs.some(each => each.resourceType === UNDELETE_RESOURCE && each.resourceName === OF_TOPICS)
 }
 
 export function havePurgesChanged({ configs }: MetadataDelta): boolean {
-  return configs.some(each => each.resourceType === KEPT_RESOURCE && each.resourceName === OF_PURGED)
+  return configs.some(each => each.resourceType === UNDELETE_RESOURCE && each.resourceName === OF_PURGED)
 }
 
 /** The topics that were kept, and are now undeleted or gone for good. */
-export function noLongerKept(image: MetadataImage, { configs }: MetadataDelta): Uuid[] {
+export function noLongerSoftDeleted(image: MetadataImage, { configs }: MetadataDelta): Uuid[] {
   return configs
-    .filter(each => each.resourceType === KEPT_RESOURCE && each.resourceName.startsWith(DETAILS_PREFIX))
+    .filter(each => each.resourceType === UNDELETE_RESOURCE && each.resourceName.startsWith(DETAILS_PREFIX))
     .map(each => each.resourceName.slice(DETAILS_PREFIX.length))
-    .filter(topicId => !isKept(image, topicId))
+    .filter(topicId => !isSoftDeleted(image, topicId))
 }
 
 export function aclsOfTopic(image: MetadataImage, name: string): Acl[] {

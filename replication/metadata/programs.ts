@@ -78,7 +78,7 @@ export const KNOWS_MIRRORS = mark('moldau.knows.mirrors')
 export const MOVES_MIRRORS = mark('moldau.moves.mirrors')
 /** The node answers pings and requests for committed metadata, and reports its health in heartbeats. */
 export const KNOWS_HEALTH = mark('moldau.knows.health')
-export const KNOWS_CUTS = mark('moldau.knows.cuts')
+export const KNOWS_BACKUP_SNAPSHOTS = mark('moldau.knows.cuts')
 export const KEEPS_TOPICS = mark('moldau.keeps.topics')
 export const KNOWS_KAFKAJS = mark('moldau.knows.kafkajs')
 /** The broker checks the stamps of forwarded requests. */

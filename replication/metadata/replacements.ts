@@ -4,7 +4,7 @@ import { isStagedName } from '../../protocol/cluster/replacement.ts'
 import type { LeaderEpoch, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from './delta.ts'
 import type { MetadataImage } from './image.ts'
-import { endingsResource, KEPT_RESOURCE } from './kept-topics.ts'
+import { endingsResource, UNDELETE_RESOURCE } from './kept-topics.ts'
 
 /** These resources have a token under the id of each paused topic. Each new pause has another token. */
 export const PAUSED_WRITES = 'paused-writes'
@@ -14,7 +14,7 @@ export type PauseKind = typeof PAUSED_WRITES | typeof PAUSED_READS
 /** Has the progress of the tool that fills a staged topic, in pieces, and RUN_ID. */
 export const stagingResource = (topicId: Uuid): string => `staging/${topicId}`
 export const RUN_ID = 'run'
-/** Among the details of a kept topic: another topic has had its name since the deletion. */
+/** Among the details of a soft-deleted topic: another topic has had its name since the deletion. */
 export const NAME_REUSED = 'name-reused'
 /** Among the endings of a topic: the leader epoch in which it took over its name. */
 export const TAKEOVER_EPOCH = 'takeover-epoch'
@@ -42,16 +42,16 @@ export function clientRulesOf(image: MetadataImage, topicId: Uuid, name: string)
 }
 
 export function pausesOf(image: MetadataImage, kind: PauseKind): ReadonlyMap<Uuid, string> {
-  return image.configs(KEPT_RESOURCE, kind)
+  return image.configs(UNDELETE_RESOURCE, kind)
 }
 
 export function takeoverEpochOf(image: MetadataImage, topicId: Uuid): LeaderEpoch {
-  return Number(image.configs(KEPT_RESOURCE, endingsResource(topicId)).get(TAKEOVER_EPOCH) ?? -1)
+  return Number(image.configs(UNDELETE_RESOURCE, endingsResource(topicId)).get(TAKEOVER_EPOCH) ?? -1)
 }
 
 export function havePausesChanged({ configs }: MetadataDelta): boolean {
   return configs.some(
     ({ resourceType, resourceName }) =>
-      resourceType === KEPT_RESOURCE && (resourceName === PAUSED_WRITES || resourceName === PAUSED_READS)
+      resourceType === UNDELETE_RESOURCE && (resourceName === PAUSED_WRITES || resourceName === PAUSED_READS)
   )
 }

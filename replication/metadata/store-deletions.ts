@@ -13,7 +13,7 @@ export interface StoreDeletion {
   readonly name: string
   /** The records go at once, also from the history. */
   readonly isPurged: boolean
-  /** No later cut has the topic. Set by the broker that deletes objects. */
+  /** No later backup snapshot has the topic. Set by the broker that deletes objects. */
   readonly lastCut?: number
   /** For a topic that is still being copied from the history: its objects stay until then. */
   readonly notBeforeMs?: TimestampMs

@@ -53,11 +53,11 @@ export function remoteLogOf(image: MetadataImage, partition: PartitionId): Remot
   return entry === null ? NO_REMOTE_LOG : parseRemoteLog(entry)
 }
 
-/** The name of the cluster's entry whose sequence is the number of the newest cut. */
+/** The name of the cluster's entry whose sequence is the number of the newest backup snapshot. */
 export const HISTORY = 'history'
 
 /** Above 0, the store keeps a history, and an object stays although no entry names it (broker/features/backup/history/). */
-export function lastCutNumber(image: MetadataImage): number {
+export function lastSnapshotNumber(image: MetadataImage): number {
   return sequenceOf(storeEntry(image, OF_CLUSTER, HISTORY))
 }
 
@@ -75,7 +75,7 @@ export interface Restore {
   readonly firstProducerId: number
   readonly firstLeaderEpoch: number
   readonly acceptsLosses: boolean
-  /** The key of the cut that is restored, so that a repeated restore takes the same one; null without a cut. */
+  /** The key of the backup snapshot that is restored, so that a repeated restore takes the same one; null without a backup snapshot. */
   readonly cut?: string | null
 }
 

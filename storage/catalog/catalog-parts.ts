@@ -10,7 +10,7 @@ import { Journal } from '../journal/journal.ts'
 import type { Log } from '../log/log.ts'
 import type { DamagedRange } from '../log/state/damage.ts'
 import { type CatalogOptions, cachesOf } from './catalog-options.ts'
-import { CutRecords } from './cut-records.ts'
+import { TruncatedRecords } from './cut-records.ts'
 import { Deletions } from './deletions.ts'
 import type { CatalogFiles } from './directory/catalog-files.ts'
 import { parseDirectoryName, partitionName } from './directory/partition-names.ts'
@@ -18,7 +18,7 @@ import type { ShortLogs } from './directory/short-logs.ts'
 import type { Suspects } from './directory/suspects.ts'
 import { asFailure, DirectoryFailure } from './directory-failure.ts'
 import { Housekeeping } from './housekeeping.ts'
-import { KeptLogs } from './kept-logs.ts'
+import { SoftDeletedLogs } from './kept-logs.ts'
 import { LogOpener } from './log-opener.ts'
 import { TopicCounts } from './topic-counts.ts'
 import { UnreadableLogs } from './unreadable-logs.ts'
@@ -42,8 +42,8 @@ export interface CatalogParts extends LoadedDirectory {
   readonly opener: LogOpener
   readonly failure: DirectoryFailure
   readonly deletions: Deletions
-  readonly cutRecords: CutRecords
-  readonly kept: KeptLogs
+  readonly truncatedRecords: TruncatedRecords
+  readonly softDeleted: SoftDeletedLogs
   readonly housekeeping: Housekeeping
   readonly reports: LogReports
   readonly unreadable: UnreadableLogs
@@ -77,7 +77,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory, names: 
     fail: error => void failure.ofWork(error),
     onEvent: (level, event, data) => o.onEvent(level, event, data)
   })
-  const cutRecords = new CutRecords({ ...o, openFiles: caches.openFiles, directory, diskSpace, names })
+  const truncatedRecords = new TruncatedRecords({ ...o, openFiles: caches.openFiles, directory, diskSpace, names })
   const opener = new LogOpener({
     ...loaded,
     logs,
@@ -95,7 +95,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory, names: 
     onGap: topicPartition => unreadable.onGap(topicPartition),
     onRecoveryPoint: () => housekeeping.recordSoon(),
     onRebuilt: data => o.onEvent('warn', 'log-files-rebuilt', data),
-    onSetAside: data => o.onEvent('warn', 'records-set-aside', data),
+    onQuarantined: data => o.onEvent('warn', 'records-set-aside', data),
     onTornTail: data => o.onEvent('warn', 'torn-tail-cut', data),
     recordLogStart: async () => {
       try {
@@ -108,7 +108,7 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory, names: 
     recordFirstSegment: () => checkpoints.firstSegments.write(logs),
     recordLoss: topicPartition => loaded.shortLogs.add([partitionName(topicPartition)]),
     beforeTruncation: (name, to) => checkpoints.lower(name, to, logs),
-    keepCut: (...cut) => cutRecords.begin(...cut)
+    beginQuarantine: (...cut) => truncatedRecords.begin(...cut)
   })
   const deletions = new Deletions(files, clock, (deleted, error) => reports.deleted(deleted, error))
   return {
@@ -118,8 +118,8 @@ export function catalogParts(o: CatalogOptions, loaded: LoadedDirectory, names: 
     opener,
     failure,
     deletions,
-    cutRecords,
-    kept: new KeptLogs({ files, directory, checkpoints, logs, opener, deletions, diskSpace }, names),
+    truncatedRecords,
+    softDeleted: new SoftDeletedLogs({ files, directory, checkpoints, logs, opener, deletions, diskSpace }, names),
     housekeeping,
     reports,
     unreadable,
@@ -157,14 +157,14 @@ export class LogReports {
   readonly #readFailures = new Map<string, number>()
   readonly #deleted: TopicCounts
   readonly #notDeleted: TopicCounts
-  readonly #setAside: TopicCounts
+  readonly #quarantined: TopicCounts
 
   constructor({ clock, onEvent }: Pick<CatalogOptions, 'clock' | 'onEvent'>) {
     this.#clock = clock
     this.#onEvent = onEvent
     this.#deleted = new TopicCounts(clock, data => onEvent('info', 'log-deleted', data))
     this.#notDeleted = new TopicCounts(clock, data => onEvent('warn', 'log-delete-failed', data))
-    this.#setAside = new TopicCounts(clock, data => onEvent('warn', 'log-set-aside', data))
+    this.#quarantined = new TopicCounts(clock, data => onEvent('warn', 'log-set-aside', data))
   }
 
   /** Logged at most once a minute for each partition. */
@@ -195,12 +195,12 @@ export class LogReports {
   }
 
   /** Called when the directory of a topic that is not in the metadata was renamed and kept. */
-  setAside(directory: string): void {
-    this.#setAside.add(topicOf(directory), { directory })
+  quarantine(directory: string): void {
+    this.#quarantined.add(topicOf(directory), { directory })
   }
 
   flush(): void {
-    for (const each of [this.#deleted, this.#notDeleted, this.#setAside]) each.flush()
+    for (const each of [this.#deleted, this.#notDeleted, this.#quarantined]) each.flush()
   }
 }
 

@@ -57,7 +57,7 @@ export class Catalog {
   readonly #refused = new Map<string, unknown>()
   /** Logs that this broker needs and has not opened yet, for example because no descriptor was free. */
   readonly #wanted = new Set<string>()
-  /** Kept logs that have their names again, and are not open yet. No clean shutdown has covered them. */
+  /** Soft-deleted logs that have their names again, and are not open yet. No clean shutdown has covered them. */
   readonly #unrecovered = new Set<string>()
   /** Logs that this process or an earlier one has closed without a checkpoint, and that are not open. */
   readonly #closedLogs: Map<string, ClosedLog>
@@ -224,7 +224,7 @@ export class Catalog {
       if (this.#refused.has(name)) throw this.#refused.get(name)
       const conflict = this.spellings.take(name)
       if (conflict !== null) throw conflict
-      if (topicId !== null && this.parts.kept.has(topicId, topicPartition.partition))
+      if (topicId !== null && this.parts.softDeleted.has(topicId, topicPartition.partition))
         await this.#bringBack(topicPartition, topicId)
       return await this.#slots.run(() => this.#openOrCreate(topicPartition, topicId, config, isOnlyReplica))
     })
@@ -304,18 +304,18 @@ export class Catalog {
     const name = partitionName(topicPartition)
     return this.#inTurn(name, async () => {
       this.#checkOpen()
-      const { logs, checkpoints, kept, failure, deletions } = this.parts
+      const { logs, checkpoints, softDeleted, failure, deletions } = this.parts
       const log = logs.get(name)
       if (log?.state.options.topicId !== topicId) return
       // A crash before the rename must find the log's offsets.
       this.#wanted.add(name)
       checkpoints.retain([name])
       logs.delete(name)
-      let isKept: boolean
+      let isSoftDeleted: boolean
       try {
-        isKept = await this.#closings.run(() => kept.take(log, topicId))
+        isSoftDeleted = await this.#closings.run(() => softDeleted.take(log, topicId))
         await checkpoints.syncDirectory()
-        if (isKept) await checkpoints.forgetTogether(name, logs)
+        if (isSoftDeleted) await checkpoints.forgetTogether(name, logs)
       } catch (error) {
         void discard(log.state)
         await failure.lose(asFailure(error))
@@ -325,14 +325,14 @@ export class Catalog {
       this.#unclaimed.add(name)
       const renamed = await this.#retire(topicPartition, 'delete')
       this.spellings.forget(name)
-      if (!isKept && renamed !== null) deletions.schedule(renamed, 0)
+      if (!isSoftDeleted && renamed !== null) deletions.schedule(renamed, 0)
     })
   }
 
   /** Call this when all partitions of this broker are known from the metadata. Directories that none of these
    *  partitions uses belong to deleted topics; they are renamed to `-stray` and kept, as in Kafka (LogManager.loadLog).
    *  Directories already marked for deletion are deleted. */
-  async setAsideStrays(isNeeded: (name: string) => boolean = () => false): Promise<void> {
+  async quarantineStrays(isNeeded: (name: string) => boolean = () => false): Promise<void> {
     for (const leftover of this.#leftovers.splice(0)) this.parts.deletions.schedule(leftover, 0)
     for (const name of [...this.#unclaimed]) {
       const stray = parseDirectoryName(name) as TopicPartition
@@ -490,7 +490,7 @@ export class Catalog {
         if ((await this.topicIdOf(name)) === topicId) return
         await this.#retire(topicPartition, 'stray')
       }
-      await this.parts.kept.bringBack(topicPartition, topicId)
+      await this.parts.softDeleted.bringBack(topicPartition, topicId)
     } catch (error) {
       await this.#openingFailed(name, error)
       throw error
@@ -562,7 +562,7 @@ export class Catalog {
       await this.parts.failure.lose(asFailure(error))
       throw error
     }
-    if (fate === 'stray') this.parts.reports.setAside(renamed)
+    if (fate === 'stray') this.parts.reports.quarantine(renamed)
     return renamed
   }
 

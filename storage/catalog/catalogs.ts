@@ -183,9 +183,9 @@ export class Catalogs {
     for (const each of this.online) await each.deleteOldSegments()
   }
 
-  async setAsideStrays(isNeeded: (name: string) => boolean): Promise<void> {
+  async quarantineStrays(isNeeded: (name: string) => boolean): Promise<void> {
     for (const each of this.online) {
-      await each.setAsideStrays(isNeeded).catch(error => {
+      await each.quarantineStrays(isNeeded).catch(error => {
         if (this.isOffline || !each.isOffline) throw error
       })
     }

@@ -11,7 +11,7 @@ import type { OpenFiles } from '../files/open-files.ts'
 import { filePath } from '../log/segments/file-names.ts'
 import type { Segment } from '../log/segments/segment.ts'
 import { copyBytes, syncSegment } from '../log/segments/segment-files.ts'
-import type { CutKeeper } from '../log/state/options.ts'
+import type { QuarantineWriter } from '../log/state/options.ts'
 import type { CatalogOptions } from './catalog-options.ts'
 import { fateName } from './directory/partition-names.ts'
 
@@ -22,7 +22,7 @@ const NAME = /\.cut(\d{6,15})-stray$/
 /** An empty file in a directory whose records are not reported as a possible loss. */
 const UNCOMMITTED_MARK = 'uncommitted'
 
-export interface CutRecordsOptions extends Pick<CatalogOptions, 'onEvent'> {
+export interface TruncatedRecordsOptions extends Pick<CatalogOptions, 'onEvent'> {
   readonly files: Files
   readonly openFiles: OpenFiles
   readonly directory: string
@@ -31,7 +31,7 @@ export interface CutRecordsOptions extends Pick<CatalogOptions, 'onEvent'> {
   readonly names: readonly string[]
 }
 
-export interface KeptCuts {
+export interface QuarantinedTruncations {
   readonly count: number
   readonly bytes: number
   /** The path of the newest directory. */
@@ -44,8 +44,8 @@ export function isMarkedUncommitted(files: Files, directory: string): boolean {
   return files.sizeOf(path.join(directory, UNCOMMITTED_MARK)) !== null
 }
 
-export class CutRecords {
-  readonly #o: CutRecordsOptions
+export class TruncatedRecords {
+  readonly #o: TruncatedRecordsOptions
   /** The size of each directory by its name, or null if it has not been read yet. */
   readonly #kept = new Map<string, number | null>()
   readonly #uncommitted = new Set<string>()
@@ -54,7 +54,7 @@ export class CutRecords {
   #recount: Promise<unknown> | null = null
   #work: Promise<unknown> = Promise.resolve()
 
-  constructor(o: CutRecordsOptions) {
+  constructor(o: TruncatedRecordsOptions) {
     this.#o = o
     for (const name of o.names.filter(each => NAME.test(each))) {
       this.#kept.set(name, null)
@@ -91,7 +91,7 @@ export class CutRecords {
   }
 
   /** Of the directories with a possible loss. Null if there is none, or if the log directory cannot be read. */
-  async summary(): Promise<KeptCuts | null> {
+  async summary(): Promise<QuarantinedTruncations | null> {
     if (this.#kept.size === 0) return null
     const all = (await this.#inTurn(() => this.#list())) ?? []
     const kept = all.filter(each => !this.#uncommitted.has(each.name))
@@ -102,9 +102,9 @@ export class CutRecords {
 
   /** The records from offset `from` up to `upto` are about to be cut. `isUncommitted`: they can have been committed
    *  only if two other disks have lost them. */
-  begin(topicPartition: TopicPartition, from: Offset, upto: Offset, isUncommitted: boolean): CutKeeper {
+  begin(topicPartition: TopicPartition, from: Offset, upto: Offset, isUncommitted: boolean): QuarantineWriter {
     const name = fateName(topicPartition, 'stray', `cut${String(++this.#lastNumber).padStart(6, '0')}`)
-    const cut = new Cut(this.#o, path.join(this.#o.directory, name), isUncommitted)
+    const cut = new SavedTruncation(this.#o, path.join(this.#o.directory, name), isUncommitted)
     this.#unfinished.add(name)
     return {
       copy: (segment, position, offset) => cut.copy(segment, position, offset),
@@ -177,15 +177,15 @@ async function bytesIn(files: Files, directory: string): Promise<number> {
 
 /** The files of one cut. Each is durable when its method resolves. If one cannot be kept, the cut still goes on, because
  *  the partition needs the replica. */
-class Cut {
+class SavedTruncation {
   readonly directory: string
   bytes = 0
   lostBytes = 0
   reason = ''
-  readonly #o: CutRecordsOptions
+  readonly #o: TruncatedRecordsOptions
   readonly #isUncommitted: boolean
 
-  constructor(o: CutRecordsOptions, directory: string, isUncommitted: boolean) {
+  constructor(o: TruncatedRecordsOptions, directory: string, isUncommitted: boolean) {
     this.#isUncommitted = isUncommitted
     this.#o = o
     this.directory = directory

@@ -11,7 +11,7 @@ import { pause } from '../files/pause.ts'
 import { checkpoint, checkpointsIdle } from '../log/checkpoint.ts'
 import type { Log } from '../log/log.ts'
 import { damageFailure, damageOf } from '../log/state/damage.ts'
-import { SET_ASIDE_SUFFIX } from '../log/state/set-aside.ts'
+import { QUARANTINE_SUFFIX } from '../log/state/set-aside.ts'
 import { writeChecksums } from '../log/write-checksums.ts'
 import type { Catalog } from './catalog.ts'
 import { partitionName } from './directory/partition-names.ts'
@@ -175,7 +175,7 @@ export class FutureLog {
       log.state.writer.fail(error, 'sync')
       return await failure.lose(asFailure(error))
     }
-    const fate = await this.#keepSetAside(original).then(
+    const fate = await this.#keepQuarantined(original).then(
       () => 'delete' as const,
       error => ignoreFailure(error) ?? ('stray' as const)
     )
@@ -183,11 +183,11 @@ export class FutureLog {
     await new Promise<unknown>(renamed => this.#source.remove(log.topicPartition, fate, renamed).then(renamed, renamed))
   }
 
-  /** What recovery and repairs have set aside is not copied, and must not be deleted with the original. It gets a directory
+  /** What recovery and repairs have quarantined is not copied, and must not be deleted with the original. It gets a directory
    *  of its own. */
-  async #keepSetAside(original: string): Promise<void> {
+  async #keepQuarantined(original: string): Promise<void> {
     const { files, checkpoints, reports } = this.#source.parts
-    const names = (await files.readdir(original)).filter(name => name.endsWith(SET_ASIDE_SUFFIX))
+    const names = (await files.readdir(original)).filter(name => name.endsWith(QUARANTINE_SUFFIX))
     if (names.length === 0) return
     const kept = this.#source.pathFor(this.#log.topicPartition, 'stray')
     await files.mkdir(kept)
@@ -195,7 +195,7 @@ export class FutureLog {
     for (const name of names) files.rename(path.join(original, name), path.join(kept, name))
     await files.syncDirectory(kept)
     await files.syncDirectory(original)
-    reports.setAside(kept)
+    reports.quarantine(kept)
   }
 
   /** Makes the log use the files of the copy. */
@@ -248,7 +248,7 @@ export async function dropFuture(
     await checkpoints.syncDirectory()
     if (!catalog.holdsUnopened(name)) await checkpoints.forget(name, logs)
     if (fate === 'delete') deletions.schedule(renamed, 0)
-    else reports.setAside(renamed)
+    else reports.quarantine(renamed)
   } catch (error) {
     await failure.ofWork(error)
   }

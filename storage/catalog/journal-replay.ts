@@ -2,7 +2,7 @@
 // files and deletes the journal. A batch is written only to a log of the same topic id, directly after the batch that
 // preceded it when it was appended, and never over another valid batch. So a journal that is out of date, because
 // another program has used the directory since, destroys no data. If an entry cannot be restored, that is logged, and
-// the journal is set aside. The files of a new log are created if the crash has lost them.
+// the journal is quarantined. The files of a new log are created if the crash has lost them.
 
 import path from 'node:path'
 import { METADATA_TOPIC } from '../../protocol/constants.ts'
@@ -17,7 +17,7 @@ import { JournalContent } from '../journal/live-entries.ts'
 import { filePath } from '../log/segments/file-names.ts'
 import { positionsIn } from '../log/segments/scan.ts'
 import { copyBytes, replaceByCopy } from '../log/segments/segment-files.ts'
-import { setAsidePath } from '../log/state/set-aside.ts'
+import { quarantinePath } from '../log/state/set-aside.ts'
 import { isValidBatch } from '../log/state/walk.ts'
 import { readBack } from '../log/write/read-back.ts'
 import type { CatalogOptions } from './catalog-options.ts'
@@ -98,7 +98,7 @@ export async function replayJournal(o: ReplayOptions): Promise<string[]> {
     await o.onShort(names, 'its entries do not fit the segments')
   }
   const kept = [...(loss !== null || skipped.length > 0 ? own : []), ...foreign]
-  for (const each of kept) await setAside(o, each)
+  for (const each of kept) await quarantine(o, each)
   const names = own.map(each => each.name)
   await deleteJournal(files, directory, names)
   return outcomes.filter(each => each.files.size > 0).map(each => each.name)
@@ -110,10 +110,10 @@ function journaledLogs(names: readonly string[]): string[] {
 }
 
 /** Keeps a copy of a journal file in the log directory, where Kafka ignores it. */
-async function setAside({ files, directory, onEvent }: ReplayOptions, found: FoundFile): Promise<void> {
+async function quarantine({ files, directory, onEvent }: ReplayOptions, found: FoundFile): Promise<void> {
   const content = new JournalContent([found])
   if (content.parts(1).next().done && !content.isDamaged(found)) return
-  const file = setAsidePath(files, path.join(directory, path.basename(found.name)))
+  const file = quarantinePath(files, path.join(directory, path.basename(found.name)))
   const fd = files.open(path.join(directory, found.name), 'read')
   await copyBytes(files, fd, { from: 0, upto: found.sizeInBytes }, file).finally(() => files.close(fd, true))
   await files.syncDirectory(directory)

@@ -4,7 +4,7 @@
 
 import path from 'node:path'
 import { crc32 } from 'node:zlib'
-import type { KeptCopy } from '../../protocol/cluster/kept-topics.ts'
+import type { SoftDeletedCopy } from '../../protocol/cluster/kept-topics.ts'
 import { ignoreFailure, MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
@@ -26,11 +26,11 @@ const FACTS_FILE = 'moldau-kept'
 /** A block for that file, and two for the directory of an empty log. */
 const FACTS_SPACE_BYTES = 3 * 4096
 
-export interface KeptFacts extends LogOffsets, Pick<KeptCopy, 'lastEpoch' | 'transactions'> {
+export interface SoftDeletedFacts extends LogOffsets, Pick<SoftDeletedCopy, 'lastEpoch' | 'transactions'> {
   readonly bytes: number
 }
 
-interface KeptLogsParts {
+interface SoftDeletedLogsParts {
   readonly files: Files
   readonly directory: string
   readonly checkpoints: CatalogFiles
@@ -40,31 +40,31 @@ interface KeptLogsParts {
   readonly diskSpace: DiskSpace
 }
 
-interface Kept {
+interface SoftDeleted {
   readonly directory: string
   /** Null until it is asked for. */
   bytes: number | null
 }
 
-function keptIn(name: string): { topicId: Uuid; partition: number } | null {
+function softDeletedIn(name: string): { topicId: Uuid; partition: number } | null {
   const [, partition, hex] = NAME.exec(name) ?? []
   if (hex === undefined) return null
   return { topicId: Buffer.from(hex, 'hex').toString('base64url'), partition: Number(partition) }
 }
 
-export class KeptLogs {
+export class SoftDeletedLogs {
   /** The topics with a log that was deleted, because the disk had no room for the file with its offsets. */
   readonly withoutRoom = new Set<Uuid>()
-  readonly #o: KeptLogsParts
+  readonly #o: SoftDeletedLogsParts
   readonly #reads = new Limiter(READ_AT_ONCE)
-  readonly #byTopic = new Map<Uuid, Map<number, Kept>>()
+  readonly #byTopic = new Map<Uuid, Map<number, SoftDeleted>>()
 
   /** `names` are the entries of the log directory at the start. */
-  constructor(o: KeptLogsParts, names: readonly string[]) {
+  constructor(o: SoftDeletedLogsParts, names: readonly string[]) {
     this.#o = o
     for (const name of names) {
-      const kept = keptIn(name)
-      if (kept !== null) this.#add(kept.topicId, kept.partition, path.join(o.directory, name))
+      const softDeleted = softDeletedIn(name)
+      if (softDeleted !== null) this.#add(softDeleted.topicId, softDeleted.partition, path.join(o.directory, name))
     }
   }
 
@@ -81,23 +81,23 @@ export class KeptLogs {
   }
 
   /** Reads from the disk, because an operator may have removed files. Null if the log cannot be used. */
-  async factsOf(topicId: Uuid, partition: number): Promise<KeptFacts | null> {
+  async factsOf(topicId: Uuid, partition: number): Promise<SoftDeletedFacts | null> {
     const { files } = this.#o
-    const kept = this.#byTopic.get(topicId)?.get(partition)
-    if (kept === undefined) return null
-    const bytes = await files.readFile(path.join(kept.directory, FACTS_FILE))
+    const softDeleted = this.#byTopic.get(topicId)?.get(partition)
+    if (softDeleted === undefined) return null
+    const bytes = await files.readFile(path.join(softDeleted.directory, FACTS_FILE))
     const [json = '', checksum] = bytes?.toString().split('\n') ?? []
     if (checksum !== String(crc32(json))) return null
-    const facts: KeptFacts = JSON.parse(json)
-    const active = await files.stat(path.join(kept.directory, fileName(facts.active.baseOffset, 'log')))
+    const facts: SoftDeletedFacts = JSON.parse(json)
+    const active = await files.stat(path.join(softDeleted.directory, fileName(facts.active.baseOffset, 'log')))
     return (active?.sizeInBytes ?? 0) >= facts.active.sizeInBytes ? facts : null
   }
 
   async bytesOf(topicId: Uuid): Promise<number> {
     let bytes = 0
-    for (const [partition, kept] of this.#byTopic.get(topicId) ?? []) {
-      kept.bytes ??= (await this.factsOf(topicId, partition))?.bytes ?? 0
-      bytes += kept.bytes
+    for (const [partition, softDeleted] of this.#byTopic.get(topicId) ?? []) {
+      softDeleted.bytes ??= (await this.factsOf(topicId, partition))?.bytes ?? 0
+      bytes += softDeleted.bytes
     }
     return bytes
   }
@@ -122,7 +122,7 @@ export class KeptLogs {
       ...facts,
       recoveryPoint,
       cleanerPoint: this.#o.checkpoints.cleanerPointOf(log.name) ?? 0
-    } satisfies KeptFacts)
+    } satisfies SoftDeletedFacts)
     try {
       // The last free space is for the metadata, without which nothing could be deleted.
       if (!this.#o.diskSpace.takeRoom(FACTS_SPACE_BYTES)) throw new MoldauError('ERR_NO_SPACE', 'the disk is full')
@@ -137,7 +137,7 @@ export class KeptLogs {
     }
     const hex = Buffer.from(topicId, 'base64url').toString('hex')
     const renamed = path.join(directory, fateName(topicPartition, 'stray', `kept${hex}`))
-    // An older release does not bring a kept log back, but fetches the records again.
+    // An older release does not bring a soft-deleted log back, but fetches the records again.
     const older = this.#forget(topicId, topicPartition.partition)
     if (older !== null) await files.removeDirectory(older)
     files.rename(state.directory, renamed)
@@ -146,7 +146,7 @@ export class KeptLogs {
     return true
   }
 
-  #factsOfOpen(log: Log): Omit<KeptFacts, 'recoveryPoint' | 'cleanerPoint'> {
+  #factsOfOpen(log: Log): Omit<SoftDeletedFacts, 'recoveryPoint' | 'cleanerPoint'> {
     const { producers, logEndOffset: endOffset } = log
     const { baseOffset, sizeInBytes } = log.state.segments.active
     const writers = producers.firstUndecidedOffset === undefined ? [] : [...producers.unpacked()]
@@ -170,13 +170,13 @@ export class KeptLogs {
     const name = partitionName(topicPartition)
     const facts = await this.#reads.run(() => this.factsOf(topicId, topicPartition.partition))
     if (facts !== null) await checkpoints.adopt(topicPartition, topicId, facts, logs)
-    const kept = this.#forget(topicId, topicPartition.partition)
-    if (facts === null || kept === null)
+    const softDeleted = this.#forget(topicId, topicPartition.partition)
+    if (facts === null || softDeleted === null)
       throw new MoldauError(
         'ERR_LOG_CORRUPT',
         `${name}: the files that were kept at its deletion are missing or corrupt`
       )
-    files.rename(kept, path.join(directory, name))
+    files.rename(softDeleted, path.join(directory, name))
     await checkpoints.syncDirectory()
     await files.unlink(path.join(directory, name, FACTS_FILE))
   }
@@ -188,28 +188,32 @@ export class KeptLogs {
   }
 
   /** Makes an ordinary stray directory of a log that cannot be used, so that an empty log can take its place. */
-  async setAside(topicId: Uuid, partition: number, pathFor: (place: TopicPartition) => string): Promise<string | null> {
-    const kept = this.#forget(topicId, partition)
-    if (kept === null || (await this.#o.files.stat(kept)) === null) return null
-    const renamed = pathFor(parseDirectoryName(path.basename(kept)) as TopicPartition)
-    this.#o.files.rename(kept, renamed)
+  async quarantine(
+    topicId: Uuid,
+    partition: number,
+    pathFor: (place: TopicPartition) => string
+  ): Promise<string | null> {
+    const softDeleted = this.#forget(topicId, partition)
+    if (softDeleted === null || (await this.#o.files.stat(softDeleted)) === null) return null
+    const renamed = pathFor(parseDirectoryName(path.basename(softDeleted)) as TopicPartition)
+    this.#o.files.rename(softDeleted, renamed)
     await this.#o.checkpoints.syncDirectory()
     return renamed
   }
 
-  /** Erases the logs of these topics that were set aside, after damage or because the broker had missed the deletion. */
+  /** Erases the logs of these topics that were quarantined, after damage or because the broker had missed the deletion. */
   async eraseStrays(topicIds: Pick<ReadonlySet<Uuid>, 'has'>): Promise<void> {
     const { files, directory, deletions } = this.#o
     for (const name of await files.readdir(directory)) {
       if (parseDirectoryName(name)?.fate !== 'stray') continue
       const stray = path.join(directory, name)
-      const topicId = keptIn(name)?.topicId ?? (await readTopicId(files, stray).catch(ignoreFailure))
+      const topicId = softDeletedIn(name)?.topicId ?? (await readTopicId(files, stray).catch(ignoreFailure))
       if (topicId && topicIds.has(topicId)) deletions.schedule(stray, 0)
     }
   }
 
   #add(topicId: Uuid, partition: number, directory: string, bytes: number | null = null): void {
-    const partitions = this.#byTopic.get(topicId) ?? new Map<number, Kept>()
+    const partitions = this.#byTopic.get(topicId) ?? new Map<number, SoftDeleted>()
     this.#byTopic.set(topicId, partitions.set(partition, { directory, bytes }))
   }
 

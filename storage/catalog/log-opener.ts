@@ -40,12 +40,12 @@ export interface LogOpenerOptions {
   readonly onRecoveryPoint: () => void
   readonly onTornTail: (data: object) => void
   readonly onRebuilt: (data: object) => void
-  readonly onSetAside: (data: object) => void
+  readonly onQuarantined: (data: object) => void
   readonly recordLogStart: () => Promise<void>
   readonly recordFirstSegment: () => Promise<void>
   readonly recordLoss: LogOptions['recordLoss']
   readonly beforeTruncation: (name: string, to: Offset) => Promise<void>
-  readonly keepCut: NonNullable<LogOptions['keepCut']>
+  readonly beginQuarantine: NonNullable<LogOptions['beginQuarantine']>
 }
 
 export class LogOpener {
@@ -75,9 +75,9 @@ export class LogOpener {
       return { isMarkedNew }
     }
     const log = await Log.open(options, checkFiles, closed)
-    const { directory, logEndOffset, truncatedBytes, setAside, rebuiltFiles } = log.state
+    const { directory, logEndOffset, truncatedBytes, quarantined, rebuiltFiles } = log.state
     if (rebuiltFiles.length > 0) this.#o.onRebuilt({ directory, files: rebuiltFiles })
-    if (setAside.length > 0) this.#o.onSetAside({ directory, logEndOffset, files: setAside })
+    if (quarantined.length > 0) this.#o.onQuarantined({ directory, logEndOffset, files: quarantined })
     if (truncatedBytes > 0) this.#o.onTornTail({ directory, logEndOffset, truncatedBytes })
     if (log.state.writer.isRecoveredUnsynced) void this.#syncs.run(() => log.state.writer.syncRecovered())
     return log
@@ -149,7 +149,7 @@ export class LogOpener {
       recordLogStart: o.recordLogStart,
       recordFirstSegment: o.recordFirstSegment,
       recordLoss: isMetadata ? undefined : o.recordLoss,
-      keepCut: o.keepCut,
+      beginQuarantine: o.beginQuarantine,
       syncTopicId,
       beforeTruncation: to => o.beforeTruncation(name, to)
     }

@@ -42,10 +42,10 @@ export function parseEntryName(name: string): Pick<QuarantineEntry, 'kind' | 'to
 export async function entriesAt(catalog: Catalog, name: string): Promise<QuarantineEntry[]> {
   const {
     directory,
-    parts: { files, cutRecords }
+    parts: { files, truncatedRecords }
   } = catalog
   const parsed = parseEntryName(name)
-  if (cutRecords.isUnfinished(name) || (parsed === null && parseDirectoryName(name)?.fate !== null)) return []
+  if (truncatedRecords.isUnfinished(name) || (parsed === null && parseDirectoryName(name)?.fate !== null)) return []
   const place = path.join(directory, name)
   const stat = await files.stat(place)
   if (stat === null) return []
@@ -73,16 +73,16 @@ export function readEntry(catalog: Catalog, name: string, file: string, position
 
 /** Succeeds if the entry is gone already, so that a request can be repeated. */
 export async function removeEntry(catalog: Catalog, name: string): Promise<void> {
-  const { files, cutRecords, checkpoints } = catalog.parts
+  const { files, truncatedRecords, checkpoints } = catalog.parts
   const place = pathOf(catalog, name)
   if ((await files.stat(place))?.isDirectory) await files.removeDirectory(place)
   else await files.unlink(place)
-  cutRecords.forget(name)
+  truncatedRecords.forget(name)
   // Otherwise a power failure could bring the alert back.
   await checkpoints.syncDirectory()
 }
 
 function pathOf({ directory, parts }: Catalog, name: string): string {
-  if (parseEntryName(name) !== null && !parts.cutRecords.isUnfinished(name)) return path.join(directory, name)
+  if (parseEntryName(name) !== null && !parts.truncatedRecords.isUnfinished(name)) return path.join(directory, name)
   throw new MoldauError('ERR_UNKNOWN_NAME', `${name} is not quarantined data`)
 }

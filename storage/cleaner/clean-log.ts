@@ -24,7 +24,7 @@ import { positionsIn } from '../log/segments/scan.ts'
 import type { Segment } from '../log/segments/segment.ts'
 import type { LogState } from '../log/state/state.ts'
 import { QUICK_BYTES } from '../log/write/validate.ts'
-import { abandoned, CleanedSegment, isCutSince } from './cleaned-segment.ts'
+import { abandoned, CleanedSegment, isTruncatedSince } from './cleaned-segment.ts'
 import {
   type Cleanable,
   groupSegments,
@@ -118,7 +118,7 @@ class Round {
   readonly #log: LogState
   readonly #o: CleanOptions
   readonly #compaction: TransactionCompaction
-  readonly #cuts: number
+  readonly #truncations: number
   #unpaced = 0
   #work = 0
   /** Of the group that is being copied. */
@@ -129,7 +129,7 @@ class Round {
   constructor(log: LogState, o: CleanOptions) {
     this.#log = log
     this.#o = o
-    this.#cuts = log.truncation.count
+    this.#truncations = log.truncation.count
     this.#compaction = new TransactionCompaction({
       map: o.map,
       nowMs: o.nowMs,
@@ -299,7 +299,7 @@ class Round {
 
   /** True if the log was closed or truncated during this compaction, so the data read so far may be stale. */
   get #isOvertaken(): boolean {
-    return this.#log.isOffline || isCutSince(this.#log, this.#cuts)
+    return this.#log.isOffline || isTruncatedSince(this.#log, this.#truncations)
   }
 
   #pace(bytes: number, records: number): Promise<void> | undefined {

@@ -17,10 +17,10 @@ export function abandoned(): MoldauError {
   return new MoldauError('ERR_CLOSED', 'the log was closed, moved or truncated while it was being compacted')
 }
 
-/** Whether a truncation is running or has completed since the caller saved `log.truncation.count` as `cuts`. If so,
+/** Whether a truncation is running or has completed since the caller saved `log.truncation.count` as `truncations`. If so,
  *  data that the caller has read since then may be stale. */
-export function isCutSince(log: LogState, cuts: number): boolean {
-  return log.truncation.isRunning || log.truncation.count !== cuts
+export function isTruncatedSince(log: LogState, truncations: number): boolean {
+  return log.truncation.isRunning || log.truncation.count !== truncations
 }
 
 /** A copy that filled the disk would make the appends of other logs fail. It may use a part of the reserve, because
@@ -37,7 +37,7 @@ export class CleanedSegment {
   readonly #log: LogState
   readonly #directory: string
   readonly #fd: number
-  readonly #cuts: number
+  readonly #truncations: number
   #buffers: Buffer[] = []
   #bufferedBytes = 0
   #isOpen = true
@@ -48,7 +48,7 @@ export class CleanedSegment {
     const { files } = log.options
     this.#log = log
     this.#directory = log.directory
-    this.#cuts = log.truncation.count
+    this.#truncations = log.truncation.count
     const books = { sizeInBytes: 0, createdMs: last.createdMs, rollJitterMs: 0 }
     this.segment = new Segment(files, log.directory, first.baseOffset, books)
     this.segment.writtenMs = last.writtenMs
@@ -167,7 +167,7 @@ export class CleanedSegment {
 
   #check(): void {
     this.#checkPlace()
-    if (isCutSince(this.#log, this.#cuts)) throw abandoned()
+    if (isTruncatedSince(this.#log, this.#truncations)) throw abandoned()
   }
 
   /** Throws `abandoned` if the log was closed or moved. Unlike #check, this method ignores truncations, because a

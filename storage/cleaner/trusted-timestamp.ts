@@ -43,13 +43,14 @@ export async function checkAges({ state: log }: Log, highWatermark: Offset, nowM
  *  then tries again. */
 async function isSettled(log: LogState, segment: Segment, nowMs: TimestampMs): Promise<boolean> {
   const { files, onReadFailure } = log.options
-  const cuts = log.truncation.count
+  const truncations = log.truncation.count
   const size = segment.sizeInBytes
   try {
     log.writer.write()
     const isOld = await isOldByItsFile(log, segment, nowMs)
     const largest = isOld ? null : await largestOf(log, segment)
-    const isSame = log.segments.indexOf(segment) >= 0 && log.truncation.count === cuts && !log.truncation.isRunning
+    const isSame =
+      log.segments.indexOf(segment) >= 0 && log.truncation.count === truncations && !log.truncation.isRunning
     if (log.isOffline || !isSame || segment.sizeInBytes !== size) return false
     if (largest !== null) segment.correctTimestamp(largest)
     segment.isAgeDoubtful = false

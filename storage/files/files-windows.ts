@@ -407,7 +407,7 @@ function areOrdered(one: Rename, other: Rename): boolean {
   return [one.from, one.to].some(each => areNear(each, other.from) || areNear(each, other.to))
 }
 
-/** Windows has several error codes for a file that another program has open, and uses them for missing rights too. */
+/** Windows has several error codes for a file that another program has open, and uses them for missing permissions too. */
 function isHeld(error: unknown): boolean {
   const { code = '' } = ((error as Error).cause ?? {}) as { code?: string }
   return ['EPERM', 'EBUSY', 'EACCES', 'ENOTEMPTY'].includes(code)

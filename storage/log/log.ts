@@ -414,9 +414,9 @@ export class Log {
 
   /** Truncates the log to at most `offset`, removing whole batches, and rebuilds the producer state. The truncation is
    *  durable when the promise resolves. Until then, nothing may be appended. Returns the new log end offset. With
-   *  `setsAside`, the removed batches are kept outside of the log (storage/catalog/cut-records.ts). */
-  truncateTo(offset: Offset, setsAside = false, isUncommitted = false): Promise<Offset> {
-    return this.#truncation.truncateTo(offset, setsAside, isUncommitted)
+   *  `quarantines`, the removed batches are kept outside of the log (storage/catalog/cut-records.ts). */
+  truncateTo(offset: Offset, quarantines = false, isUncommitted = false): Promise<Offset> {
+    return this.#truncation.truncateTo(offset, quarantines, isUncommitted)
   }
 
   /** Deletes all records. The log then begins and ends at `offset`. */

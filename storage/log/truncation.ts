@@ -20,7 +20,7 @@ import { Segment } from './segments/segment.ts'
 import { deleteSegmentFiles } from './segments/segment-files.ts'
 import { CHECKSUMS_FILE } from './state/checksums.ts'
 import { damageFailure } from './state/damage.ts'
-import type { CutKeeper } from './state/options.ts'
+import type { QuarantineWriter } from './state/options.ts'
 import type { LogState } from './state/state.ts'
 import { firstDifference, type RemoteEnd, startWith } from './tiers.ts'
 import { writeChecksums } from './write-checksums.ts'
@@ -34,8 +34,8 @@ export class Truncation {
 
   /** Truncates the log to at most `offset`, removing whole batches, and rebuilds the producer state. The truncation is
    *  durable when the promise resolves. Until then, nothing may be appended. Returns the new log end offset. With
-   *  `setsAside`, the removed batches are kept outside of the log. */
-  async truncateTo(offset: Offset, setsAside: boolean, isUncommitted: boolean): Promise<Offset> {
+   *  `quarantines`, the removed batches are kept outside of the log. */
+  async truncateTo(offset: Offset, quarantines: boolean, isUncommitted: boolean): Promise<Offset> {
     const log = this.#log
     if (offset >= log.logEndOffset) {
       // The epochs that began at or beyond `offset` are removed, because this log contains no batch from those epochs
@@ -44,18 +44,20 @@ export class Truncation {
       return log.logEndOffset
     }
     await this.#start(async () => {
-      const keeper = setsAside ? this.#keeperFrom(Math.max(offset, log.localStartOffset), isUncommitted) : undefined
-      await this.#cutAt(offset, keeper)
+      const keeper = quarantines ? this.#keeperFrom(Math.max(offset, log.localStartOffset), isUncommitted) : undefined
+      await this.#truncateAt(offset, keeper)
       await keeper?.finish()
     })
     return log.logEndOffset
   }
 
   /** The keeper passes over the segments that end before `from`. */
-  #keeperFrom(from: Offset, isUncommitted = false): CutKeeper | undefined {
+  #keeperFrom(from: Offset, isUncommitted = false): QuarantineWriter | undefined {
     const { options, segments, logEndOffset } = this.#log
     const keeper =
-      from < logEndOffset ? options.keepCut?.(options.topicPartition, from, logEndOffset, isUncommitted) : undefined
+      from < logEndOffset
+        ? options.beginQuarantine?.(options.topicPartition, from, logEndOffset, isUncommitted)
+        : undefined
     const firstBase = segments.at(Math.max(0, segments.floorIndex(from)))!.baseOffset
     return (
       keeper && {
@@ -67,15 +69,15 @@ export class Truncation {
     )
   }
 
-  async #cutAt(offset: Offset, keeper: CutKeeper | undefined): Promise<void> {
+  async #truncateAt(offset: Offset, keeper: QuarantineWriter | undefined): Promise<void> {
     const log = this.#log
     // Below its first segment, a tiered log has no producer state to go on with. It must keep its log start offset.
     if (offset < log.localStartOffset) return await this.#restartAt(Math.min(offset, log.logStartOffset), keeper)
-    const cut = await planCut(log, offset)
+    const cut = await planTruncation(log, offset)
     if (cut.end < log.logStartOffset) return await this.#restartAt(log.logStartOffset, keeper)
     await keeper?.copy(log.segments.at(cut.index)!, cut.position, cut.end)
     await this.#hideFrom(cut.end)
-    await performCut(log, cut, keeper)
+    await performTruncation(log, cut, keeper)
     await rebuildProducers(log, cut.end)
   }
 
@@ -87,7 +89,7 @@ export class Truncation {
 
   /** Deletes all records, and continues the remote log. After a crash, the log has its old records, or none and ends
    *  below the remote log's end, or is complete: the new segment is created only when epochs and snapshot are durable.
-   *  Records that differ from those of the remote log are set aside. */
+   *  Records that differ from those of the remote log are quarantined. */
   async beginAt(end: RemoteEnd): Promise<Offset> {
     const log = this.#log
     const { endOffset, epochs, producers } = end
@@ -142,7 +144,7 @@ export class Truncation {
     }
   }
 
-  async #restartAt(offset: Offset, keeper?: CutKeeper): Promise<void> {
+  async #restartAt(offset: Offset, keeper?: QuarantineWriter): Promise<void> {
     const log = this.#log
     await log.options.recordFirstSegment?.()
     await removeNewMark(log)
@@ -181,7 +183,7 @@ export class Truncation {
 
 /** Where to truncate the log. Everything after `position` in the segment at `index` is removed, and all later segments
  *  too. */
-export interface Cut {
+export interface TruncationPlan {
   readonly index: number
   readonly position: number
   /** End offset of the last remaining batch. */
@@ -190,7 +192,7 @@ export interface Cut {
 }
 
 /** Finds the first batch to remove: the one that ends at or after `offset`. That batch is removed completely. */
-export async function planCut(log: LogState, offset: Offset): Promise<Cut> {
+export async function planTruncation(log: LogState, offset: Offset): Promise<TruncationPlan> {
   const index = Math.max(0, log.segments.floorIndex(offset - 1))
   const segment = log.segments.at(index)!
   segment.loadIndexes()
@@ -210,7 +212,7 @@ async function reportLoss({ options }: LogState, error: MoldauError): Promise<vo
   await options.recordLoss?.(options.topicPartition)
 }
 
-export async function performCut(log: LogState, cut: Cut, keeper?: CutKeeper): Promise<void> {
+export async function performTruncation(log: LogState, cut: TruncationPlan, keeper?: QuarantineWriter): Promise<void> {
   const { segments } = log
   const { files, openFiles, isUrgent } = log.options
   const place = { files, openFiles, directory: log.directory }
@@ -242,7 +244,7 @@ export async function performCut(log: LogState, cut: Cut, keeper?: CutKeeper): P
 
 /** Replaces all segments by an empty one at `offset`. The new segment is created first. Then the old segments are
  *  deleted, starting with the oldest. So after a crash, the log ends either at its old end or at the new start. */
-export async function replaceAll(log: LogState, offset: Offset, keeper?: CutKeeper): Promise<void> {
+export async function replaceAll(log: LogState, offset: Offset, keeper?: QuarantineWriter): Promise<void> {
   const { files, openFiles, clock, isUrgent } = log.options
   const place = { files, openFiles, directory: log.directory }
   const size = { sizeInBytes: 0, createdMs: clock.nowMs(), rollJitterMs: 0 }

@@ -6,7 +6,7 @@ import type { Uuid } from '../../protocol/types.ts'
 export const TOPICS_FOLDER = 'topics/'
 /** The documents of broker/features/backup. */
 export const BACKUP_FOLDER = 'backup/'
-export const CUTS_FOLDER = 'cuts/'
+export const SNAPSHOTS_FOLDER = 'cuts/'
 
 /** What is known about a segment before its upload. */
 export type SegmentName = Pick<RemoteSegment, 'baseOffset' | 'endOffset' | 'sequence' | 'uploaderEpoch' | 'id'>

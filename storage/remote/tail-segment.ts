@@ -1,4 +1,4 @@
-// Writes the tail of a partition in a cut as an ordinary remote segment, from which a log can begin. Each transaction that
+// Writes the tail of a partition in a backup snapshot as an ordinary remote segment, from which a log can begin. Each transaction that
 // is open at the end of the tail gets a marker.
 import { buildMarker } from '../../protocol/cluster/marker.ts'
 import type { RemoteSegment } from '../../protocol/cluster/remote-log.ts'

@@ -18,7 +18,7 @@ import { positionsIn } from '../log/segments/scan.ts'
 import type { Segment } from '../log/segments/segment.ts'
 import { copyBytes } from '../log/segments/segment-files.ts'
 import { damageFailure } from '../log/state/damage.ts'
-import { setAsidePath } from '../log/state/set-aside.ts'
+import { quarantinePath } from '../log/state/set-aside.ts'
 import type { LogState } from '../log/state/state.ts'
 import type { Copy } from './copies.ts'
 
@@ -27,7 +27,7 @@ import type { Copy } from './copies.ts'
 export async function overwrite({ state: log }: Log, range: DamagedRange, { bytes, endOffset }: Copy): Promise<string> {
   const { segment, start } = range
   const position = start.position + bytes.length
-  const aside = await setAside(log, range, position)
+  const quarantineFile = await quarantine(log, range, position)
   checkCurrent(log, range)
   const { files, openFiles } = log.options
   const fd = openFiles.pin(segment.file)
@@ -42,11 +42,11 @@ export async function overwrite({ state: log }: Log, range: DamagedRange, { byte
   } finally {
     openFiles.unpin(segment.file)
   }
-  if (!log.damage.ranges.includes(range)) return aside
+  if (!log.damage.ranges.includes(range)) return quarantineFile
   log.damage.remove(range)
   if (position < range.endPosition)
     log.damage.add({ ...range, start: { position, offset: endOffset, epoch: NO_LEADER_EPOCH }, whyUnrepaired: null })
-  return aside
+  return quarantineFile
 }
 
 /** Replaces a segment by one that has other batches instead of its damaged ranges, as compaction replaces segments.
@@ -69,7 +69,7 @@ export async function rewrite(
       await fill(state, segment, copies, cleaned)
       await cleaned.finish()
       const files: string[] = []
-      for (const range of copies.keys()) files.push(await setAside(state, range, range.endPosition))
+      for (const range of copies.keys()) files.push(await quarantine(state, range, range.endPosition))
       // A move that is copying this segment may not find its file during the replacement, and has to begin again.
       state.damage.rewrites++
       if (!(await cleaned.replace([segment]))) throw abandoned()
@@ -84,7 +84,7 @@ export async function rewrite(
   }
 }
 
-/** Reports the log as unreadable, so that it is set aside and fetched again in whole. */
+/** Reports the log as unreadable, so that it is quarantined and fetched again in whole. */
 export function askForWholeLog(log: Log, range: DamagedRange): void {
   log.reportUnreadable(damageFailure(range))
 }
@@ -155,21 +155,21 @@ function abortedIn({ abortedIndex }: Segment): AbortedTransaction[] {
   return found
 }
 
-async function setAside(log: LogState, range: DamagedRange, upto: number): Promise<string> {
+async function quarantine(log: LogState, range: DamagedRange, upto: number): Promise<string> {
   checkCurrent(log, range)
   takeRoomForCopy(log, upto - range.start.position)
   const { files, openFiles } = log.options
   const { file } = range.segment
-  const aside = setAsidePath(files, file.path)
+  const quarantineFile = quarantinePath(files, file.path)
   const fd = openFiles.pin(file)
   try {
-    await copyBytes(files, fd, { from: range.start.position, upto }, aside + TEMPORARY_SUFFIX)
+    await copyBytes(files, fd, { from: range.start.position, upto }, quarantineFile + TEMPORARY_SUFFIX)
   } finally {
     openFiles.unpin(file)
   }
-  files.rename(aside + TEMPORARY_SUFFIX, aside)
-  await files.syncDirectory(path.dirname(aside))
-  return aside
+  files.rename(quarantineFile + TEMPORARY_SUFFIX, quarantineFile)
+  await files.syncDirectory(path.dirname(quarantineFile))
+  return quarantineFile
 }
 
 /** `isUnmade` is also true while the log switches to another directory. */

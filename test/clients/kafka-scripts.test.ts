@@ -138,8 +138,8 @@ test('kafka-configs and kafka-acls prepare a user, who logs in with --command-co
   await acls('--add --allow-principal User:ann --consumer --topic a --group g')
   await acls('--add --allow-principal User:ann --operation DescribeConfigs --topic hidden')
   await acls('--remove --force --topic hidden')
-  const rights = (await acls('--list')).out.match(/(?<=name=|operation=)\w+/g)
-  t.strictSame(rights, ['g', 'READ', 'a', 'DESCRIBE', 'READ'])
+  const permissions = (await acls('--list')).out.match(/(?<=name=|operation=)\w+/g)
+  t.strictSame(permissions, ['g', 'READ', 'a', 'DESCRIBE', 'READ'])
 
   const directory = temporaryDirectory()
   const file = join(directory, 'client.properties')

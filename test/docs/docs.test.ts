@@ -1,11 +1,11 @@
-// Compares tables in the documentation with the code: APIs, rights, metrics and log events. `UPDATE=1` regenerates the
-// tables of APIs, rights, types and alerts.
+// Compares tables in the documentation with the code: APIs, permissions, metrics and log events. `UPDATE=1` regenerates the
+// tables of APIs, permissions, types and alerts.
 // The tables of metrics and log events are written by hand. If a name is missing or outdated
 // there, it has to be added or deleted by hand.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { HANDLERS } from '../../broker/handlers/index.ts'
-import { rightsAsMarkdown } from '../../broker/handlers/rights-markdown.ts'
+import { permissionsAsMarkdown } from '../../broker/handlers/rights-markdown.ts'
 import { projectFiles } from '../harness/project.ts'
 import { blocksOf, commandsOf, pages } from '../interop/manual/blocks.ts'
 import { RUN_ELSEWHERE, SCENES } from '../interop/manual/scenes.ts'
@@ -50,8 +50,8 @@ test('the documented table of APIs equals the list in the ApiVersions response',
   t.end()
 })
 
-test('the documented rights equal the table that the broker enforces', t => {
-  checkGenerated(t, 'docs/reference/permissions.md', 'rights', rightsAsMarkdown().trim())
+test('the documented permissions equal the table that the broker enforces', t => {
+  checkGenerated(t, 'docs/reference/permissions.md', 'rights', permissionsAsMarkdown().trim())
   t.end()
 })
 

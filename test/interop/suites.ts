@@ -27,7 +27,7 @@ import { mirrorMaker } from './connect/mirror-maker.ts'
 import { alerts } from './container/alerts.ts'
 import { container } from './container/container.ts'
 import { differential } from './differential/differential.ts'
-import { differentialRights } from './differential/rights.ts'
+import { differentialPermissions } from './differential/rights.ts'
 import { clientPackage } from './drop-in/client-package.ts'
 import { kafkajsMocks } from './drop-in/mocks.ts'
 import { tracing } from './drop-in/tracing.ts'
@@ -106,7 +106,7 @@ export const SUITES: readonly Suite[] = [
   avroJava,
   protoc,
   differential,
-  differentialRights,
+  differentialPermissions,
   move,
   moveIn,
   mixed,

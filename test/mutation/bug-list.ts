@@ -17,8 +17,8 @@ export interface KnownBug {
 
 const DELETION_TEST = 'test/broker/features/tiering/deletion.test.ts'
 const FOLLOWING_TEST = 'test/broker/features/mirror/following.test.ts'
-const CHANGE_RIGHTS_TEST = 'test/broker/features/backup/rights.test.ts'
-const REGISTRY_RIGHTS_TEST = 'test/broker/features/schemas/registry/rights.test.ts'
+const CHANGE_PERMISSIONS_TEST = 'test/broker/features/backup/rights.test.ts'
+const REGISTRY_PERMISSIONS_TEST = 'test/broker/features/schemas/registry/rights.test.ts'
 
 export const KNOWN_BUGS: readonly KnownBug[] = [
   {
@@ -110,14 +110,14 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     file: 'broker/handlers/cluster/mirror-requests.js',
     find: 'json.length <= STATUS_BYTES_MAX && isStatus(json)',
     replace: 'true',
-    tests: [CHANGE_RIGHTS_TEST]
+    tests: [CHANGE_PERMISSIONS_TEST]
   },
   {
     name: 'restoring-needs-only-the-right-to-look',
     file: 'broker/handlers/cluster/store-requests.js',
     find: "request.action === 'status' || request.action === 'verify'",
     replace: 'true',
-    tests: [CHANGE_RIGHTS_TEST]
+    tests: [CHANGE_PERMISSIONS_TEST]
   },
   {
     name: 'registry-forgets-highest-id',
@@ -138,14 +138,14 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     file: 'broker/features/schemas/registry/routes/offered.js',
     find: "rights.require('DESCRIBE', name);",
     replace: ';',
-    tests: [REGISTRY_RIGHTS_TEST]
+    tests: [REGISTRY_PERMISSIONS_TEST]
   },
   {
     name: 'registry-lets-any-writer-choose-ids',
     file: 'broker/features/schemas/registry/routes/registration.js',
     find: "situation.rights.require('ALTER_CONFIGS', '');",
     replace: '',
-    tests: [REGISTRY_RIGHTS_TEST]
+    tests: [REGISTRY_PERMISSIONS_TEST]
   },
   ...PLANTS.flatMap(asKnownBug)
 ]

@@ -4,21 +4,21 @@ import { ResourceType } from '../../../protocol/constants.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import type { MetadataDelta } from '../../../replication/metadata/delta.ts'
 import { havePurgesChanged } from '../../../replication/metadata/kept-topics.ts'
-import { KNOWS_CUTS, nodeWithout } from '../../../replication/metadata/programs.ts'
+import { KNOWS_BACKUP_SNAPSHOTS, nodeWithout } from '../../../replication/metadata/programs.ts'
 import { isRestoring, restoredOf, restoreOf } from '../../../replication/metadata/store-state.ts'
 import { firstBroker, isFirstBroker } from '../../controller/first-broker.ts'
 import { ownerOf } from '../tiering/access/claims.ts'
 import { BACKUP_INTERVAL } from './coverage.ts'
-import { CutRequests } from './cuts/cut-requests.ts'
-import { CutTaker } from './cuts/cut-taker.ts'
+import { SnapshotRequests } from './cuts/cut-requests.ts'
+import { SnapshotTaker } from './cuts/cut-taker.ts'
 import { Participant } from './cuts/participant.ts'
-import { type CutMode, type CutRequest, notNow, WAITS_FOR } from './cuts/steps.ts'
+import { notNow, type SnapshotMode, type SnapshotRequest, WAITS_FOR } from './cuts/steps.ts'
 import { polling } from './cuts/waits.ts'
 import { DeletedTopics } from './history/deleted-topics.ts'
 import { History } from './history/history.ts'
 import { type Job, Jobs } from './jobs.ts'
 import type { BackupParts } from './parts.ts'
-import { type BackupStatus, type BrokerReport, lateAfterMs, type TakenCut } from './reports.ts'
+import { type BackupStatus, type BrokerReport, lateAfterMs, type TakenSnapshot } from './reports.ts'
 import { Filling } from './restore/filling.ts'
 import { LostPartitions } from './restore/lost-partitions.ts'
 import { ClusterBackup } from './rounds/cluster-backup.ts'
@@ -29,22 +29,22 @@ import { BackupSchedule } from './rounds/rounds.ts'
 /** With back-ups turned off, what failed copies have left is still deleted. */
 const DELETIONS_EVERY_MS = 60_000
 /** Leaves time for the rest of a stop within the 10 s that Docker allows. */
-const CUT_AT_STOP_MS = 3000
-/** Each broker may ask for a cut when it stops. */
-const CUT_JOBS_MAX = 1000
+const SNAPSHOT_AT_STOP_MS = 3000
+/** Each broker may ask for a snapshot when it stops. */
+const SNAPSHOT_JOBS_MAX = 1000
 
 export class Backup {
   readonly parts: BackupParts
   readonly jobs: Jobs
   /** Those of other brokers, which commands must not crowd out. */
-  readonly cutJobs: Jobs
+  readonly snapshotJobs: Jobs
   readonly #filling: Filling
   readonly #copies: PartitionCopies
-  readonly #requests: CutRequests
+  readonly #requests: SnapshotRequests
   readonly #participant: Participant
-  readonly #taker: CutTaker
+  readonly #taker: SnapshotTaker
   /** Separate, so that the copy of a large partition does not delay the others. */
-  readonly #rounds: Readonly<Record<'metadata' | 'groups' | 'copies' | 'cuts' | 'history', BackupSchedule>>
+  readonly #rounds: Readonly<Record<'metadata' | 'groups' | 'copies' | 'snapshots' | 'history', BackupSchedule>>
   #isStarted = false
   #isRestoring = false
   #sinceMs = -1
@@ -53,12 +53,12 @@ export class Backup {
   constructor(o: BackupParts) {
     this.parts = o
     this.jobs = new Jobs(o.clock)
-    this.cutJobs = new Jobs(o.clock, CUT_JOBS_MAX)
+    this.snapshotJobs = new Jobs(o.clock, SNAPSHOT_JOBS_MAX)
     this.#filling = new Filling(o)
-    this.#copies = new PartitionCopies(o, () => this.#hasRecentCut)
-    this.#requests = new CutRequests(o)
-    this.#participant = new Participant(o, onProgress => this.#copies.copyForCut(onProgress))
-    this.#taker = new CutTaker(o, this.#participant, this.#requests)
+    this.#copies = new PartitionCopies(o, () => this.#hasRecentSnapshot)
+    this.#requests = new SnapshotRequests(o)
+    this.#participant = new Participant(o, onProgress => this.#copies.copyForSnapshot(onProgress))
+    this.#taker = new SnapshotTaker(o, this.#participant, this.#requests)
     const cluster = new ClusterBackup(o, () => this.#taker.current)
     const groups = new GroupBackup(o)
     const history = new History(o)
@@ -66,11 +66,11 @@ export class Backup {
     this.#rounds = {
       metadata: new BackupSchedule(o, 'metadata', () => cluster.round()),
       groups: new BackupSchedule(o, 'groups', async () => {
-        if (!this.#hasRecentCut) await groups.round()
+        if (!this.#hasRecentSnapshot) await groups.round()
       }),
       copies: new BackupSchedule(o, 'copies', () => this.#copies.round()),
-      cuts: new BackupSchedule(o, 'cuts', async () => {
-        if (isFirstBroker(o) && this.#cutRefusal === null) await this.#taker.take()
+      snapshots: new BackupSchedule(o, 'cuts', async () => {
+        if (isFirstBroker(o) && this.#snapshotRefusal === null) await this.#taker.take()
       }),
       history: new BackupSchedule(o, 'history', async () => {
         if (isFirstBroker(o)) await history.shorten().finally(() => deletedTopics.round())
@@ -86,15 +86,15 @@ export class Backup {
   get status(): BackupStatus | null {
     const { tiering, config, metadata } = this.parts
     if (!tiering.access.isNamed || this.#sinceMs < 0) return null
-    const { history, cuts, ...others } = this.#rounds
+    const { history, snapshots, ...others } = this.#rounds
     const cutMs = this.#participant.takenMs
     const times = Object.values(others).map(each => each.succeededMs)
     return {
-      succeededMs: Math.min(...times, ...(this.#cutRefusal === null ? [cutMs] : [])),
+      succeededMs: Math.min(...times, ...(this.#snapshotRefusal === null ? [cutMs] : [])),
       cutMs,
       sinceMs: this.#sinceMs,
       intervalMs: Math.min(config.get(BACKUP_INTERVAL), Number.MAX_SAFE_INTEGER),
-      failure: [...Object.values(others), cuts].find(each => each.failure !== null)?.failure ?? this.#taker.delay,
+      failure: [...Object.values(others), snapshots].find(each => each.failure !== null)?.failure ?? this.#taker.delay,
       deletionFailure: history.failure,
       isRestoring: isRestoring(metadata.image)
     }
@@ -123,37 +123,37 @@ export class Backup {
     this.#participant.end()
     this.#requests.close()
     this.jobs.stopAll()
-    this.cutJobs.stopAll()
+    this.snapshotJobs.stopAll()
   }
 
-  /** Resolves when the store has a whole cut that was taken after the call. `job` is told what the cut waits for. */
-  async takeCut(mode: CutMode, job: Job): Promise<TakenCut> {
+  /** Resolves when the store has a whole snapshot that was taken after the call. `job` is told what the snapshot waits for. */
+  async takeSnapshot(mode: SnapshotMode, job: Job): Promise<TakenSnapshot> {
     const { metadata, nodeId } = this.parts
-    if (this.#cutRefusal !== null) throw notNow(this.#cutRefusal)
+    if (this.#snapshotRefusal !== null) throw notNow(this.#snapshotRefusal)
     const first = firstBroker(metadata.image)
     if (first === null) throw notNow('no broker is live')
     try {
-      if (first === nodeId) return await this.#takeCutHere(mode, job)
+      if (first === nodeId) return await this.#takeSnapshotHere(mode, job)
       return await this.#requests.ask(first, { kind: 'take', mode }, job)
     } catch (error) {
       if (!isFailure(error) || error.code === 'ERR_CLOSED' || firstBroker(metadata.image) === first) throw error
-      return await this.takeCut(mode, job)
+      return await this.takeSnapshot(mode, job)
     }
   }
 
   /** A failure is only logged. */
-  async takeCutBeforeStop(): Promise<void> {
+  async takeSnapshotBeforeStop(): Promise<void> {
     const { clock, logger, tiering } = this.parts
-    if (this.#cutRefusal !== null || tiering.access.health?.failure) return
+    if (this.#snapshotRefusal !== null || tiering.access.health?.failure) return
     let waitsFor = WAITS_FOR.take
     const reached = (next: string): void => {
       waitsFor = next
     }
     const error = await new Promise<unknown>(resolve => {
-      const limit = clock.after(CUT_AT_STOP_MS, () =>
-        resolve(notNow(`it takes longer than ${CUT_AT_STOP_MS} ms, and is waiting for ${waitsFor}`))
+      const limit = clock.after(SNAPSHOT_AT_STOP_MS, () =>
+        resolve(notNow(`it takes longer than ${SNAPSHOT_AT_STOP_MS} ms, and is waiting for ${waitsFor}`))
       )
-      const taken = this.takeCut('quick', { check() {}, reached }).finally(() => limit.cancel())
+      const taken = this.takeSnapshot('quick', { check() {}, reached }).finally(() => limit.cancel())
       taken.then(() => resolve(null), resolve)
     })
     if (isFailure(error)) logger.warn({ reason: error.message }, 'no-backup-at-stop')
@@ -161,17 +161,17 @@ export class Backup {
   }
 
   /** A request of another broker. */
-  async answer(request: CutRequest, job: Job): Promise<unknown> {
-    if (this.#cutRefusal !== null && request.kind !== 'end') throw notNow(this.#cutRefusal)
-    if (request.kind === 'take') return await this.#takeCutHere(request.mode, job)
+  async answer(request: SnapshotRequest, job: Job): Promise<unknown> {
+    if (this.#snapshotRefusal !== null && request.kind !== 'end') throw notNow(this.#snapshotRefusal)
+    if (request.kind === 'take') return await this.#takeSnapshotHere(request.mode, job)
     return await this.#participant.take(request.cutId, request, job)
   }
 
-  async #takeCutHere(mode: CutMode, job: Job): Promise<TakenCut> {
+  async #takeSnapshotHere(mode: SnapshotMode, job: Job): Promise<TakenSnapshot> {
     const { clock, nodeId } = this.parts
     const sinceMs = Math.floor(clock.nowMs())
     this.#taker.want(mode)
-    await polling(clock, this.#rounds.cuts.now(), () => job.reached(this.#taker.waitsFor))
+    await polling(clock, this.#rounds.snapshots.now(), () => job.reached(this.#taker.waitsFor))
     const takenMs = this.#taker.current?.currentMs ?? -1
     if (takenMs < sinceMs) throw notNow('another broker has started to take the backup snapshots; try again')
     job.reached(`the upload of the metadata on broker ${nodeId}`)
@@ -179,22 +179,22 @@ export class Backup {
     return { takenMs }
   }
 
-  get #cutRefusal(): string | null {
+  get #snapshotRefusal(): string | null {
     const { tiering, config, metadata } = this.parts
     if (!tiering.access.isNamed) return 'no object store is configured; see moldau.remote.store'
     if (!this.#isStarted) return 'the broker is starting or stopping'
     if (config.get(BACKUP_INTERVAL) < 0) return `backups are turned off: ${BACKUP_INTERVAL}=-1`
     if (isRestoring(metadata.image)) return 'a restore is unfinished; repeat it'
-    const old = nodeWithout(KNOWS_CUTS, metadata.image, [])
+    const old = nodeWithout(KNOWS_BACKUP_SNAPSHOTS, metadata.image, [])
     return old && `${old} cannot take part in a snapshot; upgrade it, or unregister it if it is gone`
   }
 
-  /** Without cuts, each partition and each coordinator is saved alone, so that one partition without a leader does not
+  /** Without snapshots, each partition and each coordinator is saved alone, so that one partition without a leader does not
    *  leave all others without a back-up. */
-  get #hasRecentCut(): boolean {
+  get #hasRecentSnapshot(): boolean {
     const { clock, config } = this.parts
     const ageMs = clock.nowMs() - Math.max(this.#participant.takenMs, this.#sinceMs)
-    return this.#cutRefusal === null && ageMs <= lateAfterMs(config.get(BACKUP_INTERVAL))
+    return this.#snapshotRefusal === null && ageMs <= lateAfterMs(config.get(BACKUP_INTERVAL))
   }
 
   #schedule(): void {
@@ -207,7 +207,7 @@ export class Backup {
     const deletionsMs = Math.min(DELETIONS_EVERY_MS, config.get('moldau.remote.sweep.interval.ms'))
     this.#rounds.metadata.every(intervalMs)
     this.#rounds.groups.every(intervalMs)
-    this.#rounds.cuts.every(intervalMs)
+    this.#rounds.snapshots.every(intervalMs)
     this.#rounds.copies.every(runs ? (intervalMs ?? deletionsMs) : null)
     this.#rounds.history.every(runs ? config.get('remote.log.manager.task.interval.ms') : null)
   }
@@ -225,9 +225,9 @@ export class Backup {
     if (this.#sinceMs < 0) return
     if (delta.deletedTopics.size > 0 || havePurgesChanged(delta)) this.#rounds.history.hurry()
     const { claim } = ownerOf(image)
-    if (changesTopics(delta) || (this.#claim !== null && claim !== this.#claim)) this.#rounds.cuts.hurry()
+    if (changesTopics(delta) || (this.#claim !== null && claim !== this.#claim)) this.#rounds.snapshots.hurry()
     this.#claim = claim
-    // A restore should bring back no right that was taken away.
+    // A restore should bring back no permission that was taken away.
     if (changesTopics(delta) || delta.acls.size > 0 || delta.scramChanged) this.#rounds.metadata.hurry()
   }
 }

@@ -8,7 +8,7 @@ import type { UncoveredTopic } from './reports.ts'
 
 export const BACKUP_INTERVAL = 'moldau.remote.backup.interval.ms'
 export const BACKUP_ENABLE = 'moldau.remote.backup.enable'
-/** From this size on, the records that no segment has yet get one, instead of a place in the packs of the cuts. */
+/** From this size on, the records that no segment has yet get one, instead of a place in the packs of the snapshots. */
 export const TAIL_BYTES = 4 * 1024 * 1024
 
 type Parts = Pick<BackupParts, 'metadata' | 'config'>
@@ -16,7 +16,7 @@ type Parts = Pick<BackupParts, 'metadata' | 'config'>
 export interface Coverage {
   /** Where its segments are; null if it has none. */
   readonly kind: 'tiered' | 'compacted' | null
-  /** Why a cut does not have all its records; null if it has. */
+  /** Why a snapshot does not have all its records; null if it has. */
   readonly gap: UncoveredTopic['reason'] | null
 }
 

@@ -6,14 +6,14 @@ import type { Offset, TimestampMs, Uuid } from '../../../protocol/types.ts'
 export interface BackupStatus {
   /** When the last complete back-up of this broker's part began; -1 if there was none since `sinceMs`. */
   readonly succeededMs: TimestampMs
-  /** Of the newest whole cut since `sinceMs`, or -1. */
+  /** Of the newest whole snapshot since `sinceMs`, or -1. */
   readonly cutMs: TimestampMs
   readonly sinceMs: TimestampMs
   /** -1 if back-ups are turned off. */
   readonly intervalMs: number
   /** Why the last round has failed, or null. */
   readonly failure: string | null
-  /** Why old cuts or deleted topics do not leave the store, or null. */
+  /** Why old snapshots or deleted topics do not leave the store, or null. */
   readonly deletionFailure: string | null
   /** A restore is unfinished. Until it is, nothing is backed up or swept. */
   readonly isRestoring: boolean
@@ -35,16 +35,16 @@ export interface RestoreOptions {
   readonly acceptsLosses: boolean
   /** Turn retention by time off for the topics that it would shorten at once. */
   readonly keepsExpired: boolean
-  /** Take the newest cut up to this time. */
+  /** Take the newest snapshot up to this time. */
   readonly atMs?: TimestampMs | undefined
-  /** Also take what was uploaded after the newest cut. */
+  /** Also take what was uploaded after the newest snapshot. */
   readonly takesAllRecords?: boolean | undefined
 }
 
 export interface TopicRestoreOptions extends Pick<RestoreOptions, 'acceptsLosses' | 'keepsExpired' | 'atMs'> {
   readonly topic: string
   readonly as: string
-  /** For a staged topic that is to replace its original: what to take from the later cuts. `records` includes `offsets`. */
+  /** For a staged topic that is to replace its original: what to take from the later snapshots. `records` includes `offsets`. */
   readonly takesLater?: 'offsets' | 'records' | undefined
 }
 
@@ -55,16 +55,16 @@ export interface TopicRestoreReport extends Pick<RestoreReport, 'notes' | 'losse
   readonly originalId?: Uuid
   /** The offsets in the snapshot, under the new name. The command commits them. */
   readonly groups?: readonly GroupOffsets[]
-  /** The offsets that none of the cuts has. Brokers of 0.5.0 report neither these nor the fields below. */
+  /** The offsets that none of the snapshots has. Brokers of 0.5.0 report neither these nor the fields below. */
   readonly gaps?: readonly PartitionRange[]
   /** The offsets that have records of open transactions, which the restore aborts. */
   readonly undecided?: readonly PartitionRange[]
-  /** Whether the topic is a compacted one in a later cut. */
+  /** Whether the topic is a compacted one in a later snapshot. */
   readonly wasCompacted?: boolean
   readonly settings?: Readonly<Record<string, string>>
 }
 
-export interface TakenCut {
+export interface TakenSnapshot {
   readonly takenMs: TimestampMs
 }
 
@@ -116,7 +116,7 @@ export interface RestoreReport {
   readonly clusterId: string
   /** Up to this time the back-up has all changes of the metadata. */
   readonly backedUpMs: TimestampMs
-  /** The time of the cut that comes back; null if each partition ends with its last upload. */
+  /** The time of the snapshot that comes back; null if each partition ends with its last upload. */
   readonly cutMs: TimestampMs | null
   readonly topics: readonly TopicCoverage[]
   readonly groups: readonly GroupOffsets[]
@@ -152,7 +152,7 @@ export interface VerifyReport {
   readonly sizeInBytes: number
   /** Null if the store has no back-up. */
   readonly backedUpMs: TimestampMs | null
-  /** The times of the oldest and the newest whole cut; null without cuts. Brokers of 0.3.0 report neither these nor `uncovered`. */
+  /** The times of the oldest and the newest whole snapshot; null without snapshots. Brokers of 0.3.0 report neither these nor `uncovered`. */
   readonly cuts?: { readonly oldestMs: TimestampMs; readonly newestMs: TimestampMs } | null
   readonly uncovered?: readonly UncoveredTopic[]
   readonly problems: readonly Problem[]

@@ -1,4 +1,4 @@
-// Checks that the objects that the retained cuts need still exist. Cuts share most of them, so each folder is listed once,
+// Checks that the objects that the retained snapshots need still exist. Snapshots share most of them, so each folder is listed once,
 // and no records are read.
 import { isList, rangesOf } from '../../../protocol/cluster/remote-log.ts'
 import { isFailure } from '../../../protocol/failure.ts'
@@ -10,27 +10,27 @@ import { readList } from '../../../storage/remote/segment-lists.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import type { Job } from './jobs.ts'
 import type { Problem } from './reports.ts'
-import { cutsUpTo } from './restore/chosen-cut.ts'
+import { snapshotsUpTo } from './restore/chosen-cut.ts'
 import {
-  type CutName,
-  cutKey,
   packsFolder,
   purgedTopicIds,
-  readCut,
+  readSnapshot,
   type SavedPartition,
-  savedEntry
+  type SnapshotName,
+  savedEntry,
+  snapshotKey
 } from './stored/cuts.ts'
 import { entriesIn, folderOf } from './stored/folders.ts'
 
-const CUTS_AT_ONCE = 4
+const SNAPSHOTS_AT_ONCE = 4
 const PARTITIONS_AT_ONCE = 8
 
 type Fault = Omit<Problem, 'partition'>
 
-/** The cuts from which one partition, or without `topicId` anything, cannot be restored, with the first cause. */
+/** The snapshots from which one partition, or without `topicId` anything, cannot be restored, with the first cause. */
 interface Damage extends Problem {
   readonly topicId: Uuid | null
-  readonly cuts: CutName[]
+  readonly snapshots: SnapshotName[]
 }
 
 export class HistoryCheck {
@@ -45,29 +45,29 @@ export class HistoryCheck {
     this.#store = store
   }
 
-  async problemsOf(names: readonly CutName[], job: Job): Promise<Problem[]> {
+  async problemsOf(names: readonly SnapshotName[], job: Job): Promise<Problem[]> {
     let count = 0
-    await severalAtOnce(CUTS_AT_ONCE, names, name => {
+    await severalAtOnce(SNAPSHOTS_AT_ONCE, names, name => {
       job.check()
       job.reached(`checking snapshot ${++count} of ${names.length}`)
-      return this.#checkCut(name)
+      return this.#checkSnapshot(name)
     })
     if (this.#damages.size === 0) return []
-    // Cuts may have expired meanwhile, and topics may have been purged.
-    const retained = new Set((await cutsUpTo(this.#store, undefined, () => true)).map(cutKey))
+    // Snapshots may have expired meanwhile, and topics may have been purged.
+    const retained = new Set((await snapshotsUpTo(this.#store, undefined, () => true)).map(snapshotKey))
     const purged = await purgedTopicIds(this.#store)
-    return [...this.#damages.values()].flatMap(({ topicId, cuts, kind, partition, message }) => {
-      const affected = cuts.filter(each => retained.has(cutKey(each)))
+    return [...this.#damages.values()].flatMap(({ topicId, snapshots, kind, partition, message }) => {
+      const affected = snapshots.filter(each => retained.has(snapshotKey(each)))
       if (affected.length === 0 || (topicId !== null && purged.has(topicId))) return []
-      return { kind, partition, message: `${message}, so ${cutsText(affected)} cannot be restored completely` }
+      return { kind, partition, message: `${message}, so ${snapshotsText(affected)} cannot be restored completely` }
     })
   }
 
-  async #checkCut(name: CutName): Promise<void> {
-    const cut = await orFault(() => readCut(this.#store, name))
-    if ('message' in cut) return this.#note(name, { ...cut, topicId: null, partition: null })
-    const topics = new Map(cut.cluster.topics.map(each => [each.topicId, each.name]))
-    await severalAtOnce(PARTITIONS_AT_ONCE, [...cut.partitions.values()], async saved => {
+  async #checkSnapshot(name: SnapshotName): Promise<void> {
+    const snapshot = await orFault(() => readSnapshot(this.#store, name))
+    if ('message' in snapshot) return this.#note(name, { ...snapshot, topicId: null, partition: null })
+    const topics = new Map(snapshot.cluster.topics.map(each => [each.topicId, each.name]))
+    await severalAtOnce(PARTITIONS_AT_ONCE, [...snapshot.partitions.values()], async saved => {
       const { topicId, partition } = saved
       const topic = topics.get(topicId)
       if (topic === undefined) return
@@ -76,14 +76,14 @@ export class HistoryCheck {
     })
   }
 
-  #note(name: CutName, found: Omit<Damage, 'cuts'>): void {
+  #note(name: SnapshotName, found: Omit<Damage, 'snapshots'>): void {
     const key = `${found.topicId} ${found.partition}`
-    const damage = this.#damages.get(key) ?? { ...found, cuts: [] }
-    damage.cuts.push(name)
+    const damage = this.#damages.get(key) ?? { ...found, snapshots: [] }
+    damage.snapshots.push(name)
     this.#damages.set(key, damage)
   }
 
-  async #faultOfTail(name: CutName, { tail }: SavedPartition): Promise<Fault | null> {
+  async #faultOfTail(name: SnapshotName, { tail }: SavedPartition): Promise<Fault | null> {
     const folder = packsFolder(name)
     const sizes = await this.#listing(folder)
     const piece = tail.find(({ pack, position, length }) => (sizes.get(folder + pack) ?? 0) < position + length)
@@ -144,8 +144,8 @@ async function orFault<T>(read: () => Promise<T>): Promise<T | Fault> {
   }
 }
 
-function cutsText(cuts: readonly CutName[]): string {
-  const times = cuts.map(each => new Date(each.takenMs).toISOString()).sort()
+function snapshotsText(snapshots: readonly SnapshotName[]): string {
+  const times = snapshots.map(each => new Date(each.takenMs).toISOString()).sort()
   return times.length === 1
     ? `the snapshot of ${times[0]}`
     : `${times.length} snapshots from ${times[0]} to ${times.at(-1)}`

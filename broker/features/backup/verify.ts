@@ -22,16 +22,16 @@ import type { Job } from './jobs.ts'
 import type { BackupParts } from './parts.ts'
 import { lateAfterMs, type Problem, type VerifyReport } from './reports.ts'
 import {
-  type ChosenCut,
-  cutsUpTo,
+  type ChosenSnapshot,
   hasExtent,
   isInHistory,
-  lastOwnCut,
+  lastOwnSnapshot,
   leadsUpTo,
-  openCut
+  openSnapshot,
+  snapshotsUpTo
 } from './restore/chosen-cut.ts'
 import { CLUSTER } from './stored/cluster.ts'
-import { cutKey, listCuts, packsFolder } from './stored/cuts.ts'
+import { listSnapshots, packsFolder, snapshotKey } from './stored/cuts.ts'
 import { entryOf, folderOf, KINDS, type Kind, partitionsIn, topicIdsIn } from './stored/folders.ts'
 import { type ListedObject, objectsIn, readObject } from './stored/objects.ts'
 import { ALIVE } from './stored/sign-of-life.ts'
@@ -76,7 +76,7 @@ class Verification {
     // A store that does not answer ends the verification here, and is not taken for that of another owner.
     const backedUpMs = await this.#checkDocuments()
     const isOwned = await this.#checkOwner()
-    const cuts = isOwned ? await this.#checkCuts() : null
+    const snapshots = isOwned ? await this.#checkSnapshots() : null
     const places = await this.#places(isOwned)
     let count = 0
     await severalAtOnce(AT_ONCE, places, place => {
@@ -92,7 +92,7 @@ class Verification {
       partitions: this.#partitions.size,
       ...this.#totals,
       backedUpMs,
-      cuts,
+      cuts: snapshots,
       uncovered: uncoveredTopics(this.#o),
       problems: problems.slice(0, PROBLEMS_MAX),
       moreProblems: Math.max(0, problems.length - PROBLEMS_MAX),
@@ -145,26 +145,27 @@ class Verification {
     return backedUpMs
   }
 
-  /** Checks the newest cut. Its segments are checked with the partitions. */
-  async #checkCuts(): Promise<NonNullable<VerifyReport['cuts']> | null> {
+  /** Checks the newest snapshot. Its segments are checked with the partitions. */
+  async #checkSnapshots(): Promise<NonNullable<VerifyReport['cuts']> | null> {
     const store = this.#store
     const claim = this.#o.tiering.access.claim!
-    const last = lastOwnCut(this.#o.metadata.image)
-    const history = await cutsUpTo(store, undefined, each => isInHistory(each, claim))
+    const last = lastOwnSnapshot(this.#o.metadata.image)
+    const history = await snapshotsUpTo(store, undefined, each => isInHistory(each, claim))
     const newest = last && history.find(each => leadsUpTo(each, last))
     const oldest = history.at(-1)
-    // The metadata names a cut before its document is written, so only a second cut shows that there was a document.
+    // The metadata names a snapshot before its document is written, so only a second snapshot shows that there was a document.
     if (
       newest === undefined &&
       last?.writer === claim.writer &&
       last.generation === claim.generation &&
       last.number > 1
     )
-      this.#note('missing', `the snapshot ${cutKey(last)} in ${store.url} is missing${REMEDY}`)
+      this.#note('missing', `the snapshot ${snapshotKey(last)} in ${store.url} is missing${REMEDY}`)
     if (oldest === undefined || newest === undefined) return null
-    const cut = await this.#read(() => openCut(store, newest))
-    const faults = 'fault' in cut ? [{ ...cut.fault, partition: null }] : await this.#faultsOfTails(cut.value)
-    const isKept = faults.length > 0 && (await listCuts(store, newest)).some(each => each.number === newest.number)
+    const snapshot = await this.#read(() => openSnapshot(store, newest))
+    const faults =
+      'fault' in snapshot ? [{ ...snapshot.fault, partition: null }] : await this.#faultsOfTails(snapshot.value)
+    const isKept = faults.length > 0 && (await listSnapshots(store, newest)).some(each => each.number === newest.number)
     for (const fault of isKept ? faults : []) this.#problems.push({ ...fault, message: `${fault.message}${REMEDY}` })
     return { oldestMs: oldest.takenMs, newestMs: newest.takenMs }
   }
@@ -172,24 +173,28 @@ class Verification {
   /** A partition whose present objects have a fault is not reported a second time. */
   async #checkHistory(): Promise<void> {
     const claim = this.#o.tiering.access.claim!
-    const history = await cutsUpTo(this.#store, undefined, each => isInHistory(each, claim))
+    const history = await snapshotsUpTo(this.#store, undefined, each => isInHistory(each, claim))
     const reported = new Set(this.#problems.filter(each => each.kind !== 'backup').map(each => each.partition))
     for (const problem of await new HistoryCheck(this.#store).problemsOf(history, this.#job))
       if (!reported.has(problem.partition)) this.#problems.push(problem)
   }
 
-  async #faultsOfTails(cut: ChosenCut): Promise<Problem[]> {
-    const faults = await severalAtOnce(AT_ONCE, [...cut.partitions.values()], async ({ topicId, partition, tail }) => {
-      for (const piece of tail) {
-        this.#totals.sizeInBytes += piece.length
-        if (!this.#readsAll && hasExtent(cut, piece)) continue
-        const read = await this.#read(() => readPacked(this.#store, packsFolder(cut.name), piece))
-        const name = this.#o.metadata.image.topicsById.get(topicId)?.name
-        if ('fault' in read && name !== undefined) return [{ ...read.fault, partition: `${name}-${partition}` }]
+  async #faultsOfTails(snapshot: ChosenSnapshot): Promise<Problem[]> {
+    const faults = await severalAtOnce(
+      AT_ONCE,
+      [...snapshot.partitions.values()],
+      async ({ topicId, partition, tail }) => {
+        for (const piece of tail) {
+          this.#totals.sizeInBytes += piece.length
+          if (!this.#readsAll && hasExtent(snapshot, piece)) continue
+          const read = await this.#read(() => readPacked(this.#store, packsFolder(snapshot.name), piece))
+          const name = this.#o.metadata.image.topicsById.get(topicId)?.name
+          if ('fault' in read && name !== undefined) return [{ ...read.fault, partition: `${name}-${partition}` }]
+        }
+        if (tail.length > 0) this.#partitions.add(resourceOf({ topicId, partition }))
+        return []
       }
-      if (tail.length > 0) this.#partitions.add(resourceOf({ topicId, partition }))
-      return []
-    })
+    )
     return faults.flat()
   }
 

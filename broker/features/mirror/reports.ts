@@ -154,7 +154,7 @@ export interface Verified {
   /** Why one was left out. */
   readonly failure: string | null
   readonly groups: number
-  /** Whether settings and rights were compared, which one broker does for all. */
+  /** Whether settings and permissions were compared, which one broker does for all. */
   readonly hasSettings: boolean
 }
 

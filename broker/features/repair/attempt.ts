@@ -96,8 +96,13 @@ async function overwriteIfPossible(o: AttemptOptions, range: DamagedRange): Prom
         offers.reasons.push(`${source.name} ${REASONS[copy.kind]}`)
       if (copy.kind === 'unavailable') offers.isAnyUnavailable = true
     } else if (isFromStart && fitsInPlace(log, range, copy)) {
-      const setAside = await overwrite(log, range, copy)
-      o.onRepaired({ firstOffset: range.start.offset, lastOffset: copy.endOffset - 1, source: source.name, setAside })
+      const quarantineFile = await overwrite(log, range, copy)
+      o.onRepaired({
+        firstOffset: range.start.offset,
+        lastOffset: copy.endOffset - 1,
+        source: source.name,
+        setAside: quarantineFile
+      })
       return null
     } else if (replicas.includes(source)) {
       offers.reasons.push(`${source.name} has them compacted differently`)
@@ -120,8 +125,13 @@ async function withParts(o: AttemptOptions, range: DamagedRange, offers: Offers)
     const first = joined(parts)[0]!
     const copy = { kind: 'copy', bytes: Buffer.concat(first.batches), endOffset: first.upto } as const
     if (first.from === range.start.offset && fitsInPlace(log, range, copy)) {
-      const setAside = await overwrite(log, range, copy)
-      o.onRepaired({ firstOffset: first.from, lastOffset: first.upto - 1, source: source.name, setAside })
+      const quarantineFile = await overwrite(log, range, copy)
+      o.onRepaired({
+        firstOffset: first.from,
+        lastOffset: first.upto - 1,
+        source: source.name,
+        setAside: quarantineFile
+      })
       return null
     }
     offers.reasons.push(`${source.name} has a part of them that is too large to copy`)

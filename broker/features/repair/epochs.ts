@@ -47,11 +47,11 @@ async function settle(o: EpochOptions, range: DamagedRange): Promise<void> {
     if (await correctHistory(log, range, own)) o.onHistoryCorrected(range)
     return
   }
-  const setAside = await overwrite(log, range, withEpochsOfHistory(log, own))
+  const quarantineFile = await overwrite(log, range, withEpochsOfHistory(log, own))
   o.onRepaired({
     firstOffset: start.offset,
     lastOffset: endOffset - 1,
     source: 'the history of leader epochs',
-    setAside
+    setAside: quarantineFile
   })
 }

@@ -3,7 +3,7 @@
 import { INTERNAL_TOPICS, ResourceType, TRANSACTION_STATE } from '../../../protocol/constants.ts'
 import { isTiered } from '../../../replication/controller/object-store/tiering-checks.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
-import { keptTopics } from '../../../replication/metadata/kept-topics.ts'
+import { softDeletedTopics } from '../../../replication/metadata/kept-topics.ts'
 import { isPromoted, mirrorsOf, promotedTopicsOf } from '../../../replication/metadata/mirror-state.ts'
 import { loweredMinIsrsOf, recoveryOffsetOf } from '../../../replication/metadata/recovery-state.ts'
 import { clientRulesOf } from '../../../replication/metadata/replacements.ts'
@@ -143,7 +143,7 @@ function* clusterId(facts: RollbackFacts, target: Release): Iterable<RollbackFin
 }
 
 function* deletedTopics({ image, config, awaitsSnapshot }: RollbackFacts, target: Release): Iterable<RollbackFinding> {
-  for (const { name, topicId } of keptTopics(image)) {
+  for (const { name, topicId } of softDeletedTopics(image)) {
     yield {
       level: 'blocker',
       subject: { kind: 'topic', name },

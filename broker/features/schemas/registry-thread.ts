@@ -92,7 +92,7 @@ export class RegistryThread {
     })
   }
 
-  /** Never rejects. Without a caller, the request has all rights. */
+  /** Never rejects. Without a caller, the request has all permissions. */
   readonly call = (request: RegistryRequest, caller: Sender | null = null): Promise<RegistryResponse> => {
     const characters = request.url.length + request.body.length
     const refusal = this.#refusalOf(characters) ?? this.#prepareThread()

@@ -17,7 +17,7 @@ import type { RegistryRequest, RegistryResponse } from './registry/calls.ts'
 import type { Pair, Verdict } from './registry/comparisons.ts'
 import { CANNOT_LOG_IN, storeFailed } from './registry/errors.ts'
 import type { Skipped } from './registry/reading.ts'
-import { type Need, Rights } from './registry/rights.ts'
+import { type Need, Permissions } from './registry/rights.ts'
 import { Registry, type RegistrySettings } from './topic/registry.ts'
 
 export interface WorkerSettings extends RegistrySettings {
@@ -25,7 +25,7 @@ export interface WorkerSettings extends RegistrySettings {
 }
 
 export type ToRegistry =
-  /** A null caller has all rights. */
+  /** A null caller has all permissions. */
   | {
       readonly kind: 'request'
       readonly failoverMs: number
@@ -107,18 +107,18 @@ const registry = new Registry({
   }
 })
 
-function rightsOf(caller: Caller | null): Rights {
-  if (caller === null) return Rights.all()
+function permissionsOf(caller: Caller | null): Permissions {
+  if (caller === null) return Permissions.all()
   const allows = ({ operation, kind, name }: Need): boolean =>
     (acls.allowedOperations(caller, kind, name) & bitOf(operation)) !== 0
-  return new Rights(caller.principal, allows, name => topics.has(name))
+  return new Permissions(caller.principal, allows, name => topics.has(name))
 }
 
-async function answer(id: number, request: RegistryRequest, rights: Rights): Promise<void> {
+async function answer(id: number, request: RegistryRequest, permissions: Permissions): Promise<void> {
   let response: RegistryResponse
   try {
     await loggedIn
-    response = await registry.answer(request, rights, changes =>
+    response = await registry.answer(request, permissions, changes =>
       post({ kind: 'writing', id, changes: changes.flatMap(each => loggedChangeOf(each) ?? []) })
     )
   } catch (error) {
@@ -128,13 +128,13 @@ async function answer(id: number, request: RegistryRequest, rights: Rights): Pro
       `${isLogin ? CANNOT_LOG_IN : 'The registry has failed'}: ${(error as Error).message}`
     ).response
   }
-  post({ kind: 'response', id, response, denied: response.status === 403 ? rights.denied : null })
+  post({ kind: 'response', id, response, denied: response.status === 403 ? permissions.denied : null })
 }
 
 port.on('message', (message: ToRegistry) => {
   if (message.kind === 'request') {
     failoverMs = message.failoverMs
-    void answer(message.id, message.request, rightsOf(message.caller))
+    void answer(message.id, message.request, permissionsOf(message.caller))
   } else if (message.kind === 'topics') topics = new Set(message.names)
   else if (message.kind === 'acls') {
     const policy = policyOf(message.acls, message.superUsers, message.allowsIfNoAcl)

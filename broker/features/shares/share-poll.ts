@@ -37,7 +37,7 @@ export interface PollPlan {
   readonly context: MeteredContext
   readonly session: Session
   readonly arrivedMs: number
-  /** Called for each attempt, because the leader or the rights may change while the fetch waits. */
+  /** Called for each attempt, because the leader or the permissions may change while the fetch waits. */
   readonly locate: (id: PartitionId) => SharePartition | Outcome
 }
 

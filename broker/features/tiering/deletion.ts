@@ -2,7 +2,7 @@
 // only copy of a record, so each deletion first makes sure that its reason still holds.
 import assert from 'node:assert/strict'
 import type { Uuid } from '../../../protocol/types.ts'
-import { existsOrIsKept } from '../../../replication/metadata/kept-topics.ts'
+import { existsOrIsSoftDeleted } from '../../../replication/metadata/kept-topics.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import { storeDeletionOf } from '../../../replication/metadata/store-deletions.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
@@ -58,5 +58,5 @@ async function stillHolds(reason: DeletionReason, keys: readonly string[]): Prom
   )
   await access.confirmOwner()
   const { image } = metadata
-  return !existsOrIsKept(image, topicId) && storeDeletionOf(image, topicId)?.erasedMs !== undefined
+  return !existsOrIsSoftDeleted(image, topicId) && storeDeletionOf(image, topicId)?.erasedMs !== undefined
 }

@@ -6,7 +6,7 @@ import { formatRemoteLog, type RemoteLog, type RemoteSegment, rangesOf } from '.
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { LeaderEpoch, Offset } from '../../../protocol/types.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
-import { lastCutNumber, type PartitionId, resourceOf } from '../../../replication/metadata/store-state.ts'
+import { lastSnapshotNumber, type PartitionId, resourceOf } from '../../../replication/metadata/store-state.ts'
 import { garbageIn } from '../../../storage/remote/garbage.ts'
 import { newObjectId, parseObjectName } from '../../../storage/remote/keys.ts'
 import { type ListLimits, withSegments } from '../../../storage/remote/remote-log-changes.ts'
@@ -157,9 +157,9 @@ export class SegmentWriter {
       throw new MoldauError('ERR_NOT_LEADER', `the controller has rejected ${this.#o.subject} of ${this.partition}`)
   }
 
-  /** A cut may then name what the entry does not, and ../backup/history/ does the deleting. */
+  /** A backup snapshot may then name what the entry does not, and ../backup/history/ does the deleting. */
   get #keepsHistory(): boolean {
-    return lastCutNumber(this.#parts.metadata.image) > 0
+    return lastSnapshotNumber(this.#parts.metadata.image) > 0
   }
 
   /** Deletes all garbage in the folder, or makes it garbage for the history. Returns false if another sweep is needed. */

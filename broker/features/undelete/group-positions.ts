@@ -1,20 +1,20 @@
-// Reads the positions of groups in a kept topic, and marks records of a staged topic as finished for a share group.
-import type { KeptPositions } from '../../../protocol/cluster/kept-topics.ts'
+// Reads the positions of groups in a soft-deleted topic, and marks records of a staged topic as finished for a share group.
+import type { SoftDeletedPositions } from '../../../protocol/cluster/kept-topics.ts'
 import type { PartitionRange } from '../../../protocol/cluster/replacement.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { Uuid } from '../../../protocol/types.ts'
-import { keptTopicOf } from '../../../replication/metadata/kept-topics.ts'
+import { softDeletedTopicOf } from '../../../replication/metadata/kept-topics.ts'
 import { storeFinished } from '../shares/state/finished-ranges.ts'
-import type { KeptParts } from './parts.ts'
+import type { UndeleteParts } from './parts.ts'
 
 /** Of the groups that this broker coordinates. */
-export async function ownPositions(o: KeptParts, topicId: Uuid): Promise<KeptPositions[]> {
+export async function ownPositions(o: UndeleteParts, topicId: Uuid): Promise<SoftDeletedPositions[]> {
   const { groups, persister } = o.coordinators()
-  const readers = groups.readersOfKept(topicId)
+  const readers = groups.readersOfSoftDeleted(topicId)
   if (readers === null) throw new MoldauError('ERR_REQUEST_FAILED', 'a group coordinator is loading')
-  const length = keptTopicOf(o.metadata.image, topicId)?.partitionCount ?? 0
-  const withStarts = async (groupId: string): Promise<KeptPositions> => {
+  const length = softDeletedTopicOf(o.metadata.image, topicId)?.partitionCount ?? 0
+  const withStarts = async (groupId: string): Promise<SoftDeletedPositions> => {
     const starts = Array.from({ length }, async (_, partition) => {
       return { partition, offset: checked(await persister.summary({ groupId, topicId, partition })).startOffset }
     })
@@ -24,7 +24,12 @@ export async function ownPositions(o: KeptParts, topicId: Uuid): Promise<KeptPos
 }
 
 /** The leader loads the state anew after the rename. */
-export async function markFinished(o: KeptParts, groupId: string, topicId: Uuid, range: PartitionRange): Promise<void> {
+export async function markFinished(
+  o: UndeleteParts,
+  groupId: string,
+  topicId: Uuid,
+  range: PartitionRange
+): Promise<void> {
   checked(await storeFinished(o.coordinators().persister, { groupId, topicId, partition: range.partition }, [range]))
 }
 

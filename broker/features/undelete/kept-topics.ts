@@ -1,4 +1,4 @@
-// This broker's background work on kept topics: it asks the controller to give up those that are too old, too many, or on
+// This broker's background work on soft-deleted topics: it asks the controller to give up those that are too old, too many, or on
 // one of its disks that is short, and to record how their open transactions have ended.
 
 import type { Marker } from '../../../protocol/cluster/marker.ts'
@@ -7,20 +7,20 @@ import { groupedBy } from '../../../protocol/grouped.ts'
 import type { TimestampMs, Uuid } from '../../../protocol/types.ts'
 import type { Keeping } from '../../../replication/controller/deletions/kept-entries.ts'
 import {
-  haveKeptTopicsChanged,
-  KEPT_RESOURCE,
-  type KeptTopic,
-  keptTopicOf,
-  keptTopics,
+  haveSoftDeletedTopicsChanged,
   OF_PURGED,
-  outcomeOf
+  outcomeOf,
+  type SoftDeletedTopic,
+  softDeletedTopicOf,
+  softDeletedTopics,
+  UNDELETE_RESOURCE
 } from '../../../replication/metadata/kept-topics.ts'
 import type { Catalog } from '../../../storage/catalog/catalog.ts'
 import { expiryMs, latestMs } from '../../../storage/files/storage-clock.ts'
 import { isFirstBroker } from '../../controller/first-broker.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { OutdatedProducers } from './outdated-producers.ts'
-import { catchUp, type KeptParts, takeStep } from './parts.ts'
+import { catchUp, takeStep, type UndeleteParts } from './parts.ts'
 import { Pauses } from './pauses.ts'
 import { expired, missingBytes, tooMany } from './surplus.ts'
 import { Upkeep } from './upkeep.ts'
@@ -32,18 +32,18 @@ const TEXT_LENGTH_MAX = 256
 /** A transaction that began this long after a deletion may have reached a leader that did not know of it yet. */
 const LATE_START_MS = 60_000
 
-export class KeptTopics {
-  readonly parts: KeptParts
+export class SoftDeletedTopics {
+  readonly parts: UndeleteParts
   readonly outdatedProducers: OutdatedProducers
   readonly #upkeep: Upkeep
   readonly #pauses: Pauses
-  #all: readonly KeptTopic[] = []
-  #byName: ReadonlyMap<string, readonly KeptTopic[]> = new Map()
+  #all: readonly SoftDeletedTopic[] = []
+  #byName: ReadonlyMap<string, readonly SoftDeletedTopic[]> = new Map()
   /** Those who wait for the next question to the controller. */
   readonly #unsure = new Set<(isCurrent: boolean) => void>()
   #isCatchingUp = false
 
-  constructor(parts: KeptParts) {
+  constructor(parts: UndeleteParts) {
     this.parts = parts
     this.outdatedProducers = new OutdatedProducers(parts.clock)
     this.#pauses = new Pauses(parts)
@@ -54,8 +54,8 @@ export class KeptTopics {
     })
     parts.metadata.onChange((image, delta) => {
       this.outdatedProducers.metadataChanged(image, delta)
-      if (!haveKeptTopicsChanged(delta)) return
-      this.#all = keptTopics(image)
+      if (!haveSoftDeletedTopicsChanged(delta)) return
+      this.#all = softDeletedTopics(image)
       this.#byName = groupedBy(this.#all, each => each.name)
       this.#upkeep.schedule(0)
     })
@@ -74,13 +74,13 @@ export class KeptTopics {
     this.#pauses.stop()
   }
 
-  find(topicId: Uuid): KeptTopic | null {
-    return keptTopicOf(this.parts.metadata.image, topicId)
+  find(topicId: Uuid): SoftDeletedTopic | null {
+    return softDeletedTopicOf(this.parts.metadata.image, topicId)
   }
 
   /** Only the last purges are remembered. */
   wasPurged(topicId: Uuid): boolean {
-    return this.parts.metadata.image.configs(KEPT_RESOURCE, OF_PURGED).has(topicId)
+    return this.parts.metadata.image.configs(UNDELETE_RESOURCE, OF_PURGED).has(topicId)
   }
 
   /** How to keep the topics that this request deletes. Null if none are to be kept. */
@@ -164,10 +164,10 @@ export class KeptTopics {
       await takeStep(this.parts, { kind: 'set-time', topics, deletedMs: Math.floor(latestMs(dataClock)) })
   }
 
-  async #inTheWayOn({ parts: { kept, deletions }, diskSpace }: Catalog): Promise<KeptTopic[]> {
-    await this.parts.partitions.keptLogsClosed()
-    const found = this.#all.filter(each => kept.withoutRoom.has(each.topicId))
-    const here = new Set(kept.topicIds)
+  async #inTheWayOn({ parts: { softDeleted, deletions }, diskSpace }: Catalog): Promise<SoftDeletedTopic[]> {
+    await this.parts.partitions.softDeletedLogsClosed()
+    const found = this.#all.filter(each => softDeleted.withoutRoom.has(each.topicId))
+    const here = new Set(softDeleted.topicIds)
     // The free space does not show yet what is being deleted.
     if (found.length > 0 || here.size === 0 || deletions.isBusy) return found
     await diskSpace.check()
@@ -176,18 +176,18 @@ export class KeptTopics {
     for (const topic of this.#all.filter(each => here.has(each.topicId))) {
       if (missing <= 0) break
       found.push(topic)
-      missing -= await kept.bytesOf(topic.topicId)
+      missing -= await softDeleted.bytesOf(topic.topicId)
     }
     return found
   }
 
-  async #drop(surplus: readonly KeptTopic[], reason: 'disk-short' | 'too-many' | 'expired'): Promise<void> {
+  async #drop(surplus: readonly SoftDeletedTopic[], reason: 'disk-short' | 'too-many' | 'expired'): Promise<void> {
     if (surplus.length === 0 || !this.#upkeep.isStarted) return
     const { logger, catalog } = this.parts
     const topics = surplus.slice(0, TOPICS_PER_STEP)
     await takeStep(this.parts, { kind: 'drop', topics })
     for (const { name, topicId } of topics) {
-      for (const member of catalog.members) member.parts.kept.withoutRoom.delete(topicId)
+      for (const member of catalog.members) member.parts.softDeleted.withoutRoom.delete(topicId)
       logger.info({ topic: name, topicId, reason }, 'kept-topic-dropped')
     }
   }

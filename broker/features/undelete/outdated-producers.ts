@@ -8,7 +8,7 @@ import { decodeRecords } from '../../../protocol/records/records.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import type { MetadataDelta } from '../../../replication/metadata/delta.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
-import { keptTopics } from '../../../replication/metadata/kept-topics.ts'
+import { softDeletedTopics } from '../../../replication/metadata/kept-topics.ts'
 import { takeoverEpochOf } from '../../../replication/metadata/replacements.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import type { Clock } from '../../runtime/clock.ts'
@@ -49,7 +49,7 @@ export class OutdatedProducers {
       const { name, partitions } = image.topicsById.get(topicId)!
       const formerCount =
         [...delta.deletedTopics.values()].find(each => each.name === name)?.partitions.length ??
-        keptTopics(image).findLast(each => each.name === name)?.partitionCount
+        softDeletedTopics(image).findLast(each => each.name === name)?.partitionCount
       if (formerCount === undefined || formerCount === partitions.length) continue
       const hadOneLeader = formerCount === 1 || image.brokers.size === 1
       const atMs = this.#clock.monotonicMs()

@@ -1,14 +1,14 @@
-// What the work on kept topics needs of the broker, and its way to the controller.
+// What the work on soft-deleted topics needs of the broker, and its way to the controller.
 
-import type { KeptPositions } from '../../../protocol/cluster/kept-topics.ts'
+import type { SoftDeletedPositions } from '../../../protocol/cluster/kept-topics.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'
 import { keepingRefusal } from '../../../replication/controller/deletions/kept-entries.ts'
-import type { KeptStep } from '../../../replication/controller/undelete/kept-steps.ts'
-import type { KeptOutcome } from '../../../replication/controller/undelete/undelete.ts'
+import type { UndeleteStep } from '../../../replication/controller/undelete/kept-steps.ts'
+import type { UndeleteOutcome } from '../../../replication/controller/undelete/undelete.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import type { Catalogs } from '../../../storage/catalog/catalogs.ts'
 import type { BrokerConfig } from '../../config/config.ts'
@@ -20,7 +20,7 @@ import type { Clock, Random } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { Persister } from '../shares/state/persister.ts'
 
-export interface KeptParts {
+export interface UndeleteParts {
   readonly nodeId: BrokerId
   readonly config: BrokerConfig
   readonly clock: Clock
@@ -42,20 +42,20 @@ export interface KeptParts {
 interface Groups {
   /** See `ReplacementFacts`. */
   awaitsMembers(topic: string): boolean
-  readersOfKept(topicId: Uuid): KeptPositions[] | null
+  readersOfSoftDeleted(topicId: Uuid): SoftDeletedPositions[] | null
 }
 
-export type KeptRequest = RequestOf<typeof describeCluster>['keptRequest'][number]
+export type UndeleteRequest = RequestOf<typeof describeCluster>['undeleteRequest'][number]
 
 /** Resolves when this broker's metadata shows the step. Rejects with ERR_REQUEST_FAILED if it is refused. */
-export async function takeStep(o: KeptParts, step: KeptStep): Promise<KeptOutcome['notes']> {
-  const { errorCode, keptOutcome } = await o.channel.alterPartition({
+export async function takeStep(o: UndeleteParts, step: UndeleteStep): Promise<UndeleteOutcome['notes']> {
+  const { errorCode, undeleteOutcome } = await o.channel.alterPartition({
     brokerId: o.nodeId,
     brokerEpoch: o.brokerEpoch(),
     storeChanges: [],
-    keptStep: Buffer.from(JSON.stringify(step))
+    undeleteStep: Buffer.from(JSON.stringify(step))
   })
-  const [outcome] = keptOutcome
+  const [outcome] = undeleteOutcome
   if (errorCode !== ErrorCode.NONE) throw new MoldauError('ERR_REQUEST_FAILED', errorMessage(errorCode))
   if (outcome === undefined)
     throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the active controller does not support soft delete')
@@ -65,6 +65,6 @@ export async function takeStep(o: KeptParts, step: KeptStep): Promise<KeptOutcom
 }
 
 /** Another broker may have answered a deletion or an undelete a moment ago. */
-export async function catchUp(o: KeptParts): Promise<void> {
+export async function catchUp(o: UndeleteParts): Promise<void> {
   if (keepingRefusal(o.metadata.image, []) === null) await takeStep(o, { kind: 'drop', topics: [] })
 }

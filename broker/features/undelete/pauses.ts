@@ -9,7 +9,7 @@ import {
   pausesOf
 } from '../../../replication/metadata/replacements.ts'
 import { isFirstBroker } from '../../controller/first-broker.ts'
-import { type KeptParts, takeStep } from './parts.ts'
+import { takeStep, type UndeleteParts } from './parts.ts'
 import { allFacts, haveMembersRejoined } from './survey.ts'
 import { Upkeep } from './upkeep.ts'
 
@@ -23,12 +23,12 @@ const LIMITS_MS: Readonly<Record<PauseKind, number>> = {
 }
 
 export class Pauses {
-  readonly #o: KeptParts
+  readonly #o: UndeleteParts
   readonly #upkeep: Upkeep
   /** When this broker first saw each pause, by topic id and token. */
   #sinceMs = new Map<string, number>()
 
-  constructor(o: KeptParts) {
+  constructor(o: UndeleteParts) {
     this.#o = o
     this.#upkeep = new Upkeep(o, {
       intervalMs: ROUND_MS,

@@ -1,4 +1,4 @@
-// Answers the requests of a tool that replaces a topic (protocol/cluster/replacement.ts). The caller's rights on both names
+// Answers the requests of a tool that replaces a topic (protocol/cluster/replacement.ts). The caller's permissions on both names
 // have been checked.
 import {
   isStagedName,
@@ -14,13 +14,18 @@ import { topicNameRefusal } from '../../../protocol/topic-names.ts'
 import type { Offset, Uuid } from '../../../protocol/types.ts'
 import type { Keeping } from '../../../replication/controller/deletions/kept-entries.ts'
 import { replacementRefusal } from '../../../replication/controller/undelete/replace.ts'
-import { aclsOfTopic, isKept, joinedPieces, KEPT_PARTITIONS_MAX } from '../../../replication/metadata/kept-topics.ts'
+import {
+  aclsOfTopic,
+  isSoftDeleted,
+  joinedPieces,
+  SOFT_DELETED_PARTITIONS_MAX
+} from '../../../replication/metadata/kept-topics.ts'
 import type { Topic } from '../../../replication/metadata/partition.ts'
 import { PAUSED_READS, PAUSED_WRITES, pausesOf, stagingResource } from '../../../replication/metadata/replacements.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { markFinished } from './group-positions.ts'
 import { newReader, type ReaderCheck, readerText } from './new-readers.ts'
-import { catchUp, type KeptParts, type KeptRequest, takeStep } from './parts.ts'
+import { catchUp, takeStep, type UndeleteParts, type UndeleteRequest } from './parts.ts'
 import { allFacts, haveMembersRejoined } from './survey.ts'
 
 /** Time for the last writes to be committed. A transaction that needs a further partition cannot end during the pause. */
@@ -31,7 +36,11 @@ const PROGRESS_LENGTH_MAX = 2_000_000
 
 type Run = ReplacementDetails & { readonly stagedId: Uuid }
 
-export async function inspect(o: KeptParts, name: string, check: ReaderCheck): Promise<ReplacementAnswers['inspect']> {
+export async function inspect(
+  o: UndeleteParts,
+  name: string,
+  check: ReaderCheck
+): Promise<ReplacementAnswers['inspect']> {
   await catchUp(o)
   const { image } = o.metadata
   const refusal = refusalOf(o, name) ?? (check ? exposureOf(o, name, check.maySeeAcls) : null)
@@ -48,13 +57,13 @@ function identityOf(topic: Topic | undefined): TopicIdentity | null {
   return topic ? { topicId: topic.topicId, partitionCount: topic.partitions.length } : null
 }
 
-function refusalOf({ metadata: { image }, config }: KeptParts, name: string): string | null {
+function refusalOf({ metadata: { image }, config }: UndeleteParts, name: string): string | null {
   if (name === config.get('moldau.schema.registry.topic')) return 'two histories of schemas cannot be joined'
   if (image.topicsByName.has(name) && !config.get('delete.topic.enable')) return 'delete.topic.enable is false'
   return replacementRefusal(image, name, []) ?? topicNameRefusal(stagedName(name))
 }
 
-function exposureOf({ metadata: { image }, config }: KeptParts, name: string, maySeeAcls: boolean): string | null {
+function exposureOf({ metadata: { image }, config }: UndeleteParts, name: string, maySeeAcls: boolean): string | null {
   const guarded = (each: string) => ({ name: each, acls: aclsOfTopic(image, each) })
   const allowsIfNoAcl = config.get('allow.everyone.if.no.acl.found')
   const reader = newReader(guarded(name), guarded(stagedName(name)), config.get('super.users'), allowsIfNoAcl)
@@ -62,13 +71,13 @@ function exposureOf({ metadata: { image }, config }: KeptParts, name: string, ma
   return `the ACLs of the temporary name ${stagedName(name)} admit readers who cannot read ${name} (${readerText(reader, maySeeAcls)}); restrict them, for example with an ACL that denies Read on the temporary name`
 }
 
-export async function saveProgress(o: KeptParts, kind: 'claim' | 'save', request: KeptRequest): Promise<null> {
+export async function saveProgress(o: UndeleteParts, kind: 'claim' | 'save', request: UndeleteRequest): Promise<null> {
   const { stagedId, runId, progress = '' } = await runOf(o, request)
   await takeStep(o, { kind, stagedId, runId, progress })
   return null
 }
 
-export async function pauseWrites(o: KeptParts, request: KeptRequest): Promise<ReplacementAnswers['pause']> {
+export async function pauseWrites(o: UndeleteParts, request: UndeleteRequest): Promise<ReplacementAnswers['pause']> {
   const { stagedId, runId, presentId = null } = await runOf(o, request)
   if (presentId === null) return []
   const token = o.random.uuid()
@@ -85,12 +94,15 @@ export async function pauseWrites(o: KeptParts, request: KeptRequest): Promise<R
 
 /** The tool's pause may have expired. So the ends are compared in a new pause, which the controller requires to last. */
 export async function replace(
-  o: KeptParts,
-  request: KeptRequest,
+  o: UndeleteParts,
+  request: UndeleteRequest,
   keeping: Keeping | null
 ): Promise<ReplacementAnswers['replace']> {
   const { stagedId, runId, presentId = null, ends } = await runOf(o, request)
-  const answer = (obstacle: string | null) => ({ obstacle, isPresentKept: isKept(o.metadata.image, presentId ?? '') })
+  const answer = (obstacle: string | null) => ({
+    obstacle,
+    isPresentKept: isSoftDeleted(o.metadata.image, presentId ?? '')
+  })
   // A client repeats a request whose answer was lost.
   if (o.metadata.image.topicsById.get(stagedId)?.name === request.name) return answer(null)
   const token = o.random.uuid()
@@ -112,7 +124,7 @@ export async function replace(
   return answer(null)
 }
 
-export async function holdReads(o: KeptParts, request: KeptRequest): Promise<ReplacementAnswers['hold']> {
+export async function holdReads(o: UndeleteParts, request: UndeleteRequest): Promise<ReplacementAnswers['hold']> {
   const { stagedId, ranges = [] } = await runOf(o, request)
   const { image } = o.metadata
   const isRead = image.topicsById.get(stagedId)?.name === request.name && !pausesOf(image, PAUSED_READS).has(stagedId)
@@ -120,8 +132,8 @@ export async function holdReads(o: KeptParts, request: KeptRequest): Promise<Rep
 }
 
 export async function finishJobs(
-  o: KeptParts,
-  request: KeptRequest,
+  o: UndeleteParts,
+  request: UndeleteRequest,
   mayRead: (group: string) => boolean
 ): Promise<null> {
   const { stagedId, groupId = '', ranges = [] } = await runOf(o, request)
@@ -133,7 +145,7 @@ export async function finishJobs(
 }
 
 /** Null unless every partition has one. During an election, two brokers may report the same partition. */
-function stableEnds({ metadata }: KeptParts, topicId: Uuid, facts: readonly ReplacementFacts[]): Offset[] | null {
+function stableEnds({ metadata }: UndeleteParts, topicId: Uuid, facts: readonly ReplacementFacts[]): Offset[] | null {
   const ends = metadata.image.topicsById.get(topicId)?.partitions.map(() => -1)
   if (ends === undefined) return null
   for (const [partition, end] of facts.flatMap(each => each.stableEnds))
@@ -141,8 +153,8 @@ function stableEnds({ metadata }: KeptParts, topicId: Uuid, facts: readonly Repl
   return ends.includes(-1) ? null : ends
 }
 
-/** The rights were checked for the name, so the id must belong to it. */
-async function runOf(o: KeptParts, { name, topicId, details }: KeptRequest): Promise<Run> {
+/** The permissions were checked for the name, so the id must belong to it. */
+async function runOf(o: UndeleteParts, { name, topicId, details }: UndeleteRequest): Promise<Run> {
   const run = parseDetails(details)
   if (!o.metadata.image.topicsById.has(topicId ?? '')) await catchUp(o)
   const staged = o.metadata.image.topicsById.get(topicId ?? '')
@@ -163,7 +175,7 @@ function parseDetails(json: Buffer): ReplacementDetails {
   }
   const { runId, progress = '', groupId = '', ranges = [] } = details
   const isProgress = typeof progress === 'string' && progress.length <= PROGRESS_LENGTH_MAX && !/[^ -~]/.test(progress)
-  const areRanges = Array.isArray(ranges) && ranges.length <= KEPT_PARTITIONS_MAX && ranges.every(isRange)
+  const areRanges = Array.isArray(ranges) && ranges.length <= SOFT_DELETED_PARTITIONS_MAX && ranges.every(isRange)
   if (typeof runId === 'string' && RUN_ID.test(runId) && isProgress && typeof groupId === 'string' && areRanges)
     return details
   throw new MoldauError('ERR_MALFORMED', 'the details of the request are invalid')

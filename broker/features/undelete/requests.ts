@@ -1,7 +1,7 @@
-// Lists, undeletes and purges kept topics. The caller's rights on the names have been checked.
+// Lists, undeletes and purges soft-deleted topics. The caller's permissions on the names have been checked.
 
 import { CLUSTER_NAME } from '../../../protocol/acls.ts'
-import { type KeptAnswers, lastOfNameNote } from '../../../protocol/cluster/kept-topics.ts'
+import { lastOfNameNote, type UndeleteAnswers } from '../../../protocol/cluster/kept-topics.ts'
 import { finalName, isStagedName } from '../../../protocol/cluster/replacement.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { keepingRefusal } from '../../../replication/controller/deletions/kept-entries.ts'
@@ -9,26 +9,26 @@ import { purgeableIds } from '../../../replication/controller/undelete/kept-step
 import { decideUndelete } from '../../../replication/controller/undelete/undelete.ts'
 import {
   aclsOfTopic,
-  isKept,
-  type KeptTopic,
-  keptDetailsOf,
-  keptTopics
+  isSoftDeleted,
+  type SoftDeletedTopic,
+  softDeletedDetailsOf,
+  softDeletedTopics
 } from '../../../replication/metadata/kept-topics.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import type { Authorizer } from '../../security/acls/authorizer.ts'
 import { ownPositions } from './group-positions.ts'
-import type { KeptTopics } from './kept-topics.ts'
+import type { SoftDeletedTopics } from './kept-topics.ts'
 import { newReader, type ReaderCheck, readerText } from './new-readers.ts'
-import { catchUp, type KeptParts, type KeptRequest, takeStep } from './parts.ts'
+import { catchUp, takeStep, type UndeleteParts, type UndeleteRequest } from './parts.ts'
 import { finishJobs, holdReads, inspect, pauseWrites, replace, saveProgress } from './replacement.ts'
 import { allCopies, allPositions, allSizes, areOfAllBrokers, ownCopies, ownFacts, ownSizes } from './survey.ts'
 
 export function carryOut(
-  topics: KeptTopics,
-  request: KeptRequest,
+  topics: SoftDeletedTopics,
+  request: UndeleteRequest,
   context: RequestContext,
   authorizer: Authorizer
-): Promise<KeptAnswers[keyof KeptAnswers]> {
+): Promise<UndeleteAnswers[keyof UndeleteAnswers]> {
   const o = topics.parts
   const maySeeAcls = authorizer.wouldAllow(context, 'DESCRIBE', 'CLUSTER', CLUSTER_NAME)
   const check = authorizer.isEnabled && !request.allowsNewReaders ? { maySeeAcls } : null
@@ -67,8 +67,8 @@ export function carryOut(
   }
 }
 
-async function list(o: KeptParts, isVisible: (name: string) => boolean): Promise<KeptAnswers['list']> {
-  const visible = keptTopics(o.metadata.image).filter(each => isVisible(each.name))
+async function list(o: UndeleteParts, isVisible: (name: string) => boolean): Promise<UndeleteAnswers['list']> {
+  const visible = softDeletedTopics(o.metadata.image).filter(each => isVisible(each.name))
   const sizes = visible.length === 0 ? [] : await allSizes(o)
   return visible.reverse().map(({ name, topicId, partitionCount, deletedMs, deletedBy, isReplaced }) => ({
     name,
@@ -82,14 +82,18 @@ async function list(o: KeptParts, isVisible: (name: string) => boolean): Promise
   }))
 }
 
-async function undelete(o: KeptParts, request: KeptRequest, check: ReaderCheck): Promise<KeptAnswers['undelete']> {
+async function undelete(
+  o: UndeleteParts,
+  request: UndeleteRequest,
+  check: ReaderCheck
+): Promise<UndeleteAnswers['undelete']> {
   await catchUp(o)
   const name = request.newName ?? request.name
   // A client repeats a request whose answer was lost.
   if (o.metadata.image.topicsByName.get(name)?.topicId === request.topicId)
     return { name, topicId: request.topicId, notes: [] }
-  const { kept, notes } = chosenTopic(o, request, check)
-  const { topicId, leaderEpoch } = kept
+  const { softDeleted, notes } = chosenTopic(o, request, check)
+  const { topicId, leaderEpoch } = softDeleted
   const { acceptsLoss } = request
   const reports = await allCopies(o, topicId, acceptsLoss)
   const ofPartitions = await takeStep(o, { kind: 'undelete', topicId, leaderEpoch, name, acceptsLoss, reports })
@@ -98,25 +102,25 @@ async function undelete(o: KeptParts, request: KeptRequest, check: ReaderCheck):
 }
 
 async function preview(
-  o: KeptParts,
-  request: KeptRequest,
+  o: UndeleteParts,
+  request: UndeleteRequest,
   check: ReaderCheck,
   isVisible: (group: string) => boolean
-): Promise<KeptAnswers['preview']> {
+): Promise<UndeleteAnswers['preview']> {
   await catchUp(o)
-  const { kept, notes } = chosenTopic(o, request, check)
-  const { topicId } = kept
+  const { softDeleted, notes } = chosenTopic(o, request, check)
+  const { topicId } = softDeleted
   const [reports, positions] = await Promise.all([allCopies(o, topicId, false), allPositions(o, topicId)])
   const { image } = o.metadata
-  const step = { ...kept, name: request.newName ?? request.name, acceptsLoss: request.acceptsLoss, reports }
+  const step = { ...softDeleted, name: request.newName ?? request.name, acceptsLoss: request.acceptsLoss, reports }
   const { response } = decideUndelete(image, step, { voters: [] })
-  if (response.refusal !== null || !isKept(image, topicId))
+  if (response.refusal !== null || !isSoftDeleted(image, topicId))
     throw new MoldauError('ERR_REQUEST_FAILED', response.refusal ?? 'it has just been undeleted')
   if (!areOfAllBrokers(o, positions)) notes.push('a broker has not reported its groups, so they are not considered')
-  const ends = new Array<number>(kept.partitionCount).fill(0)
+  const ends = new Array<number>(softDeleted.partitionCount).fill(0)
   for (const { partition, endOffset } of reports.flatMap(each => each.copies))
     ends[partition] = Math.max(ends[partition] ?? 0, endOffset)
-  const own = Object.fromEntries(keptDetailsOf(image, topicId).settings)
+  const own = Object.fromEntries(softDeletedDetailsOf(image, topicId).settings)
   return {
     ends,
     settings: { 'cleanup.policy': own['cleanup.policy'] ?? o.config.textOf('log.cleanup.policy') ?? '' },
@@ -125,26 +129,30 @@ async function preview(
   }
 }
 
-function chosenTopic(o: KeptParts, request: KeptRequest, check: ReaderCheck): { kept: KeptTopic; notes: string[] } {
+function chosenTopic(
+  o: UndeleteParts,
+  request: UndeleteRequest,
+  check: ReaderCheck
+): { softDeleted: SoftDeletedTopic; notes: string[] } {
   const name = request.newName ?? request.name
-  const named = keptTopics(o.metadata.image).filter(each => each.name === request.name)
-  const kept = named.findLast(each => request.topicId === null || each.topicId === request.topicId)
-  if (kept === undefined) {
+  const named = softDeletedTopics(o.metadata.image).filter(each => each.name === request.name)
+  const softDeleted = named.findLast(each => request.topicId === null || each.topicId === request.topicId)
+  if (softDeleted === undefined) {
     const advice = keepingRefusal(o.metadata.image, []) ?? "see 'moldau topic list --deleted'"
     throw new MoldauError('ERR_UNKNOWN_NAME', `there is no such soft-deleted topic; ${advice}`)
   }
-  if (check) checkReaders(o, kept, name, check.maySeeAcls)
-  if (check && isStagedName(name)) checkReaders(o, kept, finalName(name), check.maySeeAcls)
-  return { kept, notes: request.topicId === null && named.length > 1 ? [lastOfNameNote(named.length)] : [] }
+  if (check) checkReaders(o, softDeleted, name, check.maySeeAcls)
+  if (check && isStagedName(name)) checkReaders(o, softDeleted, finalName(name), check.maySeeAcls)
+  return { softDeleted, notes: request.topicId === null && named.length > 1 ? [lastOfNameNote(named.length)] : [] }
 }
 
 function checkReaders(
-  { metadata: { image }, config }: KeptParts,
-  kept: KeptTopic,
+  { metadata: { image }, config }: UndeleteParts,
+  softDeleted: SoftDeletedTopic,
   name: string,
   maySeeAcls: boolean
 ): void {
-  const before = { name: kept.name, acls: keptDetailsOf(image, kept.topicId).acls }
+  const before = { name: softDeleted.name, acls: softDeletedDetailsOf(image, softDeleted.topicId).acls }
   const after = { name, acls: aclsOfTopic(image, name) }
   const reader = newReader(before, after, config.get('super.users'), config.get('allow.everyone.if.no.acl.found'))
   if (reader === null) return
@@ -154,11 +162,11 @@ function checkReaders(
   )
 }
 
-async function purge(o: KeptParts, { name, topicId }: KeptRequest): Promise<KeptAnswers['purge']> {
+async function purge(o: UndeleteParts, { name, topicId }: UndeleteRequest): Promise<UndeleteAnswers['purge']> {
   await catchUp(o)
   const topicIds = purgeableIds(o.metadata.image, name).filter(each => topicId === null || each === topicId)
   if (topicIds.length === 0) return { count: 0 }
   await takeStep(o, { kind: 'purge', name, topicIds })
-  await o.partitions.keptLogsClosed()
+  await o.partitions.softDeletedLogsClosed()
   return { count: topicIds.length }
 }

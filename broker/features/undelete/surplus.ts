@@ -1,20 +1,24 @@
-// Decides which kept topics have to go. The first deletion always goes first.
+// Decides which soft-deleted topics have to go. The first deletion always goes first.
 
 import type { TimestampMs } from '../../../protocol/types.ts'
-import { KEPT_PARTITIONS_MAX, type KeptTopic } from '../../../replication/metadata/kept-topics.ts'
+import { SOFT_DELETED_PARTITIONS_MAX, type SoftDeletedTopic } from '../../../replication/metadata/kept-topics.ts'
 import { marginOf } from '../../../storage/files/disk-space.ts'
 import type { DiskUsage } from '../../../storage/files/files.ts'
 
-export function expired(kept: readonly KeptTopic[], nowMs: TimestampMs, retentionMs: number): KeptTopic[] {
-  return kept.filter(each => each.isTimeAgreed && nowMs - each.deletedMs >= retentionMs)
+export function expired(
+  softDeleted: readonly SoftDeletedTopic[],
+  nowMs: TimestampMs,
+  retentionMs: number
+): SoftDeletedTopic[] {
+  return softDeleted.filter(each => each.isTimeAgreed && nowMs - each.deletedMs >= retentionMs)
 }
 
-export function tooMany(kept: readonly KeptTopic[], topicsMax: number): KeptTopic[] {
-  let partitions = kept.reduce((sum, each) => sum + each.partitionCount, 0)
+export function tooMany(softDeleted: readonly SoftDeletedTopic[], topicsMax: number): SoftDeletedTopic[] {
+  let partitions = softDeleted.reduce((sum, each) => sum + each.partitionCount, 0)
   let count = 0
-  while (kept.length - count > topicsMax || partitions > KEPT_PARTITIONS_MAX)
-    partitions -= kept[count++]!.partitionCount
-  return kept.slice(0, count)
+  while (softDeleted.length - count > topicsMax || partitions > SOFT_DELETED_PARTITIONS_MAX)
+    partitions -= softDeleted[count++]!.partitionCount
+  return softDeleted.slice(0, count)
 }
 
 /** How much is to be freed. A disk that is low in spite of free bytes has reached a quota, or has no inodes. */

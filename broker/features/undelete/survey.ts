@@ -1,77 +1,77 @@
-// Asks the running brokers what they have of kept topics and know of paused ones, and gives this broker's answers.
+// Asks the running brokers what they have of soft-deleted topics and know of paused ones, and gives this broker's answers.
 
-import type { CopiesReport, KeptAnswers, KeptCopy } from '../../../protocol/cluster/kept-topics.ts'
+import type { CopiesReport, SoftDeletedCopy, UndeleteAnswers } from '../../../protocol/cluster/kept-topics.ts'
 import type { PartitionRange } from '../../../protocol/cluster/replacement.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { BrokerId, Offset, Uuid } from '../../../protocol/types.ts'
 import { isActive } from '../../../replication/controller/decision.ts'
-import { isKept } from '../../../replication/metadata/kept-topics.ts'
+import { isSoftDeleted } from '../../../replication/metadata/kept-topics.ts'
 import { PAUSED_WRITES, pausesOf } from '../../../replication/metadata/replacements.ts'
 import type { Catalog } from '../../../storage/catalog/catalog.ts'
 import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import { linkTo } from '../../controller/links.ts'
 import { whenShown } from '../../controller/shown.ts'
 import { ownPositions } from './group-positions.ts'
-import type { KeptParts } from './parts.ts'
+import type { UndeleteParts } from './parts.ts'
 
 const READ_AT_ONCE = 16
 const TIMEOUTS_MS = { sizes: 2000, copies: 10_000, positions: 10_000, facts: 1000 }
 
-export async function ownSizes({ catalog, partitions }: KeptParts): Promise<KeptAnswers['sizes']> {
-  await partitions.keptLogsClosed()
+export async function ownSizes({ catalog, partitions }: UndeleteParts): Promise<UndeleteAnswers['sizes']> {
+  await partitions.softDeletedLogsClosed()
   const sizes: Record<Uuid, number> = {}
   for (const { parts } of catalog.online) {
-    for (const topicId of parts.kept.topicIds)
-      sizes[topicId] = (sizes[topicId] ?? 0) + (await parts.kept.bytesOf(topicId))
+    for (const topicId of parts.softDeleted.topicIds)
+      sizes[topicId] = (sizes[topicId] ?? 0) + (await parts.softDeleted.bytesOf(topicId))
   }
   return sizes
 }
 
 /** Answers only when this broker has applied the deletion, which is below `metadataEnd`. Its logs cannot change then. */
 export async function ownCopies(
-  o: KeptParts,
+  o: UndeleteParts,
   topicId: Uuid,
   metadataEnd: Offset,
   acceptsLoss: boolean
 ): Promise<CopiesReport> {
   const brokerEpoch = o.brokerEpoch()
   await whenShown(o, metadataEnd)
-  await o.partitions.keptLogsClosed()
-  const copies: KeptCopy[] = []
+  await o.partitions.softDeletedLogsClosed()
+  const copies: SoftDeletedCopy[] = []
   const damaged: number[] = []
   for (const member of o.catalog.online) {
     const { parts, directoryId } = member
-    if (parts.kept.withoutRoom.has(topicId))
+    if (parts.softDeleted.withoutRoom.has(topicId))
       throw new MoldauError('ERR_NO_SPACE', 'the disk had no free space to keep it')
-    await severalAtOnce(READ_AT_ONCE, parts.kept.partitionsOf(topicId), async partition => {
-      const facts = await parts.kept.factsOf(topicId, partition)
+    await severalAtOnce(READ_AT_ONCE, parts.softDeleted.partitionsOf(topicId), async partition => {
+      const facts = await parts.softDeleted.factsOf(topicId, partition)
       if (facts === null) {
         damaged.push(partition)
         // A leader would refuse these files, and the partition would stay offline.
-        if (acceptsLoss && isKept(o.metadata.image, topicId)) await setAside(member, topicId, partition)
+        if (acceptsLoss && isSoftDeleted(o.metadata.image, topicId)) await quarantine(member, topicId, partition)
         return
       }
       const { lastEpoch, endOffset, transactions } = facts
       copies.push({ partition, directoryId, lastEpoch, endOffset, transactions })
     })
   }
-  if (!isKept(o.metadata.image, topicId)) throw new MoldauError('ERR_UNKNOWN_NAME', 'it is no longer retained')
+  if (!isSoftDeleted(o.metadata.image, topicId)) throw new MoldauError('ERR_UNKNOWN_NAME', 'it is no longer retained')
   return { brokerId: o.nodeId, brokerEpoch, copies, damaged }
 }
 
-async function setAside(member: Catalog, topicId: Uuid, partition: number): Promise<void> {
-  const renamed = await member.parts.kept.setAside(topicId, partition, place => member.pathFor(place, 'stray'))
-  if (renamed !== null) member.parts.reports.setAside(renamed)
+async function quarantine(member: Catalog, topicId: Uuid, partition: number): Promise<void> {
+  const renamed = await member.parts.softDeleted.quarantine(topicId, partition, place => member.pathFor(place, 'stray'))
+  if (renamed !== null) member.parts.reports.quarantine(renamed)
 }
 
 /** Answers only when this broker has applied the pause, which is below `metadataEnd`. `holds` is empty, or JSON. */
 export async function ownFacts(
-  o: KeptParts,
+  o: UndeleteParts,
   topicId: Uuid,
   metadataEnd: Offset,
   holds: Buffer
-): Promise<KeptAnswers['facts']> {
+): Promise<UndeleteAnswers['facts']> {
   if (holds.length > 0) o.partitions.readHolds.set(topicId, JSON.parse(holds.toString()))
   await whenShown(o, metadataEnd)
   const topic = o.metadata.image.topicsById.get(topicId)
@@ -89,32 +89,32 @@ export async function ownFacts(
 }
 
 export function allFacts(
-  o: KeptParts,
+  o: UndeleteParts,
   topicId: Uuid,
   holds?: readonly PartitionRange[]
-): Promise<KeptAnswers['facts'][]> {
+): Promise<UndeleteAnswers['facts'][]> {
   const metadataEnd = o.metadata.endOffset
   const details = Buffer.from(holds ? JSON.stringify(holds) : '')
   return askAll(o, { action: 'facts', topicId, metadataEnd, details }, () => ownFacts(o, topicId, metadataEnd, details))
 }
 
-export function haveMembersRejoined(o: KeptParts, facts: readonly KeptAnswers['facts'][]): boolean {
+export function haveMembersRejoined(o: UndeleteParts, facts: readonly UndeleteAnswers['facts'][]): boolean {
   return areOfAllBrokers(o, facts) && !facts.some(each => each.awaitsMembers)
 }
 
-export function areOfAllBrokers({ metadata }: KeptParts, answers: readonly unknown[]): boolean {
+export function areOfAllBrokers({ metadata }: UndeleteParts, answers: readonly unknown[]): boolean {
   return answers.length === [...metadata.image.brokers.values()].filter(isActive).length
 }
 
-export function allPositions(o: KeptParts, topicId: Uuid): Promise<KeptAnswers['positions'][]> {
+export function allPositions(o: UndeleteParts, topicId: Uuid): Promise<UndeleteAnswers['positions'][]> {
   return askAll(o, { action: 'positions', topicId }, () => ownPositions(o, topicId))
 }
 
-export function allSizes(o: KeptParts): Promise<KeptAnswers['sizes'][]> {
+export function allSizes(o: UndeleteParts): Promise<UndeleteAnswers['sizes'][]> {
   return askAll(o, { action: 'sizes' }, () => ownSizes(o))
 }
 
-export function allCopies(o: KeptParts, topicId: Uuid, acceptsLoss: boolean): Promise<CopiesReport[]> {
+export function allCopies(o: UndeleteParts, topicId: Uuid, acceptsLoss: boolean): Promise<CopiesReport[]> {
   const metadataEnd = o.metadata.endOffset
   return askAll(o, { action: 'copies', topicId, metadataEnd, acceptsLoss }, () =>
     ownCopies(o, topicId, metadataEnd, acceptsLoss)
@@ -130,7 +130,7 @@ interface Question {
 }
 
 /** Leaves out the brokers that do not answer. */
-async function askAll<T>(o: KeptParts, question: Question, own: () => Promise<T>): Promise<T[]> {
+async function askAll<T>(o: UndeleteParts, question: Question, own: () => Promise<T>): Promise<T[]> {
   const asked = [...o.metadata.image.brokers.values()].filter(isActive).map(async ({ brokerId }): Promise<T[]> => {
     try {
       return brokerId === o.nodeId ? [await own()] : await ask(o, brokerId, question)
@@ -142,11 +142,11 @@ async function askAll<T>(o: KeptParts, question: Question, own: () => Promise<T>
   return (await Promise.all(asked)).flat()
 }
 
-async function ask<T>(o: KeptParts, brokerId: BrokerId, question: Question): Promise<T[]> {
+async function ask<T>(o: UndeleteParts, brokerId: BrokerId, question: Question): Promise<T[]> {
   const link = linkTo(brokerId, o, 'undelete', () => TIMEOUTS_MS[question.action])
   try {
-    const { keptResponse } = await link.send(describeCluster, 2, { keptRequest: [question] })
-    return keptResponse.filter(each => each.failure === null).map(each => JSON.parse(each.report.toString()))
+    const { undeleteResponse } = await link.send(describeCluster, 2, { undeleteRequest: [question] })
+    return undeleteResponse.filter(each => each.failure === null).map(each => JSON.parse(each.report.toString()))
   } finally {
     link.close()
   }

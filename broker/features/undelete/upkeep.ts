@@ -1,6 +1,6 @@
-// Repeats background work on kept or paused topics while the broker runs and there are such topics.
+// Repeats background work on soft-deleted or paused topics while the broker runs and there are such topics.
 import { Rounds } from '../../runtime/rounds.ts'
-import type { KeptParts } from './parts.ts'
+import type { UndeleteParts } from './parts.ts'
 
 interface Task {
   readonly intervalMs: number
@@ -13,7 +13,7 @@ export class Upkeep {
   readonly #rounds: Rounds
   #isStarted = false
 
-  constructor({ clock, logger }: KeptParts, task: Task) {
+  constructor({ clock, logger }: UndeleteParts, task: Task) {
     this.#task = task
     this.#rounds = new Rounds({
       clock,

@@ -19,7 +19,7 @@ export interface Topics {
   readonly byName: ReadonlyMap<string, Topic>
   readonly byId: ReadonlyMap<Uuid, Topic>
   /** Whether the topic is deleted, and can still be undeleted. */
-  isKept(topicId: Uuid): boolean
+  isSoftDeleted(topicId: Uuid): boolean
   /** Whether the topic was undeleted or restored under a name that another topic may have had. */
   hasTakenOverName(topicId: Uuid): boolean
   /** Changes whenever a topic or the number of its partitions may have changed. */

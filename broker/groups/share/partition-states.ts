@@ -67,7 +67,9 @@ function isRecreated(group: ShareGroupState, { name, topicId }: Topic, topics: C
   if (topics.hasTakenOverName(topicId)) return false
   // The list has the name that a topic had at its initialization.
   const names = [name, stagedName(name)]
-  return group.lists.initializedTopics.some(each => names.includes(each.topicName) && topics.isKept(each.topicId))
+  return group.lists.initializedTopics.some(
+    each => names.includes(each.topicName) && topics.isSoftDeleted(each.topicId)
+  )
 }
 
 /**

@@ -3,7 +3,7 @@ import type { Context } from '../assigned/context.ts'
 import type { Member, StreamsGroup } from './group.ts'
 import { type InternalTopic, namesText, type Status, StatusCode } from './topology.ts'
 
-/** Creates topics with the rights of the heartbeat's sender. Resolves with the reason of a failure, or with null. */
+/** Creates topics with the permissions of the heartbeat's sender. Resolves with the reason of a failure, or with null. */
 export type TopicCreator = (topics: readonly InternalTopic[]) => Promise<string | null>
 
 const CREATING = 'creating topics'

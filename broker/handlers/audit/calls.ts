@@ -23,7 +23,7 @@ type ReadCall = (request: Request, response: Part, services: Services) => Attemp
 const OF_CALL: Readonly<Record<CallField, ReadCall | null>> = {
   storeRequest: ofStore,
   mirrorRequest: ofMirror,
-  keptRequest: ofKeptTopic,
+  undeleteRequest: ofSoftDeletedTopic,
   rebuildRequest: ofRebuild,
   quarantineRequest: ofQuarantine,
   retryRequest: ofRetry,
@@ -114,9 +114,9 @@ function fieldsIn(json = ''): Record<string, unknown> {
   }
 }
 
-function ofKeptTopic({ keptRequest: [asked] }: Request, response: Part): Attempt | null {
+function ofSoftDeletedTopic({ undeleteRequest: [asked] }: Request, response: Part): Attempt | null {
   if (asked === undefined || !['undelete', 'purge', 'replace'].includes(asked.action)) return null
-  const result = response.keptResponse?.[0]
+  const result = response.undeleteResponse?.[0]
   const errorCode = codeOfCall(response, result, failure => REFUSALS.includes(failure))
   if (errorCode === null) return null
   const { topicId = asked.topicId, count, notes, obstacle } = fieldsIn(result?.report?.toString())

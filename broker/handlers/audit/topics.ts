@@ -15,7 +15,7 @@ import { byPartition, codeOf, finderOf, ofPartitions, rule } from './rule.ts'
 const UNCLEAN_ELECTION = 1
 
 const ofTopic = (action: string, name: string, details: object) => ({ resource: 'topic', name, action, details })
-/** In a request, -1 asks for the default. A response has -1 if its version or the caller's rights hide the number. */
+/** In a request, -1 asks for the default. A response has -1 if its version or the caller's permissions hide the number. */
 const firstKnown = (...counts: (number | undefined)[]) => counts.find(each => each !== undefined && each > 0)
 
 const forCreateTopics = rule(createTopics, ({ topics }) => response => {

@@ -1,6 +1,6 @@
 // Helpers for guards, which authorize requests. A guard runs in place of a handler: it refuses what the caller may not
-// do, and passes the allowed parts of the request to the handler. A guard refers to rights only by key. The keys are
-// those of `rights` in the definition of the API, so that field alone defines which rights are needed.
+// do, and passes the allowed parts of the request to the handler. A guard refers to permissions only by key. The keys are
+// those of `permissions` in the definition of the API, so that field alone defines which permissions are needed.
 import { CLUSTER_NAME, type Operation, type ResourceKind } from '../../../protocol/acls.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Api, RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
@@ -11,22 +11,22 @@ import type { RequestContext } from '../../net/request-context.ts'
 import type { Answer, Refuse } from './answer.ts'
 import type { Services } from './services.ts'
 
-export interface Right {
+export interface Permission {
   readonly operation: Operation
   readonly kind: ResourceKind
-  /** For the documentation: when the right is needed, or what it is needed for. Empty if it is always needed. */
+  /** For the documentation: when the permission is needed, or what it is needed for. Empty if it is always needed. */
   readonly note: string
 }
 
-export function on(kind: ResourceKind, operation: Operation, note = ''): Right {
+export function on(kind: ResourceKind, operation: Operation, note = ''): Permission {
   return { kind, operation, note }
 }
 
 /** The part of a handler that a check uses. */
 export interface Guarded<A extends Api, Key extends string> {
   readonly api: A
-  /** The rights that the API needs (KafkaApis.scala, ControllerApis.scala). Empty if it needs none. */
-  readonly rights: Readonly<Record<Key, Right>>
+  /** The permissions that the API needs (KafkaApis.scala, ControllerApis.scala). Empty if it needs none. */
+  readonly permissions: Readonly<Record<Key, Permission>>
   /**
    * Creates the response to a refused request. Null if the API's response has a top-level error code and needs nothing
    * else.
@@ -53,33 +53,33 @@ export class Check<A extends Api, Key extends string> {
   readonly context: RequestContext
   readonly services: Services
   readonly #handler: Guarded<A, Key>
-  readonly #rights: Readonly<Record<Key, Right>>
+  readonly #permissions: Readonly<Record<Key, Permission>>
 
   constructor(handler: Guarded<A, Key>, context: RequestContext, services: Services) {
     this.context = context
     this.services = services
     this.#handler = handler
-    this.#rights = handler.rights
+    this.#permissions = handler.permissions
   }
 
   /**
-   * Whether the caller has a right. A denial is not logged, so use this to filter lists, or if another right can
-   * substitute for this right.
+   * Whether the caller has a permission. A denial is not logged, so use this to filter lists, or if another right can
+   * substitute for this permission.
    */
   has(key: Key, name = CLUSTER_NAME): boolean {
-    const { operation, kind } = this.#rights[key]
+    const { operation, kind } = this.#permissions[key]
     return this.services.authorizer.wouldAllow(this.context, operation, kind, name)
   }
 
-  /** Whether the caller has a right on at least one resource of the right's resource type. */
+  /** Whether the caller has a permission on at least one resource of the right's resource type. */
   hasOnSome(key: Key): boolean {
-    const { operation, kind } = this.#rights[key]
+    const { operation, kind } = this.#permissions[key]
     return this.services.authorizer.allowsSome(this.context, operation, kind)
   }
 
-  /** Returns the error code for a missing right, or NONE (0). A denial is logged and counted. */
+  /** Returns the error code for a missing permission, or NONE (0). A denial is logged and counted. */
   refusal(key: Key, name = CLUSTER_NAME): number {
-    const { operation, kind } = this.#rights[key]
+    const { operation, kind } = this.#permissions[key]
     const isAllowed = this.services.authorizer.allows(this.context, operation, kind, name, this.#handler.api.name)
     return isAllowed ? ErrorCode.NONE : ERROR_OF[kind]
   }
@@ -119,7 +119,7 @@ export class Check<A extends Api, Key extends string> {
   }
 
   /**
-   * Allows or refuses the whole request, based on one right. `respond` builds the refusal. `respond` is needed only if an
+   * Allows or refuses the whole request, based on one permission. `respond` builds the refusal. `respond` is needed only if an
    * error code alone is not a complete response and the handler has no `refuse`.
    */
   passOrRefuse(request: RequestOf<A>, key: Key, name: string, respond?: Refuse<A>): Answer<A> {
@@ -175,7 +175,7 @@ export function partitionErrors(
   return partitions.map(each => ({ partitionIndex: typeof each === 'number' ? each : each.partitionIndex, errorCode }))
 }
 
-/** The guard of an API that needs one right on the cluster. */
+/** The guard of an API that needs one permission on the cluster. */
 export function guardCluster<A extends Api>(request: RequestOf<A>, check: Check<A, 'cluster'>): Answer<A> {
   return check.passOrRefuse(request, 'cluster', CLUSTER_NAME)
 }

@@ -1,4 +1,4 @@
-// Defines what a handler is: an API, the rights that it needs, and a function that takes a request and returns a
+// Defines what a handler is: an API, the permissions that it needs, and a function that takes a request and returns a
 // response or a promise of one. Handlers never use sockets or buffers. Requests of one connection begin in the order of
 // their arrival, and their responses are sent in the same order (net/connection.ts).
 import type { Api, RequestOf } from '../../../protocol/schema.ts'
@@ -30,16 +30,25 @@ const SLOW_ELEMENTS_MAX = 40_000
 /** The fields of a handler that have defaults. */
 type Optional = 'isBulky' | 'isOfBroker' | 'forwards' | 'isCheckedFirst' | 'refuse' | 'elementsMax'
 
-type Definition<A extends Api, Key extends string> = Pick<Handler<A, Key>, 'api' | 'rights'> &
+type Definition<A extends Api, Key extends string> = Pick<Handler<A, Key>, 'api' | 'permissions'> &
   NoInfer<Pick<Handler<A, Key>, 'guard' | 'handle'> & Partial<Pick<Handler<A, Key>, Optional>>>
 
 const NO = (): boolean => false
 
-/** Defines an API. The keys of `rights` are the only ones that `guard` can ask for. */
+/** Defines an API. The keys of `permissions` are the only ones that `guard` can ask for. */
 export function handler<A extends Api, Key extends string>(definition: Definition<A, Key>): Handler<A, Key> {
-  const { api, rights, guard, handle, isBulky = false, isOfBroker = NO, forwards = 'no', refuse = null } = definition
+  const {
+    api,
+    permissions,
+    guard,
+    handle,
+    isBulky = false,
+    isOfBroker = NO,
+    forwards = 'no',
+    refuse = null
+  } = definition
   const { elementsMax = SLOW_ELEMENTS_MAX, isCheckedFirst = NO } = definition
-  return { api, rights, guard, handle, isBulky, isOfBroker, forwards, isCheckedFirst, refuse, elementsMax }
+  return { api, permissions, guard, handle, isBulky, isOfBroker, forwards, isCheckedFirst, refuse, elementsMax }
 }
 
 /** Puts the guard in front of `handle`. Without an authorizer, `handle` is called directly. */

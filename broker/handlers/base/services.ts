@@ -16,7 +16,7 @@ import type { RegistryThread } from '../../features/schemas/registry-thread.ts'
 import type { Shares } from '../../features/shares/setup.ts'
 import type { ShareStateServices } from '../../features/shares/state/setup.ts'
 import type { Tiering } from '../../features/tiering/tiering.ts'
-import type { KeptTopics } from '../../features/undelete/kept-topics.ts'
+import type { SoftDeletedTopics } from '../../features/undelete/kept-topics.ts'
 import type { FetchSessions } from '../../fetch/sessions.ts'
 import type { WokenFetches } from '../../fetch/woken.ts'
 import type { GroupCoordinator } from '../../groups/coordinator.ts'
@@ -68,7 +68,7 @@ export interface Services extends TransactionServices {
   readonly repairs: Repairs
   readonly backup: Backup
   readonly mirrors: Mirrors
-  readonly keptTopics: KeptTopics
+  readonly softDeletedTopics: SoftDeletedTopics
   readonly groups: GroupCoordinator
   readonly shareState: ShareStateServices
   readonly shares: Shares

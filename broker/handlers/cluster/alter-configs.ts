@@ -23,7 +23,7 @@ type Needs = Pick<
 export const onAlterConfigs = handler({
   api: alterConfigs,
   forwards: 'parts',
-  rights: onConfigs('ALTER_CONFIGS'),
+  permissions: onConfigs('ALTER_CONFIGS'),
   guard: async (request, check) => {
     const { allowed, merged } = divide(request.resources, each => configRefusal(each, check), refusedResource)
     const { responses } = await check.responseTo({ ...request, resources: allowed })
@@ -50,7 +50,7 @@ export const onAlterConfigs = handler({
 export const onIncrementalAlterConfigs = handler({
   api: incrementalAlterConfigs,
   forwards: 'parts',
-  rights: {
+  permissions: {
     ...onConfigs('ALTER_CONFIGS'),
     node: on('CLUSTER', 'CLUSTER_ACTION', 'for log levels on a controller listener')
   },

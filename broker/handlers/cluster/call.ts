@@ -9,7 +9,7 @@ import type { Services } from '../base/services.ts'
 
 const TO_CHANGE = 'for `moldau restore` and `store claim`, and to change mirrors'
 
-export const CALL_RIGHTS = {
+export const CALL_PERMISSIONS = {
   describe: on('CLUSTER', 'DESCRIBE', "to see moldau's request and traffic counters, and its mirrors"),
   group: on('GROUP', 'DESCRIBE', 'to see its recorded lag'),
   readGroup: on('GROUP', 'READ', 'to retry one of its jobs'),
@@ -36,17 +36,17 @@ export const CALL_RIGHTS = {
   )
 }
 
-type RightKey = keyof typeof CALL_RIGHTS
+type PermissionKey = keyof typeof CALL_PERMISSIONS
 
-export type CallCheck = Pick<Check<typeof describeCluster, RightKey>, 'has' | 'refusal' | 'context' | 'services'>
+export type CallCheck = Pick<Check<typeof describeCluster, PermissionKey>, 'has' | 'refusal' | 'context' | 'services'>
 
-interface NamedRight {
-  readonly key: RightKey
+interface NamedPermission {
+  readonly key: PermissionKey
   readonly name: string
 }
 
-/** A key alone is a right on the cluster. */
-export type Needed = RightKey | NamedRight
+/** A key alone is a permission on the cluster. */
+export type Needed = PermissionKey | NamedPermission
 
 /** Some fields of the response. */
 export type Part = ResponseDraft<typeof describeCluster>
@@ -61,11 +61,11 @@ export interface Situation {
 export interface Call<Argument> {
   /** The label of its metrics. */
   readonly name: string
-  /** Without the rights for a `report`, the response lacks its fields. Without those for a `command`, the whole request
+  /** Without the permissions for a `report`, the response lacks its fields. Without those for a `command`, the whole request
    *  is refused. A command is answered alone. */
   readonly kind: 'report' | 'command'
   /** The caller needs all of them. */
-  readonly rights:
+  readonly permissions:
     | readonly [Needed, ...Needed[]]
     | ((argument: Argument, context: RequestContext, services: Services) => readonly Needed[])
     | 'checked-by-handle'
@@ -80,8 +80,12 @@ export function call<Argument>(definition: Definition<Argument>): Call<Argument>
   return { visible: () => ({}), ...definition }
 }
 
-export function rightsOf<Argument>({ rights }: Call<Argument>, argument: Argument, check: CallCheck): NamedRight[] {
-  if (rights === 'checked-by-handle') return []
-  const needed = typeof rights === 'function' ? rights(argument, check.context, check.services) : rights
+export function permissionsOf<Argument>(
+  { permissions }: Call<Argument>,
+  argument: Argument,
+  check: CallCheck
+): NamedPermission[] {
+  if (permissions === 'checked-by-handle') return []
+  const needed = typeof permissions === 'function' ? permissions(argument, check.context, check.services) : permissions
   return needed.map(each => (typeof each === 'string' ? { key: each, name: CLUSTER_NAME } : each))
 }

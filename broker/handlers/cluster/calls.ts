@@ -4,16 +4,16 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
-import { type Call, type CallCheck, call, type Part, rightsOf, type Situation } from './call.ts'
-import { keptResponseTo, keptRightsFor } from './kept-requests.ts'
-import { mirrorResponseTo, mirrorRightsFor } from './mirror-requests.ts'
+import { type Call, type CallCheck, call, type Part, permissionsOf, type Situation } from './call.ts'
+import { undeletePermissionsFor, undeleteResponseTo } from './kept-requests.ts'
+import { mirrorPermissionsFor, mirrorResponseTo } from './mirror-requests.ts'
 import { detailsOf, lagHistoryOf, measuresOf, placementOf, programsOf, trafficHistoryOf } from './node-details.ts'
 import { statusOf } from './node-status.ts'
-import { quarantineResponseTo, quarantineRightsFor, visibleEntries } from './quarantine-requests.ts'
+import { quarantinePermissionsFor, quarantineResponseTo, visibleEntries } from './quarantine-requests.ts'
 import { rebuildResponseTo } from './rebuild-requests.ts'
 import { rollbackResponseTo, visibleFindings } from './rollback-requests.ts'
 import { schemaResponseTo } from './schema-requests.ts'
-import { storeResponseTo, storeRightsFor } from './store-requests.ts'
+import { storePermissionsFor, storeResponseTo } from './store-requests.ts'
 
 type Request = RequestOf<typeof describeCluster>
 
@@ -27,7 +27,7 @@ export const CALLS: { readonly [Field in CallField]: Call<ArgumentIn<Request[Fie
   storeRequest: call({
     name: 'store',
     kind: 'command',
-    rights: storeRightsFor,
+    permissions: storePermissionsFor,
     handle: async (request, { context, services }) => ({
       storeResponse: [await storeResponseTo(request, context, services)]
     })
@@ -35,37 +35,37 @@ export const CALLS: { readonly [Field in CallField]: Call<ArgumentIn<Request[Fie
   mirrorRequest: call({
     name: 'mirror',
     kind: 'command',
-    rights: mirrorRightsFor,
+    permissions: mirrorPermissionsFor,
     handle: async (json, { context, services }) => ({
       mirrorResponse: [await mirrorResponseTo(json, context, services)]
     })
   }),
-  keptRequest: call({
+  undeleteRequest: call({
     name: 'deleted-topics',
     kind: 'command',
-    rights: keptRightsFor,
+    permissions: undeletePermissionsFor,
     handle: async (request, { context, services }) => ({
-      keptResponse: [await keptResponseTo(request, context, services)]
+      undeleteResponse: [await undeleteResponseTo(request, context, services)]
     })
   }),
   rebuildRequest: call({
     name: 'rebuild',
     kind: 'command',
-    rights: ['alter'],
+    permissions: ['alter'],
     handle: (request, { services }) => rebuildResponseTo(request, services)
   }),
   quarantineRequest: call({
     name: 'quarantine',
     kind: 'command',
-    rights: quarantineRightsFor,
+    permissions: quarantinePermissionsFor,
     handle: (request, { services }) => quarantineResponseTo(request, services),
     visible: visibleEntries
   }),
   retryRequest: call({
     name: 'retry-job',
     kind: 'command',
-    // A worker with these rights chooses the delay itself.
-    rights: ({ group, topic }) => [
+    // A worker with these permissions chooses the delay itself.
+    permissions: ({ group, topic }) => [
       { key: 'readGroup', name: group },
       { key: 'readTopic', name: topic }
     ],
@@ -78,15 +78,15 @@ export const CALLS: { readonly [Field in CallField]: Call<ArgumentIn<Request[Fie
   rollbackTo: call({
     name: 'rollback',
     kind: 'command',
-    rights: ['describe', 'describeConfigs'],
+    permissions: ['describe', 'describeConfigs'],
     handle: (release, { services }) => rollbackResponseTo(release, services),
     visible: visibleFindings
   }),
   schemaRequest: call({
     name: 'schemas',
     kind: 'report',
-    // The rights depend on the subjects, which only the registry knows (features/schemas/registry/rights.ts).
-    rights: 'checked-by-handle',
+    // The permissions depend on the subjects, which only the registry knows (features/schemas/registry/rights.ts).
+    permissions: 'checked-by-handle',
     handle: async (request, { context, services }) => ({
       schemaResponse: [await schemaResponseTo(request, context, services)]
     })
@@ -94,39 +94,39 @@ export const CALLS: { readonly [Field in CallField]: Call<ArgumentIn<Request[Fie
   includeStatus: call({
     name: 'status',
     kind: 'report',
-    rights: ['describe'],
+    permissions: ['describe'],
     handle: async (_, { services }) => ({ status: [await statusOf(services)] })
   }),
   includeDetails: call({
     name: 'details',
     kind: 'report',
-    rights: ['describe'],
+    permissions: ['describe'],
     handle: (_, { services }) => ({ details: [detailsOf(services)] })
   }),
   includeTrafficHistory: call({
     name: 'traffic-history',
     kind: 'report',
-    rights: ['describe'],
+    permissions: ['describe'],
     handle: (_, { services }) => ({ trafficHistory: [trafficHistoryOf(services)] })
   }),
   lagHistoryOf: call({
     name: 'lag-history',
     kind: 'report',
-    rights: group => ['describe', { key: 'group', name: group }],
+    permissions: group => ['describe', { key: 'group', name: group }],
     handle: (group, { services }) => ({ lagHistory: lagHistoryOf(group, services) }),
     visible: ({ lagHistory }, check) => ({ lagHistory: lagHistory?.map(each => withVisibleTopics(each, check)) })
   }),
   includeMeasures: call({
     name: 'measures',
     kind: 'report',
-    rights: ['describe'],
+    permissions: ['describe'],
     handle: (_, { services }) => ({ measures: [measuresOf(services)] }),
     visible: ({ measures }, check) => ({ measures: measures?.map(each => withVisibleTopics(each, check)) })
   }),
   includePrograms: call({
     name: 'programs',
     kind: 'report',
-    rights: ['describe'],
+    permissions: ['describe'],
     handle: (_, { services }) => programsOf(services),
     visible: ({ ownFeatures }, check) => ({
       ownFeatures: ownFeatures?.map(({ kind, name = '', text }) => {
@@ -138,7 +138,7 @@ export const CALLS: { readonly [Field in CallField]: Call<ArgumentIn<Request[Fie
   includePlacement: call({
     name: 'placement',
     kind: 'report',
-    rights: ['describe'],
+    permissions: ['describe'],
     handle: (_, { services, nodes }) => placementOf(nodes(), services),
     visible: ({ traffic }, check) => ({ traffic: traffic?.filter(({ topic = '' }) => check.has('topic', topic)) })
   })
@@ -170,7 +170,7 @@ function askedIn(request: Request): Asked[] {
 /** The error code for the first right that the caller lacks for a command, or NONE. */
 export function commandRefusal(request: Request, check: CallCheck): number {
   const commands = askedIn(request).filter(each => each.call.kind === 'command')
-  for (const { key, name } of commands.flatMap(each => rightsOf(each.call, each.argument, check))) {
+  for (const { key, name } of commands.flatMap(each => permissionsOf(each.call, each.argument, check))) {
     const errorCode = check.refusal(key, name)
     if (errorCode !== ErrorCode.NONE) return errorCode
   }
@@ -179,7 +179,7 @@ export function commandRefusal(request: Request, check: CallCheck): number {
 
 export function withAllowedCalls(request: Request, check: CallCheck): Request {
   const denied = askedIn(request).filter(
-    each => !rightsOf(each.call, each.argument, check).every(({ key, name }) => check.has(key, name))
+    each => !permissionsOf(each.call, each.argument, check).every(({ key, name }) => check.has(key, name))
   )
   const defaults = denied.map(({ field }) => [field, describeCluster.request.fields[field].shape.fallback])
   return { ...request, ...Object.fromEntries(defaults) }

@@ -1,15 +1,15 @@
-// The rights on settings, which depend on the type of the resource.
+// The permissions on settings, which depend on the type of the resource.
 
 import type { Operation } from '../../../protocol/acls.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import type { Api } from '../../../protocol/schema.ts'
 import { refused } from '../../../replication/controller/decision.ts'
 import type { ConfigResource } from '../../../replication/metadata/delta.ts'
-import { type Check, on, type Right } from '../base/check.ts'
+import { type Check, on, type Permission } from '../base/check.ts'
 
 type ConfigKey = 'topic' | 'group' | 'cluster'
 
-export function onConfigs(operation: Operation): Record<ConfigKey, Right> {
+export function onConfigs(operation: Operation): Record<ConfigKey, Permission> {
   return {
     topic: on('TOPIC', operation, 'for a topic'),
     group: on('GROUP', operation, 'for a group'),

@@ -11,7 +11,7 @@ import { on } from '../base/check.ts'
 import { controllerEndpoints, liveEndpoints } from '../base/endpoints.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
-import { CALL_RIGHTS } from './call.ts'
+import { CALL_PERMISSIONS } from './call.ts'
 import {
   answerCommand,
   answerReports,
@@ -28,7 +28,7 @@ const ENDPOINT_TYPE: Readonly<Record<Listener, number>> = { broker: 1, controlle
 
 export const onDescribeCluster = handler({
   api: describeCluster,
-  rights: { controllers: on('CLUSTER', 'ALTER', 'only on a controller listener'), ...CALL_RIGHTS },
+  permissions: { controllers: on('CLUSTER', 'ALTER', 'only on a controller listener'), ...CALL_PERMISSIONS },
   guard: async (request, check) => {
     const ofListener = check.context.listener === 'controller' ? check.refusal('controllers') : ErrorCode.NONE
     const errorCode = ofListener || commandRefusal(request, check)

@@ -37,7 +37,7 @@ const LONG_ENTRIES = 4
 
 export const onDescribeConfigs = handler({
   api: describeConfigs,
-  rights: onConfigs('DESCRIBE_CONFIGS'),
+  permissions: onConfigs('DESCRIBE_CONFIGS'),
   guard: async (request, check) => {
     const { allowed, merged } = divide(request.resources, each => configRefusal(each, check), refusedResource)
     const { results } = await check.responseTo({ ...request, resources: allowed })

@@ -1,9 +1,9 @@
-// The requests about deleted topics that are still kept.
+// The requests about deleted topics that are still soft-deleted.
 
 import { CLUSTER_NAME } from '../../../protocol/acls.ts'
 import { stagedName } from '../../../protocol/cluster/replacement.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import type { KeptRequest } from '../../features/undelete/parts.ts'
+import type { UndeleteRequest } from '../../features/undelete/parts.ts'
 import { carryOut } from '../../features/undelete/requests.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import type { Services } from '../base/services.ts'
@@ -11,9 +11,9 @@ import type { Needed } from './call.ts'
 
 const OF_REPLACEMENT = ['inspect', 'claim', 'save', 'pause', 'replace', 'hold', 'finish']
 
-/** As in CreateTopics and DeleteTopics, the right on the cluster stands for that on every topic. */
-export function keptRightsFor(
-  { action, name, newName, allowsNewReaders }: KeptRequest,
+/** As in CreateTopics and DeleteTopics, the permission on the cluster stands for that on every topic. */
+export function undeletePermissionsFor(
+  { action, name, newName, allowsNewReaders }: UndeleteRequest,
   context: RequestContext,
   { authorizer }: Services
 ): readonly Needed[] {
@@ -24,7 +24,7 @@ export function keptRightsFor(
     key: 'deleteTopic' | 'createTopic',
     topic: string
   ): Needed[] => (authorizer.wouldAllow(context, operation, 'CLUSTER', CLUSTER_NAME) ? [] : [{ key, name: topic }])
-  // An undelete needs this too: it takes the kept topic from its owner, and may give it a name that the caller can delete.
+  // An undelete needs this too: it takes the soft-deleted topic from its owner, and may give it a name that the caller can delete.
   const needed = unlessOnCluster('DELETE', 'deleteTopic', name)
   if (action === 'purge') return needed
   if (action === 'undelete' || action === 'preview') {
@@ -39,14 +39,14 @@ export function keptRightsFor(
   return needed
 }
 
-export async function keptResponseTo(
-  request: KeptRequest,
+export async function undeleteResponseTo(
+  request: UndeleteRequest,
   context: RequestContext,
-  { keptTopics, authorizer }: Services
+  { softDeletedTopics, authorizer }: Services
 ) {
   try {
     if (context.listener !== 'broker') throw new MoldauError('ERR_USAGE', 'this is a controller; connect to a broker')
-    const report = await carryOut(keptTopics, request, context, authorizer)
+    const report = await carryOut(softDeletedTopics, request, context, authorizer)
     return { failure: null, message: '', report: Buffer.from(JSON.stringify(report)) }
   } catch (error) {
     if (!isFailure(error)) throw error

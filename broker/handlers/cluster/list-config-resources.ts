@@ -12,7 +12,7 @@ const ALL: readonly number[] = Object.values(ResourceType)
 
 export const onListConfigResources = handler({
   api: listConfigResources,
-  rights: { cluster: on('CLUSTER', 'DESCRIBE_CONFIGS') },
+  permissions: { cluster: on('CLUSTER', 'DESCRIBE_CONFIGS') },
   guard: guardCluster,
   handle: (request, { apiVersion }, services) => {
     const asked =

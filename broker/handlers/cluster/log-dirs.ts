@@ -23,7 +23,7 @@ type Needs = Pick<Services, 'partitions' | 'catalog' | 'metadata' | 'config' | '
 export const onDescribeLogDirs = handler({
   api: describeLogDirs,
   elementsMax: ALL_THAT_FIT,
-  rights: { cluster: on('CLUSTER', 'DESCRIBE') },
+  permissions: { cluster: on('CLUSTER', 'DESCRIBE') },
   guard: guardCluster,
   handle: async (request, _context, services: Needs) => {
     const wanted = request.topics && new Map<string, Set<number>>()
@@ -54,11 +54,11 @@ export const onDescribeLogDirs = handler({
   }
 })
 
-async function spaceOf({ isOffline, diskSpace, parts: { kept } }: Catalog) {
+async function spaceOf({ isOffline, diskSpace, parts: { softDeleted } }: Catalog) {
   if (isOffline) return null
   await diskSpace.check()
   let deletedBytes = 0
-  for (const topicId of kept.topicIds) deletedBytes += await kept.bytesOf(topicId)
+  for (const topicId of softDeleted.topicIds) deletedBytes += await softDeleted.bytesOf(topicId)
   return { spareBytes: Number.isFinite(diskSpace.spareBytes) ? diskSpace.spareBytes : -1, deletedBytes }
 }
 
@@ -126,7 +126,7 @@ const refuseLogDirMoves: Refuse<typeof alterReplicaLogDirs> = ({ dirs }, { error
  *  response does not wait for the moves; DescribeLogDirs shows their progress. */
 export const onAlterReplicaLogDirs = handler({
   api: alterReplicaLogDirs,
-  rights: { cluster: on('CLUSTER', 'ALTER') },
+  permissions: { cluster: on('CLUSTER', 'ALTER') },
   guard: (request, check) => check.passOrRefuse(request, 'cluster', CLUSTER_NAME, refuseLogDirMoves),
   handle: ({ dirs }, _context, services: Needs) => {
     const results = new Map<string, { partitionIndex: number; errorCode: number }[]>()

@@ -8,13 +8,13 @@ import type { RequestContext } from '../../net/request-context.ts'
 import type { Services } from '../base/services.ts'
 import type { Needed } from './call.ts'
 
-type MirrorNeeds = Pick<Services, 'mirrors' | 'keptTopics'>
+type MirrorNeeds = Pick<Services, 'mirrors' | 'softDeletedTopics'>
 type MirrorResponse = ResponseOf<typeof describeCluster>['mirrorResponse'][number]
 
 const STATUS_BYTES_MAX = 1024
 
-/** Nothing but a short request is parsed before its sender's rights are known. */
-export function mirrorRightsFor(json: Buffer): readonly Needed[] {
+/** Nothing but a short request is parsed before its sender's permissions are known. */
+export function mirrorPermissionsFor(json: Buffer): readonly Needed[] {
   const onlyLooks = json.length <= STATUS_BYTES_MAX && isStatus(json)
   return onlyLooks ? ['describe'] : ['describe', 'alter', 'alterConfigs', 'create']
 }
@@ -30,11 +30,11 @@ function isStatus(json: Buffer): boolean {
 export async function mirrorResponseTo(
   json: Buffer,
   context: RequestContext,
-  { mirrors, keptTopics }: MirrorNeeds
+  { mirrors, softDeletedTopics }: MirrorNeeds
 ): Promise<MirrorResponse> {
   try {
     if (context.listener !== 'broker') throw new MoldauError('ERR_USAGE', 'this is a controller; connect to a broker')
-    const report = await carryOut(mirrors, parseMirrorRequest(json), keptTopics.keepingFor(context))
+    const report = await carryOut(mirrors, parseMirrorRequest(json), softDeletedTopics.keepingFor(context))
     return { failure: null, message: '', report: Buffer.from(JSON.stringify(report)) }
   } catch (error) {
     if (!isFailure(error)) throw error

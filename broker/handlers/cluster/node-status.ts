@@ -53,10 +53,10 @@ async function readStatus(services: StatusNeeds) {
   const { health, clock } = services
   const { clusterClock } = health
   const { names } = security.networkFor(services.config.controllerListener)
-  const [controllers, isChecked, cutRecords, saturation] = await Promise.all([
+  const [controllers, isChecked, truncatedRecords, saturation] = await Promise.all([
     Promise.all(controllersOf(services).map(each => probed(each, services))),
     services.tiering.access.refresh(STORE_AGE_MS, PROBE_MS),
-    cutRecordsOf(services),
+    truncatedRecordsOf(services),
     saturationOf(services),
     names?.check(),
     // A broker checks its free space only while records arrive. The disk may hang.
@@ -79,8 +79,8 @@ async function readStatus(services: StatusNeeds) {
       .slice(0, REFUSED_LOGS_MAX)
       .map(([name, error]) => ({ name, reason: isFailure(error) ? error.message : String(error) })),
     nameTroubles: names?.troubles ?? [],
-    cutRecords,
-    uncommittedCuts: catalog.online.reduce((sum, each) => sum + each.parts.cutRecords.uncommittedCount, 0),
+    truncatedRecords,
+    uncommittedTruncations: catalog.online.reduce((sum, each) => sum + each.parts.truncatedRecords.uncommittedCount, 0),
     redundancy: [redundancyOf(metadata.image, services.config)],
     saturation,
     refusals: refusalsOf(services),
@@ -99,8 +99,10 @@ async function readStatus(services: StatusNeeds) {
 }
 
 /** Does not wait for a disk that hangs. */
-async function cutRecordsOf({ catalog, clock }: StatusNeeds) {
-  const summaries = catalog.online.map(each => Promise.race([each.parts.cutRecords.summary(), pause(clock, PROBE_MS)]))
+async function truncatedRecordsOf({ catalog, clock }: StatusNeeds) {
+  const summaries = catalog.online.map(each =>
+    Promise.race([each.parts.truncatedRecords.summary(), pause(clock, PROBE_MS)])
+  )
   return (await Promise.all(summaries)).flatMap(each => each ?? [])
 }
 

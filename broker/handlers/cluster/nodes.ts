@@ -17,7 +17,7 @@ import { handler } from '../base/handler.ts'
  *  at first. */
 export const onBrokerRegistration = handler({
   api: brokerRegistration,
-  rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
+  permissions: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: guardCluster,
   handle: async (request, context, { controller }) => {
     const { errorCode, brokerEpoch } = await controller.registerBroker(request, context)
@@ -33,7 +33,7 @@ const HEARTBEAT_AGE_MS = 4000
  *  still running. */
 export const onBrokerHeartbeat = handler({
   api: brokerHeartbeat,
-  rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
+  permissions: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: guardCluster,
   handle: async (request, context, { controller, config, health }) => {
     const { brokerId, brokerEpoch, clockMs } = request
@@ -48,7 +48,7 @@ export const onBrokerHeartbeat = handler({
 /** ControllerRegistration, version 0: a controller registers its address and its features (KIP-919). */
 export const onControllerRegistration = handler({
   api: controllerRegistration,
-  rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
+  permissions: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: guardCluster,
   handle: (request, _context, { controller }) => controller.registerController(request)
 })
@@ -58,7 +58,7 @@ export const onControllerRegistration = handler({
 export const onUnregisterBroker = handler({
   api: unregisterBroker,
   forwards: 'whole',
-  rights: { cluster: on('CLUSTER', 'ALTER') },
+  permissions: { cluster: on('CLUSTER', 'ALTER') },
   guard: guardCluster,
   handle: ({ brokerId }, _context, { controller }) => controller.unregisterBroker(brokerId)
 })
@@ -68,7 +68,7 @@ export const onUnregisterBroker = handler({
 export const onUnregisterController = handler({
   api: unregisterController,
   forwards: 'whole',
-  rights: { cluster: on('CLUSTER', 'ALTER') },
+  permissions: { cluster: on('CLUSTER', 'ALTER') },
   guard: guardCluster,
   handle: ({ controllerId }, _context, { controller, nodeId }) =>
     controller.decide(image => decideUnregisterController(image, controllerId, nodeId))
@@ -77,7 +77,7 @@ export const onUnregisterController = handler({
 /** AlterPartition, versions 2-3: a leader asks the controller to change the in-sync replicas (KIP-497). */
 export const onAlterPartition = handler({
   api: alterPartition,
-  rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
+  permissions: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: guardCluster,
   handle: (request, _context, { controller }) => controller.alterPartition(request)
 })
@@ -85,7 +85,7 @@ export const onAlterPartition = handler({
 /** AllocateProducerIds, version 0: gives a broker the next block of producer ids (KIP-730). */
 export const onAllocateProducerIds = handler({
   api: allocateProducerIds,
-  rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
+  permissions: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: guardCluster,
   handle: async (request, _context, { controller }) => {
     const { brokerId, brokerEpoch } = request
@@ -97,7 +97,7 @@ export const onAllocateProducerIds = handler({
 /** AssignReplicasToDirs, version 0: a broker reports the log directories of its replicas (KIP-858). */
 export const onAssignReplicasToDirs = handler({
   api: assignReplicasToDirs,
-  rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
+  permissions: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: guardCluster,
   handle: (request, _context, { controller }) =>
     controller.decide((image, rules) => decideAssignReplicasToDirs(image, request, rules))

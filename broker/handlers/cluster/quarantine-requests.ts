@@ -21,7 +21,7 @@ type Result = NonNullable<Part['quarantineResponse']>[number]
 const NAMES_PER_TURN = 100
 
 /** A permission on the topic is not enough, because an entry may stem from an earlier topic of that name. */
-export function quarantineRightsFor({ action, name }: Request): Needed[] {
+export function quarantinePermissionsFor({ action, name }: Request): Needed[] {
   if (action === 'list') return ['describe']
   const topic = parseEntryName(name)?.topic
   return topic ? ['alter', { key: action === 'read' ? 'readTopic' : 'deleteTopic', name: topic }] : ['alter']

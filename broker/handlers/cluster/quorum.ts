@@ -22,7 +22,7 @@ type Needs = Pick<Services, 'metadata' | 'controller'>
  *  (KIP-996). */
 export const onVote = handler({
   api: vote,
-  rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
+  permissions: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: guardCluster,
   handle: (request, { clientId }, { controller: { metadataLog } }) =>
     metadataLog.kafkaJoins.isRefused(clientId) ? REFUSED_JOIN : metadataLog.answers.onVote(request)
@@ -31,7 +31,7 @@ export const onVote = handler({
 /** BeginQuorumEpoch, versions 0-1: a new leader of the metadata quorum announces itself (KIP-595). */
 export const onBeginQuorumEpoch = handler({
   api: beginQuorumEpoch,
-  rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
+  permissions: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: guardCluster,
   handle: (request, _context, { controller }) => controller.metadataLog.answers.onBegin(request)
 })
@@ -39,7 +39,7 @@ export const onBeginQuorumEpoch = handler({
 /** EndQuorumEpoch, versions 0-1: the leader of the metadata quorum resigns and names preferred successors (KIP-595). */
 export const onEndQuorumEpoch = handler({
   api: endQuorumEpoch,
-  rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
+  permissions: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: guardCluster,
   handle: (request, _context, { controller }) => controller.metadataLog.answers.onEnd(request)
 })
@@ -49,7 +49,7 @@ export const onEndQuorumEpoch = handler({
 export const onFetchSnapshot = handler({
   api: fetchSnapshot,
   isBulky: true,
-  rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
+  permissions: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: guardCluster,
   handle: (request, { clientId }, { controller: { metadataLog } }) =>
     metadataLog.kafkaJoins.isRefused(clientId) ? REFUSED_JOIN : metadataLog.server.fetchSnapshot(request)
@@ -60,7 +60,7 @@ export const onFetchSnapshot = handler({
 export const onDescribeQuorum = handler({
   api: describeQuorum,
   forwards: 'whole',
-  rights: { cluster: on('CLUSTER', 'DESCRIBE') },
+  permissions: { cluster: on('CLUSTER', 'DESCRIBE') },
   guard: guardCluster,
   handle: (request, _context, services: Needs) => {
     const topics = request.topics.map(({ topicName, partitions }) => ({
@@ -103,7 +103,7 @@ function quorumOf({ controller }: Needs) {
 export const onAddRaftVoter = handler({
   api: addRaftVoter,
   forwards: 'whole',
-  rights: { cluster: on('CLUSTER', 'ALTER') },
+  permissions: { cluster: on('CLUSTER', 'ALTER') },
   guard: guardCluster,
   handle: (request, _context, { controller }) => controller.metadataLog.voterRequests.onAdd(request)
 })
@@ -111,14 +111,14 @@ export const onAddRaftVoter = handler({
 export const onRemoveRaftVoter = handler({
   api: removeRaftVoter,
   forwards: 'whole',
-  rights: { cluster: on('CLUSTER', 'ALTER') },
+  permissions: { cluster: on('CLUSTER', 'ALTER') },
   guard: guardCluster,
   handle: (request, _context, { controller }) => controller.metadataLog.voterRequests.onRemove(request)
 })
 
 export const onUpdateRaftVoter = handler({
   api: updateRaftVoter,
-  rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
+  permissions: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: guardCluster,
   handle: (request, _context, { controller }) => controller.metadataLog.voterRequests.onUpdate(request)
 })

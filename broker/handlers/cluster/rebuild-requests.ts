@@ -1,5 +1,5 @@
 // The call of `moldau topic rebuild`. The replica is treated like one whose log is unreadable
-// (broker/partitions/damaged-logs.ts): the controller hands its work to the others, and only then is its log set aside.
+// (broker/partitions/damaged-logs.ts): the controller hands its work to the others, and only then is its log quarantined.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'

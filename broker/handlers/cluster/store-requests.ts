@@ -1,11 +1,11 @@
-// The requests of `moldau restore` and `moldau store`, and those between the brokers of a cut.
+// The requests of `moldau restore` and `moldau store`, and those between the brokers of a backup snapshot.
 // The broker reads the store, because it has the credentials,
 // and a directory may exist only on its machine.
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/schema.ts'
 import { uncoveredTopics } from '../../features/backup/coverage.ts'
-import type { CutRequest } from '../../features/backup/cuts/steps.ts'
+import type { SnapshotRequest } from '../../features/backup/cuts/steps.ts'
 import type { Job, JobState } from '../../features/backup/jobs.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import type { Services } from '../base/services.ts'
@@ -17,8 +17,8 @@ type StoreResponse = ResponseOf<typeof describeCluster>['storeResponse'][number]
 
 const NO_REPORT = Buffer.alloc(0)
 
-/** Whoever has begun a job may ask for its outcome, because restored ACLs can take the rights away. */
-export function storeRightsFor(
+/** Whoever has begun a job may ask for its outcome, because restored ACLs can take the permissions away. */
+export function storePermissionsFor(
   request: StoreRequest,
   context: RequestContext,
   { backup }: StoreNeeds
@@ -54,7 +54,7 @@ async function stateOf(request: StoreRequest, id: string, { backup }: StoreNeeds
   const { action } = request
   if (request.stops) backup.jobs.stop(id)
   if (request.stops || action === 'status') return { isDone: true, result: backup.report }
-  const jobs = action === 'cut' ? backup.cutJobs : backup.jobs
+  const jobs = action === 'cut' ? backup.snapshotJobs : backup.jobs
   return await jobs.ask(id, job => run(request, backup, job))
 }
 
@@ -65,10 +65,10 @@ async function run(request: StoreRequest, backup: StoreNeeds['backup'], job: Job
   const atMs = typeof details.atMs === 'number' ? details.atMs : undefined
   switch (action) {
     case 'cut':
-      return await backup.answer(details as CutRequest, job)
+      return await backup.answer(details as SnapshotRequest, job)
     case 'backup':
       return {
-        ...(await backup.takeCut(details.isFull === true ? 'full' : 'checked', job)),
+        ...(await backup.takeSnapshot(details.isFull === true ? 'full' : 'checked', job)),
         uncovered: uncoveredTopics(parts)
       }
     case 'claim':

@@ -49,7 +49,8 @@ export async function storeStatusOf({ tiering, backup, catalog, clock }: StoreNe
       coverage: [
         {
           isRefused: health.failure?.isRefusal ?? false,
-          cutAgeMs: status === null || status.cutMs < 0 ? -1 : Math.max(0, Math.round(clock.nowMs() - status.cutMs)),
+          snapshotAgeMs:
+            status === null || status.cutMs < 0 ? -1 : Math.max(0, Math.round(clock.nowMs() - status.cutMs)),
           fillingFailure: backup.parts.partitions.preparationFailure,
           deletionFailure: status?.deletionFailure ?? null,
           uncovered: Array.from(

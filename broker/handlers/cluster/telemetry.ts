@@ -19,7 +19,7 @@ const PUSH_INTERVAL_MS = 300_000
  *  metrics, so the subscription is empty. The client asks again after the usual interval. */
 export const onGetTelemetrySubscriptions = handler({
   api: getTelemetrySubscriptions,
-  rights: {},
+  permissions: {},
   guard: null,
   handle: (request, _context, services: Needs) => ({
     errorCode: ErrorCode.NONE,
@@ -38,7 +38,7 @@ const UNCOMPRESSED = 0
 /** PushTelemetry, version 0 (KIP-714): accepts client metrics. No metrics are requested, so valid data is discarded. */
 export const onPushTelemetry = handler({
   api: pushTelemetry,
-  rights: {},
+  permissions: {},
   guard: null,
   handle: (request, _context, services: Needs) => {
     const { clientInstanceId, subscriptionId, compressionType, metrics } = request

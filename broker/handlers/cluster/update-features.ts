@@ -12,7 +12,7 @@ import { handler } from '../base/handler.ts'
 export const onUpdateFeatures = handler({
   api: updateFeatures,
   forwards: 'whole',
-  rights: { cluster: on('CLUSTER', 'ALTER') },
+  permissions: { cluster: on('CLUSTER', 'ALTER') },
   guard: guardCluster,
   handle: async (request, _context, { controller }) => {
     const { metadata, metadataLog } = controller

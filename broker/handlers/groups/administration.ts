@@ -17,7 +17,7 @@ import { entriesIn, NO_TROUBLES, withVisibleTopics } from './troubles.ts'
 /** DescribeGroups, versions 0-6. */
 export const onDescribeGroups = handler({
   api: describeGroups,
-  rights: {
+  permissions: {
     group: on('GROUP', 'DESCRIBE'),
     topic: on('TOPIC', 'DESCRIBE', 'to see it in the problems reported for a group')
   },
@@ -60,7 +60,7 @@ export const onListGroups = handler({
   api: listGroups,
   // The filters are applied to each partition of a coordinator.
   elementsMax: 1000,
-  rights: {
+  permissions: {
     group: on('GROUP', 'DESCRIBE', 'to see it in the response'),
     all: on('CLUSTER', 'DESCRIBE', 'to see all groups')
   },
@@ -76,7 +76,7 @@ export const onListGroups = handler({
  *  for failures of plug-ins. This broker has no plug-ins, so the message is always null. */
 export const onDeleteGroups = handler({
   api: deleteGroups,
-  rights: { group: on('GROUP', 'DELETE') },
+  permissions: { group: on('GROUP', 'DELETE') },
   guard: async (request, check) => {
     const { allowed, merged } = divide(
       request.groupsNames,

@@ -21,7 +21,7 @@ const refuseJoin: Refuse<typeof joinGroup> = (_request, { errorCode }, { apiVers
 /** JoinGroup, versions 0-9. The response is sent when the next generation begins, which may take minutes. */
 export const onJoinGroup = handler({
   api: joinGroup,
-  rights: { group: on('GROUP', 'READ') },
+  permissions: { group: on('GROUP', 'READ') },
   guard: (request, check) => check.passOrRefuse(request, 'group', request.groupId, refuseJoin),
   handle: async (request, context, { groups }) => {
     const response = await groups.joinGroup(request, clientOf(context))
@@ -41,7 +41,7 @@ const PROTOCOL_REQUIRED_SINCE = 5
 /** SyncGroup, versions 0-5. The response is sent when the leader's assignment is stored. */
 export const onSyncGroup = handler({
   api: syncGroup,
-  rights: { group: on('GROUP', 'READ') },
+  permissions: { group: on('GROUP', 'READ') },
   guard: (request, check) => check.passOrRefuse(request, 'group', request.groupId),
   handle: (request, { apiVersion }, { groups }) => {
     const isSilent = request.protocolType === null || request.protocolName === null
@@ -53,7 +53,7 @@ export const onSyncGroup = handler({
 /** Heartbeat, versions 0-4. */
 export const onHeartbeat = handler({
   api: heartbeat,
-  rights: { group: on('GROUP', 'READ') },
+  permissions: { group: on('GROUP', 'READ') },
   guard: (request, check) => check.passOrRefuse(request, 'group', request.groupId),
   handle: (request, { kafkajs }: KafkajsContext, { groups }) => groups.heartbeat(request, kafkajs !== undefined)
 })
@@ -64,7 +64,7 @@ const SEVERAL_MEMBERS_SINCE = 3
  *  error code, the error code of that member. */
 export const onLeaveGroup = handler({
   api: leaveGroup,
-  rights: { group: on('GROUP', 'READ') },
+  permissions: { group: on('GROUP', 'READ') },
   guard: (request, check) => check.passOrRefuse(request, 'group', request.groupId),
   handle: async (request, { apiVersion }, { groups }) => {
     if (apiVersion >= SEVERAL_MEMBERS_SINCE) return groups.leaveGroup(request.groupId, request.members)

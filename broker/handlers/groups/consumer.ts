@@ -28,7 +28,7 @@ const PATTERN_SIZE_MAX = 10_000
 export const onConsumerGroupHeartbeat = handler({
   api: consumerGroupHeartbeat,
   elementsMax: ALL_THAT_FIT,
-  rights: {
+  permissions: {
     group: on('GROUP', 'READ'),
     topic: on('TOPIC', 'DESCRIBE')
   },
@@ -75,7 +75,7 @@ async function resolve(
 /** ConsumerGroupDescribe, versions 0-1 (KIP-848). */
 export const onConsumerGroupDescribe = handler({
   api: consumerGroupDescribe,
-  rights: {
+  permissions: {
     group: on('GROUP', 'DESCRIBE'),
     topic: on('TOPIC', 'DESCRIBE')
   },

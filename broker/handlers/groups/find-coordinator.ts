@@ -48,7 +48,7 @@ interface Found {
 
 export const onFindCoordinator = handler({
   api: findCoordinator,
-  rights: {
+  permissions: {
     group: on('GROUP', 'DESCRIBE', 'for a group'),
     transaction: on('TRANSACTIONAL_ID', 'DESCRIBE', 'for a transaction'),
     node: on('CLUSTER', 'CLUSTER_ACTION', 'for a share partition')

@@ -1,4 +1,4 @@
-// The APIs for the committed offsets of groups. The right on the group is checked before the rights on topics.
+// The APIs for the committed offsets of groups. The permission on the group is checked before the permissions on topics.
 import { isStagedName } from '../../../protocol/cluster/replacement.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
@@ -14,7 +14,7 @@ import { ALL_THAT_FIT, handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = Pick<Services, 'metadata' | 'groups' | 'limits' | 'keptTopics'>
+type Needs = Pick<Services, 'metadata' | 'groups' | 'limits' | 'softDeletedTopics'>
 
 /** The same version in OffsetCommit and OffsetFetch. */
 const TOPIC_IDS_SINCE = 10
@@ -25,7 +25,7 @@ const TOPIC_IDS_SINCE = 10
 export const onOffsetCommit = handler({
   api: offsetCommit,
   elementsMax: ALL_THAT_FIT,
-  rights: { group: on('GROUP', 'READ'), topic: on('TOPIC', 'READ') },
+  permissions: { group: on('GROUP', 'READ'), topic: on('TOPIC', 'READ') },
   /** `removeMembers` needs no further right, because Read on the group also allows removing members with LeaveGroup. */
   guard: async (request, check) => {
     const ofGroup = check.refusal('group', request.groupId)
@@ -71,7 +71,7 @@ const SEVERAL_GROUPS_SINCE = 8
 export const onOffsetFetch = handler({
   api: offsetFetch,
   elementsMax: ALL_THAT_FIT,
-  rights: { group: on('GROUP', 'DESCRIBE'), topic: on('TOPIC', 'DESCRIBE') },
+  permissions: { group: on('GROUP', 'DESCRIBE'), topic: on('TOPIC', 'DESCRIBE') },
   guard: guardOffsetFetch,
   handle: async (request, { apiVersion }, services: Needs) => {
     const { requireStable } = request
@@ -101,7 +101,11 @@ async function fetchGroup(
   const hasIds = apiVersion >= TOPIC_IDS_SINCE
   // The client may have heard of an undelete before this broker. Without its offsets, it would apply its reset policy.
   const lacksTopic = !hasIds && topics?.some(each => !services.metadata.image.topicsByName.has(each.name))
-  if (lacksTopic && services.groups.hasKeptOffsets(groupId) && !(await services.keptTopics.knowsUndeletes()))
+  if (
+    lacksTopic &&
+    services.groups.hasSoftDeletedOffsets(groupId) &&
+    !(await services.softDeletedTopics.knowsUndeletes())
+  )
     return { groupId, errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, topics: [] }
   const { topicsById, topicsByName } = services.metadata.image
   const isKnown = (topic: AskedTopic): boolean => !hasIds || topicsById.has(topic.topicId)
@@ -176,7 +180,7 @@ async function allowedOffsetsOf(
 /** OffsetDelete, version 0 (KIP-496). */
 export const onOffsetDelete = handler({
   api: offsetDelete,
-  rights: { group: on('GROUP', 'DELETE'), topic: on('TOPIC', 'READ') },
+  permissions: { group: on('GROUP', 'DELETE'), topic: on('TOPIC', 'READ') },
   guard: async (request, check) => {
     const ofGroup = check.refusal('group', request.groupId)
     if (ofGroup !== ErrorCode.NONE) return { errorCode: ofGroup }

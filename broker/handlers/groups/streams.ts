@@ -35,10 +35,10 @@ type Needs = Pick<Services, 'groups' | 'metadata' | 'config' | 'authorizer' | 'c
 const CREATE_TIMEOUT_MS = 30_000
 
 /** StreamsGroupHeartbeat, versions 0-1 (KIP-1071). The broker creates the internal topics of the application, with
- *  the rights and the quota of the member. */
+ *  the permissions and the quota of the member. */
 export const onStreamsGroupHeartbeat = handler({
   api: streamsGroupHeartbeat,
-  rights: {
+  permissions: {
     group: on('GROUP', 'READ'),
     topic: on('TOPIC', 'DESCRIBE')
   },
@@ -101,7 +101,7 @@ const Description = { NOT_ASKED: 0, NOT_STORED: 1 } as const
  *  this broker has no descriptions. */
 export const onStreamsGroupDescribe = handler({
   api: streamsGroupDescribe,
-  rights: {
+  permissions: {
     group: on('GROUP', 'DESCRIBE'),
     topic: on('TOPIC', 'DESCRIBE')
   },
@@ -124,7 +124,7 @@ export const onStreamsGroupDescribe = handler({
  *  plug-ins, so it never asks for a description, and responds like Kafka without a plug-in. */
 export const onTopologyDescriptionUpdate = handler({
   api: streamsGroupTopologyDescriptionUpdate,
-  rights: { group: on('GROUP', 'READ') },
+  permissions: { group: on('GROUP', 'READ') },
   guard: (request, check) => check.passOrRefuse(request, 'group', request.groupId),
   handle: () => ({
     errorCode: ErrorCode.UNSUPPORTED_VERSION,

@@ -20,7 +20,7 @@ const NO_WATERMARK = -1
 
 export const onDeleteRecords = handler({
   api: deleteRecords,
-  rights: { topic: on('TOPIC', 'DELETE') },
+  permissions: { topic: on('TOPIC', 'DELETE') },
   guard: async (request, check) => {
     const { allowed, merged } = divide(
       request.topics,

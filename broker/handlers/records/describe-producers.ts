@@ -15,7 +15,7 @@ type Needs = Pick<Services, 'metadata' | 'partitions' | 'limits'>
 export const onDescribeProducers = handler({
   api: describeProducers,
   elementsMax: ALL_THAT_FIT,
-  rights: { topic: on('TOPIC', 'READ') },
+  permissions: { topic: on('TOPIC', 'READ') },
   guard: async (request, check) => {
     const { allowed, merged } = divide(
       request.topics,

@@ -51,19 +51,19 @@ export const onFetch = handler({
   elementsMax: ALL_THAT_FIT,
   isBulky: true,
   isOfBroker,
-  rights: {
+  permissions: {
     topic: on('TOPIC', 'READ', 'for consumers'),
     node: on('CLUSTER', 'CLUSTER_ACTION', 'for followers, and on a controller listener')
   },
   /**
-   * A consumer's rights on its topics are checked at every read, because an incremental fetch does not name the topics,
-   * and a right may be revoked while the request waits.
+   * A consumer's permissions on its topics are checked at every read, because an incremental fetch does not name the topics,
+   * and a permission may be revoked while the request waits.
    */
   guard: (request, check) => {
     const { listener, apiVersion } = check.context
     const hasIds = apiVersion >= TOPIC_IDS_SINCE
     if (listener === 'broker' && replicaOf(request) < 0) {
-      // A broker that repairs its log needs no more rights than one that follows.
+      // A broker that repairs its log needs no more permissions than one that follows.
       if (replicaOf(request) === DEBUGGING_CONSUMER && check.has('node')) return check.pass(request)
       return check.pass(request, name =>
         hasIds ? check.refusalById('topic', name) : check.refusal('topic', name ?? '')

@@ -67,7 +67,7 @@ const NOTHING: Found = { timestamp: -1, offset: -1, leaderEpoch: -1 }
 export const onListOffsets = handler({
   api: listOffsets,
   elementsMax: ALL_THAT_FIT,
-  rights: {
+  permissions: {
     topic: on('TOPIC', 'DESCRIBE'),
     group: on('GROUP', 'DESCRIBE', 'to see the state of a share group'),
     keys: on('TOPIC', 'READ', 'to see the blocked keys and job errors of a share group')

@@ -13,7 +13,7 @@ type Needs = Pick<Services, 'partitions'>
 export const onOffsetForLeaderEpoch = handler({
   api: offsetForLeaderEpoch,
   elementsMax: ALL_THAT_FIT,
-  rights: {
+  permissions: {
     topic: on('TOPIC', 'DESCRIBE'),
     node: on('CLUSTER', 'CLUSTER_ACTION', 'as an alternative')
   },

@@ -47,7 +47,7 @@ type Needs = Pick<
   | 'verification'
   | 'schemaChecks'
   | 'kafkajs'
-  | 'keptTopics'
+  | 'softDeletedTopics'
 >
 
 type Request = RequestOf<typeof produce>
@@ -82,14 +82,14 @@ const NO_ENDPOINTS: NodeEndpoint[] = []
 
 export const onProduce = handler({
   api: produce,
-  rights: {
+  permissions: {
     topic: on('TOPIC', 'WRITE'),
     transaction: on('TRANSACTIONAL_ID', 'WRITE', 'in a transaction')
   },
   guard: guardProduce,
   handle: (request, context, services: Needs) => {
     if (request.acks < -1 || request.acks > 1) return refuseAll(request, ErrorCode.INVALID_REQUIRED_ACKS)
-    if (services.keptTopics.outdatedProducers.refuses(request, context))
+    if (services.softDeletedTopics.outdatedProducers.refuses(request, context))
       return refuseAll(request, ErrorCode.LEADER_NOT_AVAILABLE)
     const pending = new Pending(request, context, services)
     const isSliced = needsSlices(request, context)

@@ -23,7 +23,7 @@ const TOO_MANY = refused(ErrorCode.POLICY_VIOLATION, `one request can create at 
 
 export const onDescribeAcls = handler({
   api: describeAcls,
-  rights: { cluster: on('CLUSTER', 'DESCRIBE') },
+  permissions: { cluster: on('CLUSTER', 'DESCRIBE') },
   guard: guardCluster,
   handle: (filter, _context, services: Needs) => {
     if (!services.authorizer.isEnabled) return DISABLED
@@ -87,6 +87,6 @@ function aclChange<A extends Api>(
     const here = () => decide(request, context, services)
     return context.listener === 'controller' ? here() : services.channel.forwardRequest(api, request, context, here)
   }
-  const rights = { cluster: on('CLUSTER', 'ALTER') }
-  return handler({ api, forwards: 'parts', rights, guard: guardCluster, handle, refuse })
+  const permissions = { cluster: on('CLUSTER', 'ALTER') }
+  return handler({ api, forwards: 'parts', permissions, guard: guardCluster, handle, refuse })
 }

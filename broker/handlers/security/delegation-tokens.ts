@@ -29,8 +29,8 @@ const NO_TIMES = { issueTimestampMs: NO_TIME, expiryTimestampMs: NO_TIME, maxTim
 export const onCreateDelegationToken = handler({
   api: createDelegationToken,
   forwards: 'whole',
-  rights: { owner: on('USER', 'CREATE_TOKENS', 'if the owner is another user') },
-  // `handle` checks these rights itself, because the owner and the renewers of a token need no rights.
+  permissions: { owner: on('USER', 'CREATE_TOKENS', 'if the owner is another user') },
+  // `handle` checks these permissions itself, because the owner and the renewers of a token need no permissions.
   guard: null,
   handle: async (request, context, services: Needs) => {
     const { ownerPrincipalType, ownerPrincipalName, maxLifetimeMs: lifetimeMs } = request
@@ -64,7 +64,7 @@ export const onCreateDelegationToken = handler({
 export const onRenewDelegationToken = handler({
   api: renewDelegationToken,
   forwards: 'whole',
-  rights: {},
+  permissions: {},
   guard: null,
   handle: ({ hmac, renewPeriodMs }, context, services) =>
     changeExpiry(decideRenewToken, hmac, renewPeriodMs, context, services)
@@ -73,7 +73,7 @@ export const onRenewDelegationToken = handler({
 export const onExpireDelegationToken = handler({
   api: expireDelegationToken,
   forwards: 'whole',
-  rights: {},
+  permissions: {},
   guard: null,
   handle: ({ hmac, expiryTimePeriodMs }, context, services) =>
     changeExpiry(decideExpireToken, hmac, expiryTimePeriodMs, context, services)
@@ -81,11 +81,11 @@ export const onExpireDelegationToken = handler({
 
 export const onDescribeDelegationToken = handler({
   api: describeDelegationToken,
-  rights: {
+  permissions: {
     token: on('DELEGATION_TOKEN', 'DESCRIBE', 'to see a token of another user'),
     owner: on('USER', 'DESCRIBE_TOKENS', 'to see all tokens of that user')
   },
-  // `handle` checks these rights itself, because the owner and the renewers of a token need no rights.
+  // `handle` checks these permissions itself, because the owner and the renewers of a token need no permissions.
   guard: null,
   handle: ({ owners }, context, services: Needs) => {
     const facts = factsOf(context, services)

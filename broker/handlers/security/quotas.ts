@@ -33,7 +33,7 @@ const refuseQuotaList: Refuse<typeof describeClientQuotas> = (_request, outcome)
 /** DescribeClientQuotas, versions 0-1 (KIP-546): returns the quotas in the metadata. */
 export const onDescribeClientQuotas = handler({
   api: describeClientQuotas,
-  rights: { cluster: on('CLUSTER', 'DESCRIBE_CONFIGS') },
+  permissions: { cluster: on('CLUSTER', 'DESCRIBE_CONFIGS') },
   guard: (request, check) => check.passOrRefuse(request, 'cluster', CLUSTER_NAME, refuseQuotaList),
   handle: ({ components, strict }, _context, services: Needs) => {
     const refusal = refusalOf(components)
@@ -80,7 +80,7 @@ function isMatch(entity: QuotaEntity, components: readonly Component[], strict: 
 export const onAlterClientQuotas = handler({
   api: alterClientQuotas,
   forwards: 'whole',
-  rights: { cluster: on('CLUSTER', 'ALTER_CONFIGS') },
+  permissions: { cluster: on('CLUSTER', 'ALTER_CONFIGS') },
   guard: guardCluster,
   handle: async (request, _context, { controller }) => ({
     entries: await controller.decideAndShow(image => decideAlterClientQuotas(image, request))

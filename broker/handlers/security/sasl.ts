@@ -7,14 +7,14 @@ import { handler } from '../base/handler.ts'
 
 export const onSaslHandshake = handler({
   api: saslHandshake,
-  rights: {},
+  permissions: {},
   guard: null,
   handle: () => ({ errorCode: ErrorCode.ILLEGAL_SASL_STATE })
 })
 
 export const onSaslAuthenticate = handler({
   api: saslAuthenticate,
-  rights: {},
+  permissions: {},
   guard: null,
   handle: () => ({
     errorCode: ErrorCode.ILLEGAL_SASL_STATE,

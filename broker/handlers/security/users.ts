@@ -23,7 +23,7 @@ const refuseUserList: Refuse<typeof describeUserScramCredentials> = ({ users }, 
  *  secrets. */
 export const onDescribeUserScramCredentials = handler({
   api: describeUserScramCredentials,
-  rights: { cluster: on('CLUSTER', 'DESCRIBE') },
+  permissions: { cluster: on('CLUSTER', 'DESCRIBE') },
   guard: (request, check) => check.passOrRefuse(request, 'cluster', CLUSTER_NAME, refuseUserList),
   handle: ({ users }, _context, services: Needs) => {
     const credentials = services.metadata.image.scramCredentials
@@ -50,7 +50,7 @@ export const onDescribeUserScramCredentials = handler({
 export const onAlterUserScramCredentials = handler({
   api: alterUserScramCredentials,
   forwards: 'whole',
-  rights: { cluster: on('CLUSTER', 'ALTER') },
+  permissions: { cluster: on('CLUSTER', 'ALTER') },
   guard: guardCluster,
   handle: async (request, _context, { controller }) => ({
     results: await controller.decideAndShow(image => decideAlterUsers(image, request))

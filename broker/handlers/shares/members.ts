@@ -12,7 +12,7 @@ import { clientOf } from '../groups/classic.ts'
 
 export const onShareGroupHeartbeat = handler({
   api: shareGroupHeartbeat,
-  rights: { group: on('GROUP', 'READ'), topic: on('TOPIC', 'DESCRIBE') },
+  permissions: { group: on('GROUP', 'READ'), topic: on('TOPIC', 'DESCRIBE') },
   guard: heartbeatGuard<typeof shareGroupHeartbeat>(request => request.subscribedTopicNames ?? []),
   handle: (request, context, services) => {
     const refusal = disabledRefusal('share', services) ?? shareRefusal(request)
@@ -25,7 +25,7 @@ export const onShareGroupHeartbeat = handler({
 
 export const onShareGroupDescribe = handler({
   api: shareGroupDescribe,
-  rights: { group: on('GROUP', 'DESCRIBE'), topic: on('TOPIC', 'DESCRIBE') },
+  permissions: { group: on('GROUP', 'DESCRIBE'), topic: on('TOPIC', 'DESCRIBE') },
   guard: describeGuard<typeof shareGroupDescribe>(({ members = [] }) =>
     members.flatMap(({ assignment }) => assignment?.topicPartitions ?? []).map(each => each.topicName)
   ),

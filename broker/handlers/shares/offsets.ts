@@ -25,7 +25,7 @@ type AskedGroup = RequestOf<typeof describeShareGroupOffsets>['groups'][number]
 /** Creates the group if it is missing, so that the group's first member starts at the given offsets. */
 export const onAlterShareGroupOffsets = handler({
   api: alterShareGroupOffsets,
-  rights: { group: on('GROUP', 'READ'), topic: on('TOPIC', 'READ') },
+  permissions: { group: on('GROUP', 'READ'), topic: on('TOPIC', 'READ') },
   guard: async (request, check) => {
     const ofGroup = check.refusal('group', request.groupId)
     if (ofGroup !== ErrorCode.NONE) return refused(ofGroup)
@@ -69,7 +69,7 @@ async function failureToStoreFinished(
 
 export const onDeleteShareGroupOffsets = handler({
   api: deleteShareGroupOffsets,
-  rights: { group: on('GROUP', 'DELETE'), topic: on('TOPIC', 'READ') },
+  permissions: { group: on('GROUP', 'DELETE'), topic: on('TOPIC', 'READ') },
   guard: async (request, check) => {
     const ofGroup = check.refusal('group', request.groupId)
     if (ofGroup !== ErrorCode.NONE) return refused(ofGroup)
@@ -98,7 +98,7 @@ async function change<T>(
 
 export const onDescribeShareGroupOffsets = handler({
   api: describeShareGroupOffsets,
-  rights: {
+  permissions: {
     group: on('GROUP', 'DESCRIBE'),
     topic: on('TOPIC', 'DESCRIBE')
   },

@@ -44,7 +44,7 @@ const UNKNOWN_PARTITIONS_MAX = 1000
 export const onShareFetch = handler({
   api: shareFetch,
   isBulky: true,
-  rights: { group: on('GROUP', 'READ'), topic: on('TOPIC', 'READ') },
+  permissions: { group: on('GROUP', 'READ'), topic: on('TOPIC', 'READ') },
   guard: guardOfMember<typeof shareFetch>(request => request.groupId),
   handle: answer
 })
@@ -180,7 +180,7 @@ function listPartitions(
  *  renewal of locks (KIP-1222). */
 export const onShareAcknowledge = handler({
   api: shareAcknowledge,
-  rights: { group: on('GROUP', 'READ'), topic: on('TOPIC', 'READ') },
+  permissions: { group: on('GROUP', 'READ'), topic: on('TOPIC', 'READ') },
   guard: guardOfMember<typeof shareAcknowledge>(request => request.groupId),
   handle: async (request, context, services: Needs, topicRefusal?: TopicRefusal) => {
     const member = memberOf(request, services)
@@ -200,7 +200,7 @@ export const onShareAcknowledge = handler({
   }
 })
 
-/** Topics are checked at each use, because a request does not name all topics of its session, and a right may be revoked
+/** Topics are checked at each use, because a request does not name all topics of its session, and a permission may be revoked
  *  while the request waits. */
 function guardOfMember<A extends Api>(groupOf: (request: RequestOf<A>) => string | null): Guard<A, 'group' | 'topic'> {
   return (request, check) => {

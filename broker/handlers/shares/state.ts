@@ -27,35 +27,35 @@ interface StateRequest<P extends Asked> {
 
 export const onInitializeShareGroupState = handler({
   api: initializeShareGroupState,
-  rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
+  permissions: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: (request, check) => check.passOrRefuse(request, 'cluster', CLUSTER_NAME, refuseShareState),
   handle: (request, _context, services) => runAll(request, services, fields => ({ kind: 'initialize', fields }))
 })
 
 export const onReadShareGroupState = handler({
   api: readShareGroupState,
-  rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
+  permissions: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: (request, check) => check.passOrRefuse(request, 'cluster', CLUSTER_NAME, refuseShareState),
   handle: (request, _context, services) => runAll(request, services, fields => ({ kind: 'read', fields }))
 })
 
 export const onWriteShareGroupState = handler({
   api: writeShareGroupState,
-  rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
+  permissions: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: (request, check) => check.passOrRefuse(request, 'cluster', CLUSTER_NAME, refuseShareState),
   handle: (request, _context, services) => runAll(request, services, fields => ({ kind: 'write', fields }))
 })
 
 export const onDeleteShareGroupState = handler({
   api: deleteShareGroupState,
-  rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
+  permissions: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: (request, check) => check.passOrRefuse(request, 'cluster', CLUSTER_NAME, refuseShareState),
   handle: (request, _context, services) => runAll(request, services, () => ({ kind: 'delete' }))
 })
 
 export const onReadShareGroupStateSummary = handler({
   api: readShareGroupStateSummary,
-  rights: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
+  permissions: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: (request, check) => check.passOrRefuse(request, 'cluster', CLUSTER_NAME, refuseShareState),
   handle: (request, _context, services) => runAll(request, services, () => ({ kind: 'summary' }))
 })

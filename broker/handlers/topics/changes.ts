@@ -19,7 +19,7 @@ import type { Services } from '../base/services.ts'
 export const onCreateTopics = handler({
   api: createTopics,
   forwards: 'whole',
-  rights: {
+  permissions: {
     topic: on('TOPIC', 'CREATE'),
     any: on('CLUSTER', 'CREATE', 'as an alternative'),
     node: on('CLUSTER', 'CLUSTER_ACTION', 'as an alternative on a controller listener'),
@@ -28,7 +28,7 @@ export const onCreateTopics = handler({
   guard: async (request, check) => {
     const { listener, isForwarded } = check.context
     // ClusterAction is enough for automatic topic creation, because the requesting broker has already checked its
-    // client's rights.
+    // client's permissions.
     const mayCreateAny = check.has('any') || (listener === 'controller' && !isForwarded && check.has('node'))
     const { allowed, merged } = divide(
       request.topics,
@@ -95,7 +95,7 @@ async function checkAndForward(request: Creation, context: RequestContext, servi
 export const onCreatePartitions = handler({
   api: createPartitions,
   forwards: 'whole',
-  rights: { topic: on('TOPIC', 'ALTER') },
+  permissions: { topic: on('TOPIC', 'ALTER') },
   guard: async (request, check) => {
     const { allowed, merged } = divide(
       request.topics,
@@ -120,7 +120,7 @@ type Request = RequestOf<typeof deleteTopics>
 export const onDeleteTopics = handler({
   api: deleteTopics,
   forwards: 'whole',
-  rights: {
+  permissions: {
     topic: on('TOPIC', 'DELETE'),
     describe: on('TOPIC', 'DESCRIBE', 'to delete it by name'),
     any: on('CLUSTER', 'DELETE', 'as an alternative to both')
@@ -148,7 +148,7 @@ export const onDeleteTopics = handler({
   },
   handle: async (request, context, services) => {
     const mutations = mutationsFor(deleteTopics, request, context, services)
-    const keeping = services.keptTopics.keepingFor(context)
+    const keeping = services.softDeletedTopics.keepingFor(context)
     const responses = await services.controller.deleteTopics(
       namedIn(request, context.apiVersion),
       mutations.admits,

@@ -21,7 +21,7 @@ type Shown = (partition: Partition, partitionIndex: number) => ReturnType<typeof
 
 export const onDescribeTopicPartitions = handler({
   api: describeTopicPartitions,
-  rights: { topic: on('TOPIC', 'DESCRIBE') },
+  permissions: { topic: on('TOPIC', 'DESCRIBE') },
   /** The handler gets a list of names even if the client has asked for all topics. Otherwise the cursor for the next page
    *  could name a topic that the caller may not describe. */
   guard: async (request, check) => {

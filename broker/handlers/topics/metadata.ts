@@ -44,7 +44,7 @@ const NOTHING: ReadonlyMap<string, number> = new Map()
 export const onMetadata = handler({
   api: metadata,
   elementsMax: ALL_THAT_FIT,
-  rights: {
+  permissions: {
     topic: on('TOPIC', 'DESCRIBE'),
     create: on('TOPIC', 'CREATE', 'to create it on first use'),
     createAny: on('CLUSTER', 'CREATE', 'to create any topic on first use')

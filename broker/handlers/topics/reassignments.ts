@@ -26,7 +26,7 @@ const refuseReassignments: Refuse<typeof alterPartitionReassignments> = ({ topic
 export const onAlterPartitionReassignments = handler({
   api: alterPartitionReassignments,
   forwards: 'whole',
-  rights: { cluster: on('CLUSTER', 'ALTER') },
+  permissions: { cluster: on('CLUSTER', 'ALTER') },
   guard: (request, check) => check.passOrRefuse(request, 'cluster', CLUSTER_NAME, refuseReassignments),
   handle: (request, _context, { controller }) =>
     controller.decideAndShow((image, rules) => decideAlterPartitionReassignments(image, request, rules))
@@ -45,7 +45,7 @@ export const onListPartitionReassignments = handler({
   api: listPartitionReassignments,
   elementsMax: ALL_THAT_FIT,
   forwards: 'whole',
-  rights: { cluster: on('CLUSTER', 'DESCRIBE') },
+  permissions: { cluster: on('CLUSTER', 'DESCRIBE') },
   guard: (request, check) => check.passOrRefuse(request, 'cluster', CLUSTER_NAME, refuseReassignmentList),
   handle: (request, _context, { controller }) =>
     controller.decide(image => decideListPartitionReassignments(image, request))
@@ -57,7 +57,7 @@ export const onElectLeaders = handler({
   api: electLeaders,
   elementsMax: ALL_THAT_FIT,
   forwards: 'whole',
-  rights: { cluster: on('CLUSTER', 'ALTER') },
+  permissions: { cluster: on('CLUSTER', 'ALTER') },
   guard: guardCluster,
   handle: async (request, _context, { controller }) => {
     const { errorCode, topics } = await controller.electLeaders(request)

@@ -14,7 +14,7 @@ type Needs = Pick<Services, 'transactions'>
 /** DescribeTransactions, version 0: returns the committed state of transactional ids (KIP-664). */
 export const onDescribeTransactions = handler({
   api: describeTransactions,
-  rights: {
+  permissions: {
     transaction: on('TRANSACTIONAL_ID', 'DESCRIBE'),
     topic: on('TOPIC', 'DESCRIBE', 'to see it in the response')
   },
@@ -61,7 +61,7 @@ const PATTERN_SIZE_MAX = 1_000
  *  filters by duration (KIP-994), and version 2 by a pattern in the syntax of RE2 (KIP-1152). */
 export const onListTransactions = handler({
   api: listTransactions,
-  rights: { transaction: on('TRANSACTIONAL_ID', 'DESCRIBE', 'to see it in the response') },
+  permissions: { transaction: on('TRANSACTIONAL_ID', 'DESCRIBE', 'to see it in the response') },
   guard: async (request, check) => {
     const response = await check.responseTo(request)
     const shown = response.transactionStates?.filter(({ transactionalId = '' }) =>

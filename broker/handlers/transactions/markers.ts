@@ -22,7 +22,7 @@ const PARTITIONS_MAX = 100_000
 export const onWriteTxnMarkers = handler({
   api: writeTxnMarkers,
   elementsMax: ALL_THAT_FIT,
-  rights: {
+  permissions: {
     node: on('CLUSTER', 'CLUSTER_ACTION'),
     admin: on('CLUSTER', 'ALTER', 'as an alternative')
   },

@@ -25,7 +25,7 @@ const TOPIC_IDS_SINCE = 6
 
 export const onTxnOffsetCommit = handler({
   api: txnOffsetCommit,
-  rights: {
+  permissions: {
     transaction: on('TRANSACTIONAL_ID', 'WRITE'),
     group: on('GROUP', 'READ'),
     topic: on('TOPIC', 'READ')

@@ -1,4 +1,4 @@
-// The APIs with which a producer gets its id and runs transactions. The right on the transactional id is checked
+// The APIs with which a producer gets its id and runs transactions. The permission on the transactional id is checked
 // first.
 
 import { EPOCH_PER_TRANSACTION } from '../../../protocol/cluster/marker.ts'
@@ -30,7 +30,7 @@ const INIT_FENCED_SINCE = 4
  *  next epoch of its transactional id, after an open transaction of that id has ended. */
 export const onInitProducerId = handler({
   api: initProducerId,
-  rights: {
+  permissions: {
     transaction: on('TRANSACTIONAL_ID', 'WRITE', 'for a transactional producer'),
     topic: on('TOPIC', 'WRITE', 'any topic, for an idempotent producer'),
     cluster: on('CLUSTER', 'IDEMPOTENT_WRITE', 'as an alternative for an idempotent producer')
@@ -69,7 +69,7 @@ const FROM_LEADERS_SINCE = 4
  *  versions 4 and 5, for many transactions (KIP-890). */
 export const onAddPartitionsToTxn = handler({
   api: addPartitionsToTxn,
-  rights: {
+  permissions: {
     transaction: on('TRANSACTIONAL_ID', 'WRITE'),
     topic: on('TOPIC', 'WRITE'),
     node: on('CLUSTER', 'CLUSTER_ACTION', 'instead of both from version 4 on, which brokers send')
@@ -128,7 +128,7 @@ export const onAddPartitionsToTxn = handler({
 /** AddOffsetsToTxn, versions 0-4: adds the group's partition of __consumer_offsets to a transaction. */
 export const onAddOffsetsToTxn = handler({
   api: addOffsetsToTxn,
-  rights: { transaction: on('TRANSACTIONAL_ID', 'WRITE'), group: on('GROUP', 'READ') },
+  permissions: { transaction: on('TRANSACTIONAL_ID', 'WRITE'), group: on('GROUP', 'READ') },
   guard: (request, check) => {
     const errorCode = check.refusal('transaction', request.transactionalId) || check.refusal('group', request.groupId)
     return errorCode === ErrorCode.NONE ? check.pass(request) : { errorCode }
@@ -152,7 +152,7 @@ const NEXT_EPOCH_SINCE = 5
  *  version 5, it contains the id and the epoch for the producer's next transaction (KIP-890). */
 export const onEndTxn = handler({
   api: endTxn,
-  rights: { transaction: on('TRANSACTIONAL_ID', 'WRITE') },
+  permissions: { transaction: on('TRANSACTIONAL_ID', 'WRITE') },
   guard: (request, check) => check.passOrRefuse(request, 'transaction', request.transactionalId),
   handle: async (request, { apiVersion }, { transactions }: Needs) => {
     const { transactionalId, producerId, producerEpoch, committed: commits } = request

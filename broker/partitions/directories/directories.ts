@@ -102,15 +102,15 @@ export class ReplicaDirectories {
       if (!isHome || this.#postponed.has(topic.topicId)) undecided.push([topic, index])
       if (isHome) continue
       if (!this.#isReplaced && isMissing(assigned, this.#known)) this.#missing.add(assigned)
-      await this.#setAsideOlderTopics([topic, index, assigned])
+      await this.#quarantineOlderTopics([topic, index, assigned])
     }
     this.#isCaughtUp = true
     return undecided
   }
 
-  /** Sets aside files left by a deleted topic of the same name, so that those files are not mistaken for this replica's
+  /** Quarantines files left by a deleted topic of the same name, so that those files are not mistaken for this replica's
    *  files. */
-  async #setAsideOlderTopics([topic, partition, assigned]: Replica): Promise<void> {
+  async #quarantineOlderTopics([topic, partition, assigned]: Replica): Promise<void> {
     const topicPartition = { topic: topic.name, partition }
     const name = partitionName(topicPartition)
     for (const member of this.#o.catalog.online) {
@@ -124,9 +124,9 @@ export class ReplicaDirectories {
 
   /** Renames the partition directories that no replica uses. Skips the directories of offline replicas, which may still
    *  be needed. */
-  setAsideStrays(isToBeKept: (topic: string) => boolean): Promise<void> {
+  quarantineStrays(isToBeKept: (topic: string) => boolean): Promise<void> {
     const { catalog, metadata } = this.#o
-    return catalog.setAsideStrays(name => {
+    return catalog.quarantineStrays(name => {
       const found = parseDirectoryName(name) as TopicPartition
       const topic = metadata.image.topicsByName.get(found.topic)
       if (isToBeKept(found.topic)) return true
@@ -142,7 +142,7 @@ export class ReplicaDirectories {
   }
 
   /** Whether the replica's files may be opened as those of this topic. Until the metadata has caught up, it may be
-   *  older than the files, which may then belong to a later topic of the same name and must not be set aside. */
+   *  older than the files, which may then belong to a later topic of the same name and must not be quarantined. */
   async mayOpen(topic: Topic, partition: number): Promise<boolean> {
     const member = this.homeOf(topic, partition)
     const name = partitionName({ topic: topic.name, partition })

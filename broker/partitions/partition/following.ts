@@ -22,7 +22,7 @@ import {
   follow,
   type Input,
   type LogState,
-  mayCutCommitted,
+  mayTruncateCommitted,
   type StoreOffer,
   step
 } from '../../../replication/follower.ts'
@@ -74,7 +74,7 @@ export class Following {
   #hasWrongEpoch = false
   /** The size of the last fetched records if they did not fit on the disk, and otherwise 0. */
   #awaitedBytes = 0
-  #cutting: Promise<void> | null = null
+  #truncating: Promise<void> | null = null
   /** Number of log start offset updates that are not synced to disk yet. */
   #startsUnderWay = 0
   /** Fetched records that can only be appended after the truncation in progress. */
@@ -108,7 +108,7 @@ export class Following {
 
   /** Resolves when the log accepts appends again after a truncation. */
   get settled(): Promise<void> {
-    return this.#cutting ?? Promise.resolve()
+    return this.#truncating ?? Promise.resolve()
   }
 
   /** True if the free disk space has fallen below the reserved amount. Ordinary topics may not use the reserved space,
@@ -145,7 +145,7 @@ export class Following {
 
   /** Called with the leader's response to `position`. The response is ignored if the log has changed since the request. */
   answered(position: FetchPosition, answer: FetchedPartition): void {
-    if (this.#hasEnded || this.#cutting !== null) return
+    if (this.#hasEnded || this.#truncating !== null) return
     const { log } = this.#o
     const { records, errorCode, highWatermark, logStartOffset, divergingEpoch } = answer
     const diverges = divergingEpoch.epoch >= 0
@@ -166,7 +166,7 @@ export class Following {
       store: this.#storeOffer(errorCode)
     })
     // The caller reuses the buffer after this call, so records that wait for a truncation are copied.
-    this.#records = this.#cutting === null || records === null ? null : Buffer.from(records)
+    this.#records = this.#truncating === null || records === null ? null : Buffer.from(records)
   }
 
   #continuationWith({ records, logVersion, highWatermark }: FetchedPartition): Continuation | null {
@@ -243,13 +243,13 @@ export class Following {
         const { to } = effect
         const firstEpoch = log.epochs.epochForOffset(to) ?? -1
         const { uncleanEpoch = -1, lossEpoch = uncleanEpoch } = this.#o
-        const setsAside = mayCutCommitted(this.#follower, to, firstEpoch, uncleanEpoch)
-        const isUncommitted = !mayCutCommitted(this.#follower, to, firstEpoch, lossEpoch)
-        this.#cut(() => log.truncateTo(to, setsAside, isUncommitted), { to })
+        const quarantines = mayTruncateCommitted(this.#follower, to, firstEpoch, uncleanEpoch)
+        const isUncommitted = !mayTruncateCommitted(this.#follower, to, firstEpoch, lossEpoch)
+        this.#truncate(() => log.truncateTo(to, quarantines, isUncommitted), { to })
         return
       }
       case 'restart':
-        this.#cut(() => log.truncateFullyAndStartAt(effect.at), { restartAt: effect.at })
+        this.#truncate(() => log.truncateFullyAndStartAt(effect.at), { restartAt: effect.at })
         return
       case 'replace':
         this.#o.onOutdated()
@@ -260,7 +260,7 @@ export class Following {
       case 'begin-from-store': {
         const end = this.#remoteEnd as RemoteEnd
         const startOffset = Math.max(end.startOffset, effect.logStartOffset)
-        this.#cut(() => log.beginAt({ ...end, startOffset }), { beginAt: effect.at })
+        this.#truncate(() => log.beginAt({ ...end, startOffset }), { beginAt: effect.at })
         return
       }
       case 'advance-high-watermark':
@@ -329,14 +329,14 @@ export class Following {
     this.onChange()
   }
 
-  #cut(cut: () => Promise<Offset>, how: object): void {
+  #truncate(truncate: () => Promise<Offset>, how: object): void {
     const { log, logger } = this.#o
     const { highWatermark } = this.#follower
     const from = log.logEndOffset
     const wasEmpty = log.logStartOffset === from
-    this.#cutting = cut().then(
+    this.#truncating = truncate().then(
       end => {
-        this.#cutting = null
+        this.#truncating = null
         const facts = { ...this.#name(), ...how, from, end, highWatermark, leaderId: this.leaderId }
         // An empty log goes back to the beginning of a batch, which removes no record.
         if (end < highWatermark && !wasEmpty) logger?.warn(facts, 'log-cut-below-high-watermark')
@@ -345,13 +345,13 @@ export class Following {
         if (log.config.tiering) void this.#recordLogStart()
         if (this.#hasEnded) return
         this.#step({ kind: 'cut', log: this.#logState(), isOutdated: end < log.removals.compactedEndOffset })
-        if (this.#cutting === null) this.#records = null
+        if (this.#truncating === null) this.#records = null
         this.onChange()
       },
       error => {
         // Log only programming errors. The storage layer has already reported a log that went offline.
         if (isBug(error)) logger?.error({ err: error, ...this.#name(), ...how, from }, 'log-cut-failed')
-        this.#cutting = null
+        this.#truncating = null
         this.storageFailed()
       }
     )

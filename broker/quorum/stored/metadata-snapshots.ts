@@ -68,7 +68,7 @@ export class MetadataSnapshots {
         }
       } catch (error) {
         if (!isFailure(error) || isFailure(error, 'ERR_WRONG_DIRECTORY')) throw error
-        await this.#setAside(id, error)
+        await this.#quarantine(id, error)
       }
     }
     if (logStartOffset === 0) return null
@@ -163,7 +163,7 @@ export class MetadataSnapshots {
       return bytes !== null
     } catch (error) {
       if (!isFailure(error)) throw error
-      await this.#setAside(known, error)
+      await this.#quarantine(known, error)
       this.#onDamaged()
       return false
     }
@@ -173,7 +173,7 @@ export class MetadataSnapshots {
     return this.#ids.find(one => one.endOffset === endOffset && one.epoch === epoch)
   }
 
-  async #setAside(id: SnapshotId, error: MoldauError): Promise<void> {
+  async #quarantine(id: SnapshotId, error: MoldauError): Promise<void> {
     if (!this.#ids.includes(id)) return
     this.#ids = this.#ids.filter(one => one !== id)
     const file = this.#file(id)

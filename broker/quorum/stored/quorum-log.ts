@@ -89,7 +89,7 @@ export class QuorumLog {
    * The offset to which this log has to be truncated, so that it keeps only records that the leader has too
    * (ReplicatedLog.truncateToEndOffset).
    */
-  cutFor({ epoch, endOffset }: SnapshotId): Offset {
+  truncateFor({ epoch, endOffset }: SnapshotId): Offset {
     if (epoch === 0) return endOffset
     const own = this.endOf(epoch)
     return own.epoch === epoch ? Math.min(own.endOffset, endOffset) : own.endOffset

@@ -2,7 +2,7 @@
 // new records (KIP-630). Every node writes snapshots. The two newest snapshots are kept, and the log records covered by
 // the older snapshot are deleted.
 import type { Offset } from '../../../protocol/types.ts'
-import { noLongerKept } from '../../../replication/metadata/kept-topics.ts'
+import { noLongerSoftDeleted } from '../../../replication/metadata/kept-topics.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import type { Clock, Timer } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
@@ -48,7 +48,7 @@ export class SnapshotSchedule {
     this.#endOffset = o.snapshotEndOffset
     this.#lastMs = o.clock.monotonicMs()
     o.cache.onChange((image, delta) => {
-      const deleted = [...noLongerKept(image, delta), ...delta.deletedTopics.keys()]
+      const deleted = [...noLongerSoftDeleted(image, delta), ...delta.deletedTopics.keys()]
       if (deleted.some(each => image.topicsById.has(each))) this.#undeleteEnd = o.cache.endOffset
     })
     o.log.snapshots.onDamaged(() => {

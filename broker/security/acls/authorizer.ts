@@ -50,7 +50,7 @@ export class Authorizer {
   }
 
   /**
-   * Called when this node has caught up with the metadata. Until then only super users have rights, because a DENY ACL
+   * Called when this node has caught up with the metadata. Until then only super users have permissions, because a DENY ACL
    * may still be missing.
    */
   loaded(): void {

@@ -1,4 +1,4 @@
-// Logs that another node denies the requests of this node. Denied requests are retried until the right is granted, so
+// Logs that another node denies the requests of this node. Denied requests are retried until the permission is granted, so
 // at most one line per API is logged each minute.
 
 import { ErrorCode } from '../../../protocol/errors.ts'

@@ -4,7 +4,7 @@
 import type { BrokerId } from '../../../protocol/types.ts'
 import { linkTo } from '../../controller/links.ts'
 import type { ProducerIds } from '../../controller/producer-ids.ts'
-import type { KeptTopics } from '../../features/undelete/kept-topics.ts'
+import type { SoftDeletedTopics } from '../../features/undelete/kept-topics.ts'
 import type { GroupCoordinator } from '../../groups/coordinator.ts'
 import type { Limits } from '../../limits/limits.ts'
 import type { Network } from '../../net/network.ts'
@@ -37,7 +37,7 @@ export interface TransactionOptions
   readonly network: Network
   readonly groups: GroupCoordinator
   readonly producerIds: ProducerIds
-  readonly keptTopics: KeptTopics
+  readonly softDeletedTopics: SoftDeletedTopics
 }
 
 /** The parts that the request handlers use. */
@@ -87,7 +87,7 @@ export function setUpTransactions(o: TransactionOptions): Transactions {
     writeMarkers: async (marker, targets, startMs) => {
       const missing = await sender.send(marker, targets)
       // Asked afterwards, because a topic may be deleted while the marker is on its way.
-      const recording = o.keptTopics.recordOutcome(marker, targets.keys(), startMs)
+      const recording = o.softDeletedTopics.recordOutcome(marker, targets.keys(), startMs)
       return recording === null || (await recording) ? missing : targets
     },
     onRefused: (id, reason) => transactionRefusals.tell(id, o.limits.transactions.reached(reason))

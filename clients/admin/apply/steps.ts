@@ -17,7 +17,7 @@ type Step = (remote: Remote) => Promise<Plan>
 
 export function stepsOf({ acls, logins, brokers, voters, topics }: Declared): Step[] {
   const steps: Step[] = []
-  // Rights come first, so that they are taken away even while a node is missing.
+  // Permissions come first, so that they are taken away even while a node is missing.
   if (acls) steps.push(remote => planAcls(remote, acls))
   if (logins) steps.push(remote => planUsers(remote, logins))
   if (brokers) steps.push(remote => planBrokers(remote, brokers))

@@ -57,7 +57,7 @@ const VISIBLE_MS = 10_000
 
 export async function rebalance(access: ClusterAccess, o: RebalanceOptions): Promise<Rebalanced> {
   const { remote } = access
-  // Fails early, before measuring the load, if the user lacks a right or another tool is moving partitions.
+  // Fails early, before measuring the load, if the user lacks a permission or another tool is moving partitions.
   await ownReassignments(remote)
   const loads = o.previewed?.loads ?? (await measureLoads(access, o.measureMs, o.signal))
   // An unreachable goal fails here, before this run takes over from an earlier run.

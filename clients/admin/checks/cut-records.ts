@@ -1,11 +1,13 @@
-// Findings about records that replicas have truncated and set aside, because they may have been acknowledged. Pure.
+// Findings about records that replicas have truncated and quarantined, because they may have been acknowledged. Pure.
 import { bytesText, plural } from '../quantities.ts'
 import type { Finding } from './finding.ts'
 import type { Status } from './observations.ts'
 
-export function cutRecordFindings(statuses: readonly Pick<Status, 'nodeId' | 'cutRecords'>[]): readonly Finding[] {
-  return statuses.flatMap(({ nodeId, cutRecords }) =>
-    cutRecords.map(({ count, bytes, newest }) => {
+export function truncatedRecordFindings(
+  statuses: readonly Pick<Status, 'nodeId' | 'truncatedRecords'>[]
+): readonly Finding[] {
+  return statuses.flatMap(({ nodeId, truncatedRecords }) =>
+    truncatedRecords.map(({ count, bytes, newest }) => {
       const where = count === 1 ? newest : `${newest} and ${plural(count - 1, 'more directory', 'more directories')}`
       return {
         level: 'warning',
@@ -16,11 +18,11 @@ export function cutRecordFindings(statuses: readonly Pick<Status, 'nodeId' | 'cu
   )
 }
 
-export function uncommittedCutFindings(statuses: readonly Status[]): readonly Finding[] {
+export function uncommittedTruncationFindings(statuses: readonly Status[]): readonly Finding[] {
   return statuses
-    .filter(each => each.uncommittedCuts > 0)
-    .map(({ nodeId, uncommittedCuts }) => ({
+    .filter(each => each.uncommittedTruncations > 0)
+    .map(({ nodeId, uncommittedTruncations }) => ({
       level: 'ok',
-      text: `broker ${nodeId} keeps ${plural(uncommittedCuts, 'directory', 'directories')} of uncommitted records from an outage; 'moldau quarantine list' shows them`
+      text: `broker ${nodeId} keeps ${plural(uncommittedTruncations, 'directory', 'directories')} of uncommitted records from an outage; 'moldau quarantine list' shows them`
     }))
 }

@@ -49,7 +49,7 @@ export interface DiskForecast {
   /** Null if the disk will not be full within HORIZON_DAYS. */
   readonly daysUntilFull: number | null
   /** True if there is no forecast, because the user may not read the retention of the topics. */
-  readonly lacksRights?: boolean
+  readonly lacksPermissions?: boolean
   /** True if there is no forecast, because the leader of a partition does not respond. */
   readonly lacksLeader?: boolean
 }
@@ -100,7 +100,7 @@ export async function diskForecasts(remote: Remote): Promise<readonly DiskForeca
     return {
       ...disk,
       daysUntilFull: disk.isOffline ? null : daysUntilFull(disk.freeBytes, logs),
-      lacksRights: growth === 'denied',
+      lacksPermissions: growth === 'denied',
       lacksLeader: growth === 'failed'
     }
   })
@@ -148,7 +148,7 @@ function diskFinding({
   freeBytes,
   totalBytes,
   daysUntilFull: days,
-  lacksRights,
+  lacksPermissions,
   lacksLeader
 }: DiskForecast): Finding {
   const disk = `${directory === undefined ? 'the disk' : `log directory ${directory}`} of broker ${nodeId}`
@@ -166,7 +166,7 @@ function diskFinding({
     return { level: 'warning', text, advice }
   }
   if (lacksLeader) return { level: 'ok', text: 'no disk is nearly full' }
-  if (lacksRights)
+  if (lacksPermissions)
     return { level: 'ok', text: 'no disk is nearly full; a forecast needs DescribeConfigs on the topics' }
   return { level: 'ok', text: `no disk will be full within ${WARNED_DAYS} days at the current throughput` }
 }

@@ -8,7 +8,7 @@ export interface Finding {
   readonly advice?: string
   /** Set if the finding only says that a check could not be made. */
   readonly isUnchecked?: true
-  /** Set if a lack of rights is the reason for that. */
+  /** Set if a lack of permissions is the reason for that. */
   readonly isDenied?: true
   readonly about?: Subjects
 }

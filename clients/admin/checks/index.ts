@@ -8,7 +8,7 @@ import { causesOf } from './causes.ts'
 import { checkCertificates } from './certificates.ts'
 import { clockFindings } from './clocks.ts'
 import { type Nodes, nodesOf } from './conditions.ts'
-import { cutRecordFindings, uncommittedCutFindings } from './cut-records.ts'
+import { truncatedRecordFindings, uncommittedTruncationFindings } from './cut-records.ts'
 import { damageFindings } from './damage.ts'
 import { checkDisks } from './disks.ts'
 import { type Finding, type NamedFinding, named, ordered, unchecked } from './finding.ts'
@@ -18,7 +18,7 @@ import { type Survey, statusesOf } from './observations.ts'
 import { checkPartitions } from './partitions.ts'
 import { checkQueues } from './queues.ts'
 import { redundancyFindings } from './redundancy.ts'
-import { checkRights } from './rights.ts'
+import { checkPermissions } from './rights.ts'
 import { storeFindings } from './store.ts'
 import { checkStuckGroups } from './stuck-groups.ts'
 import { surveyOf } from './survey.ts'
@@ -35,15 +35,15 @@ type Check = (remote: Remote, diagnosis: Diagnosis) => Promise<readonly Finding[
 const CHECKS = {
   addresses: (_, found) => addressFindings(found.survey, found),
   certificates: (remote, { survey }) => checkCertificates(remote, survey),
-  rights: checkRights,
+  rights: checkPermissions,
   clocks: (_, { survey }) => clockFindings(survey),
   voters: (_, found) => [...voterFindings(found.survey, found), ...redundancyFindings(found.survey)],
   partitions: checkPartitions,
   disks: checkDisks,
   damage: (_, { survey }) => damageFindings(statusesOf(survey)),
   elections: (_, { survey }) => [
-    ...cutRecordFindings(statusesOf(survey)),
-    ...uncommittedCutFindings(statusesOf(survey))
+    ...truncatedRecordFindings(statusesOf(survey)),
+    ...uncommittedTruncationFindings(statusesOf(survey))
   ],
   store: (_, { survey }) => storeFindings(statusesOf(survey)),
   mirrors: (remote, { survey }) => checkMirrors(remote, survey),
@@ -57,7 +57,7 @@ const ALL_CHECKS = Object.keys(CHECKS) as readonly CheckName[]
 /** These checks follow the leaders in the metadata. */
 const NEED_CONTROLLER: readonly CheckName[] = ['groups', 'queues', 'transactions']
 
-/** The two checks need different rights, so one may fail without the other. */
+/** The two checks need different permissions, so one may fail without the other. */
 async function checkAllGroups(remote: Remote, diagnosis: Diagnosis): Promise<readonly Finding[]> {
   const running = [checkStuckGroups, checkGroups].map(each => runCheck(remote, diagnosis, 'groups', each))
   const found = (await Promise.all(running)).flat()

@@ -1,11 +1,11 @@
-// Warns if the user's rights let the other checks see only part of the cluster, so that a lack of findings is not
+// Warns if the user's permissions let the other checks see only part of the cluster, so that a lack of findings is not
 // mistaken for a healthy cluster.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
 import type { Remote } from '../../remote/remote.ts'
 import type { Finding } from './finding.ts'
 
-export async function checkRights(remote: Remote): Promise<readonly Finding[]> {
+export async function checkPermissions(remote: Remote): Promise<readonly Finding[]> {
   const { errorCode } = await remote.any(describeLogDirs, { topics: [] })
   if (errorCode !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return []
   const text =

@@ -34,7 +34,7 @@ export function storeFindings(statuses: readonly Pick<Status, 'nodeId' | 'store'
 
 function coverageFindings(working: readonly Store[]): Finding[] {
   const all = working.flatMap(each => each.coverage)
-  const ages = all.map(each => each.cutAgeMs).filter(ms => ms >= 0)
+  const ages = all.map(each => each.snapshotAgeMs).filter(ms => ms >= 0)
   const findings = (all[0]?.uncovered ?? []).map((each): Finding => {
     const advice =
       'moldau config set broker moldau.remote.backup.enable=true covers all topics; false for a topic excludes it'

@@ -54,8 +54,8 @@ export async function askAny<R extends MirrorRequest>(remote: Pick<Requests, 'an
 export async function mirrorsOfTopics(remote: Pick<Requests, 'any'>): Promise<ReadonlyMap<string, string>> {
   try {
     // A denied request would be logged and counted, though the user has only asked about topics.
-    const rights = await remote.any(describeCluster, { includeClusterAuthorizedOperations: true })
-    if ((rights.clusterAuthorizedOperations & (1 << AclOperation.DESCRIBE)) === 0) return new Map()
+    const permissions = await remote.any(describeCluster, { includeClusterAuthorizedOperations: true })
+    if ((permissions.clusterAuthorizedOperations & (1 << AclOperation.DESCRIBE)) === 0) return new Map()
     const { mirrors } = await askAny(remote, { action: 'status', name: null })
     const running = mirrors.filter(each => each.mirror.promotedMs < 0)
     return new Map(
@@ -96,10 +96,10 @@ function fieldsOf(request: MirrorRequest): { mirrorRequest: Buffer } {
 function answerIn<Answer>(response: ResponseOf<typeof describeCluster>, { action }: MirrorRequest): Answer {
   const { errorCode, errorMessage, mirrorResponse } = response
   if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) {
-    const rights =
+    const permissions =
       action === 'status' ? 'the permission DESCRIBE' : 'one of the permissions ALTER, ALTER_CONFIGS and CREATE'
     const denial = new ResponseError(errorCode, 'mirrors')
-    denial.message = `this user lacks ${rights} on the cluster; see 'moldau acl allow'`
+    denial.message = `this user lacks ${permissions} on the cluster; see 'moldau acl allow'`
     throw denial
   }
   if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'mirrors', errorMessage)

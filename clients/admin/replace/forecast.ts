@@ -1,5 +1,5 @@
 // Collects what effects.ts needs to know of the present topic and its groups. Nothing is changed.
-import type { KeptPositions } from '../../../protocol/cluster/kept-topics.ts'
+import type { SoftDeletedPositions } from '../../../protocol/cluster/kept-topics.ts'
 import { type PartitionRange, stagedName } from '../../../protocol/cluster/replacement.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import type { Bounds } from '../../ranges.ts'
@@ -14,7 +14,7 @@ export interface Planned {
   readonly name: string
   readonly recovered: Recovered
   /** The positions in the recovered topic, and the time of its snapshot. */
-  readonly groups: readonly KeptPositions[]
+  readonly groups: readonly SoftDeletedPositions[]
   readonly sinceMs?: TimestampMs
   /** Of the present topic. Empty if there is none. */
   readonly bounds: readonly Bounds[]

@@ -1,7 +1,7 @@
 // Finds the groups that read the recovered or the present topic, and where they stand in both.
 import { partitionFor } from '../../../broker/coordination/placement.ts'
 import { decodeRecord, orNull } from '../../../broker/groups/state/records.ts'
-import type { KeptPositions } from '../../../protocol/cluster/kept-topics.ts'
+import type { SoftDeletedPositions } from '../../../protocol/cluster/kept-topics.ts'
 import { stagedName } from '../../../protocol/cluster/replacement.ts'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
@@ -44,7 +44,11 @@ function byPartition(positions: readonly Omit<Position, 'topic'>[]): Committed {
 }
 
 /** `saved` has the positions in a recovered topic that is not staged yet. */
-export async function readersOf(remote: Remote, name: string, saved: readonly KeptPositions[] = []): Promise<Reader[]> {
+export async function readersOf(
+  remote: Remote,
+  name: string,
+  saved: readonly SoftDeletedPositions[] = []
+): Promise<Reader[]> {
   const recovered = new Map(saved.map(each => [each.groupId, byPartition(each.offsets)]))
   const readers = (await listedGroups(remote)).map(
     ({ group, type, members, committed }): Reader => ({

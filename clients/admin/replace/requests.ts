@@ -55,7 +55,7 @@ export class Requests {
     const { name } = this.#target
     const json = Buffer.from(JSON.stringify({ ...details, runId: this.#runId }))
     const request = { ...this.#target, topicId: stagedId, details: json }
-    const rights = `DELETE, CREATE and READ on ${name}, and ALL on ${stagedName(name)}`
-    return this.#remote.persist(() => askAboutDeleted(this.#remote, action, request, rights))
+    const permissions = `DELETE, CREATE and READ on ${name}, and ALL on ${stagedName(name)}`
+    return this.#remote.persist(() => askAboutDeleted(this.#remote, action, request, permissions))
   }
 }

@@ -1,6 +1,6 @@
 // Undeletes a topic under a name that running clients may have taken.
 
-import { type ListedKeptTopic, lastOfNameNote } from '../../../protocol/cluster/kept-topics.ts'
+import { type ListedSoftDeletedTopic, lastOfNameNote } from '../../../protocol/cluster/kept-topics.ts'
 import { stagedName } from '../../../protocol/cluster/replacement.ts'
 import { ignoreFailure, isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Remote } from '../../remote/remote.ts'
@@ -49,7 +49,7 @@ export async function forecastUndelete(remote: Remote, wanted: Wanted): Promise<
     settings,
     gaps: [],
     expired: [],
-    keptFrom: []
+    softDeletedFrom: []
   }
   const bounds = await boundsOfAll(remote, name, present?.partitionCount ?? 0)
   return { effects: await forecast(remote, { name, recovered, groups, bounds, keepsOrder }), notes }
@@ -112,7 +112,7 @@ async function undeleteInPlace(remote: Remote, wanted: Wanted, watch: Watch): Pr
 }
 
 /** A repeated command must not append the recovered topic to the one that it has replaced. */
-function lastDeleted([last]: readonly ListedKeptTopic[]): string | undefined {
+function lastDeleted([last]: readonly ListedSoftDeletedTopic[]): string | undefined {
   if (!last?.isReplaced) return last?.topicId
   const advice = "to recover a further one, take its --id from 'moldau topic list --deleted'"
   throw new MoldauError('ERR_REQUEST_FAILED', `topic ${last.name} has been recovered already; ${advice}`)

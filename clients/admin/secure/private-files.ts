@@ -38,8 +38,8 @@ function writeNew(path: string, content: string | Buffer, mode: number): void {
   }
 }
 
-/** Windows ignores the mode. A new file inherits the rights of its folder, which outside of the user's profile let
- *  every user read. Some file systems have no rights at all, so a failure is only a warning. */
+/** Windows ignores the mode. A new file inherits the permissions of its folder, which outside of the user's profile let
+ *  every user read. Some file systems have no permissions at all, so a failure is only a warning. */
 function restrictOnWindows(path: string): void {
   const icacls = join(process.env.SystemRoot ?? 'C:\\Windows', 'System32', 'icacls.exe')
   const grants = WINDOWS_READERS.flatMap(id => ['/grant:r', `*${id}:F`])

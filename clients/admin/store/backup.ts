@@ -1,5 +1,5 @@
 // Has the brokers take a backup snapshot, and tells the user what a slow one waits for.
-import type { TakenCut, UncoveredTopic } from '../../../broker/features/backup/reports.ts'
+import type { TakenSnapshot, UncoveredTopic } from '../../../broker/features/backup/reports.ts'
 import { type Clock, systemClock } from '../../../broker/runtime/clock.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { Remote } from '../../remote/remote.ts'
@@ -19,7 +19,7 @@ export function takeSnapshot(
   remote: Remote,
   { isFull, timeoutMs = Number.POSITIVE_INFINITY, clock = systemClock }: BackupOptions,
   watch: Watch
-): Promise<TakenCut & { uncovered: UncoveredTopic[] }> {
+): Promise<TakenSnapshot & { uncovered: UncoveredTopic[] }> {
   const beganMs = clock.monotonicMs()
   let noteAtMs = FIRST_NOTE_MS
   const onProgress = (waitsFor: string): void => {

@@ -21,7 +21,7 @@ export interface Watch {
   readonly onWait?: (text: string) => void
 }
 
-const RIGHTS: Readonly<Record<string, string>> = {
+const PERMISSIONS: Readonly<Record<string, string>> = {
   verify: 'the permission DESCRIBE_CONFIGS',
   backup: 'one of the permissions ALTER and DESCRIBE_CONFIGS'
 }
@@ -69,8 +69,9 @@ function answerIn(
   action: StoreRequest['action']
 ) {
   if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) {
-    const rights = RIGHTS[action] ?? 'one of the permissions ALTER, ALTER_CONFIGS, DESCRIBE_CONFIGS and CREATE'
-    throw new MoldauError('ERR_REQUEST_FAILED', `this user lacks ${rights} on the cluster; see 'moldau acl allow'`)
+    const permissions =
+      PERMISSIONS[action] ?? 'one of the permissions ALTER, ALTER_CONFIGS, DESCRIBE_CONFIGS and CREATE'
+    throw new MoldauError('ERR_REQUEST_FAILED', `this user lacks ${permissions} on the cluster; see 'moldau acl allow'`)
   }
   if (answer === undefined)
     throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker is Apache Kafka, or a moldau without an object store')

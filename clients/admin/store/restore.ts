@@ -1,5 +1,5 @@
 // Leads a cluster through a restore: a broker creates the topics, their leaders take the records from the store, the
-// offsets of the groups are committed from here, and a broker adds the users and rights. All of it can be repeated.
+// offsets of the groups are committed from here, and a broker adds the users and permissions. All of it can be repeated.
 
 import type {
   FinishedRestore,

@@ -12,7 +12,7 @@ export async function verify(remote: Remote, readsAll: boolean, watch?: Watch): 
     const trouble = troubleOf(report)
     return trouble === null ? [] : { kind: 'backup' as const, partition: null, message: `broker ${nodeId} ${trouble}` }
   })
-  // A cut that equals the one before is not written again.
+  // A backup snapshot that equals the one before is not written again.
   const newestMs = Math.max(report.cuts?.newestMs ?? 0, ...reports.map(each => each.report?.backup?.cutMs ?? 0))
   return {
     ...report,

@@ -20,7 +20,7 @@ export function yesOption(): Option {
 }
 
 /** Throws unless the answer is yes. `prepare` is called only if there is somebody to ask, so a script sends no further
- *  requests and needs no further rights. */
+ *  requests and needs no further permissions. */
 export async function confirm({ yes }: ConfirmFlags, prepare: () => Question | Promise<Question>): Promise<void> {
   if (yes || !process.stdin.isTTY || !process.stderr.isTTY) return
   const { lines, question } = await prepare()

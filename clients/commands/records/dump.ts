@@ -74,7 +74,7 @@ function readable<T>(path: string, read: () => T): T {
   }
 }
 
-/** The name of a directory that was set aside or deleted has an id and a suffix after the partition. */
+/** The name of a directory that was quarantined or deleted has an id and a suffix after the partition. */
 function partitionOfFile(file: string): TopicPartition {
   const name = basename(dirname(resolve(file)))
   const [, topic = name, partition = '0'] = /^(.+)-(\d+)(?:\.[\w-]+-(?:stray|delete|future))?$/.exec(name) ?? []

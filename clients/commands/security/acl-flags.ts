@@ -8,7 +8,7 @@ import { type NamedAcl, principalOf, resourceText } from '../../remote/acls.ts'
 
 type Operation = NamedAcl['operation']
 export type Resource = Pick<NamedAcl, 'resourceType' | 'patternType' | 'resourceName'>
-export type Right = Resource & { readonly operation: Operation }
+export type Permission = Resource & { readonly operation: Operation }
 
 const NAMED_RESOURCES = {
   topic: 'TOPIC',
@@ -77,7 +77,7 @@ export function namesOperations({ operation, producer, consumer }: AclFlags): bo
 /** Returns each resource with its operations. If `ofRoles` is 'essential', --producer means only WRITE and --consumer
  *  only READ. DENY ACLs use this mode, because denying DESCRIBE to a producer would also stop the same user's
  *  consumers. */
-export function rightsOf(flags: AclFlags, ofRoles: 'all' | 'essential'): Right[] {
+export function permissionsOf(flags: AclFlags, ofRoles: 'all' | 'essential'): Permission[] {
   const resources = resourcesOf(flags)
   if (resources.length === 0) throw usage('name a resource: --topic, --group, --transactional-id or --cluster')
   if (!namesOperations(flags)) throw usage('name the operations: --producer, --consumer or --operation read,write')
@@ -99,9 +99,9 @@ export function aclsOf(
   principal: string,
   flags: AclFlags & { readonly host?: readonly string[] }
 ): NamedAcl[] {
-  const rights = rightsOf(flags, permission === 'ALLOW' ? 'all' : 'essential')
-  for (const right of rights) checkNoPattern(right)
-  return rights.flatMap(right => (flags.host ?? [WILDCARD]).map(host => ({ principal, permission, ...right, host })))
+  const permissions = permissionsOf(flags, permission === 'ALLOW' ? 'all' : 'essential')
+  for (const each of permissions) checkNoPattern(each)
+  return permissions.flatMap(each => (flags.host ?? [WILDCARD]).map(host => ({ principal, permission, ...each, host })))
 }
 
 /** Refuses a name such as orders*, which would match only a resource with a star in its name. */

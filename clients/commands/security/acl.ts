@@ -29,8 +29,8 @@ import {
   collectHosts,
   namesOperations,
   parsePrincipal,
+  permissionsOf,
   resourcesOf,
-  rightsOf,
   withOperations,
   withResources
 } from './acl-flags.ts'
@@ -130,9 +130,9 @@ async function remove(principal: string, flags: RemoveFlags): Promise<void> {
   if (hasResources === (flags.all === true)) {
     throw new MoldauError('ERR_USAGE', 'name either a resource, such as --topic orders, or --all')
   }
-  // Removing a DENY ACL gives the user more rights, so it requires an explicit --deny.
+  // Removing a DENY ACL gives the user more permissions, so it requires an explicit --deny.
   const permission = flags.deny ? 'DENY' : 'ALLOW'
-  const named = namesOperations(flags) ? rightsOf(flags, flags.deny ? 'essential' : 'all') : resources
+  const named = namesOperations(flags) ? permissionsOf(flags, flags.deny ? 'essential' : 'all') : resources
   const hosts = flags.host?.flatMap(host => [{ host }, { host: javaHost(host) }]) ?? [{}]
   const selections = (flags.all ? [{}] : named).flatMap(each =>
     hosts.map((host): AclSelection => ({ principal, permission, ...each, ...host }))
@@ -152,7 +152,7 @@ function report(verb: string, acls: readonly NamedAcl[], { output }: OutputFlags
 
 async function check(principal: string, flags: Flags & { readonly host?: string }): Promise<void> {
   const host = flags.host ?? null
-  const questions = rightsOf(flags, 'essential').flatMap(({ resourceType, resourceName, operation: asked }) => {
+  const questions = permissionsOf(flags, 'essential').flatMap(({ resourceType, resourceName, operation: asked }) => {
     const operations = asked === 'ALL' ? OPERATIONS_OF[resourceType] : [asked]
     return operations.map((operation): AccessQuestion => ({ principal, operation, resourceType, resourceName, host }))
   })

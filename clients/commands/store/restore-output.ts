@@ -49,7 +49,7 @@ export function printPartitions(topics: RestoreReport['topics']): void {
     printTable(['TOPIC', 'PARTITION', 'KIND', 'START', 'END', 'SIZE', 'COVERED UP TO', 'EXPIRED'], rows)
 }
 
-/** Not for the time of a cut, which needs its milliseconds so that `--at` chooses the same one. */
+/** Not for the time of a backup snapshot, which needs its milliseconds so that `--at` chooses the same one. */
 export function secondText(ms: number): string {
   return timeText(ms).replace(/\.\d+Z$/, 'Z')
 }

@@ -1,4 +1,4 @@
-// moldau store: checks the object store against the cluster, takes a cut, and claims the store again.
+// moldau store: checks the object store against the cluster, takes a snapshot, and claims the store again.
 import type { Command } from 'commander'
 import type { VerifyReport } from '../../../broker/features/backup/reports.ts'
 import { ageText, bytesText, plural } from '../../admin/quantities.ts'
@@ -69,10 +69,10 @@ export function define(command: Command): void {
 
 async function backUp(flags: Flags & { readonly full?: boolean; readonly timeout?: number }): Promise<void> {
   const options = { isFull: flags.full ?? false, timeoutMs: flags.timeout }
-  const cut = await withRemote(flags, remote => watched(null, watch => takeSnapshot(remote, options, watch)))
-  if (flags.output === 'json') return printJson(cut)
-  for (const line of uncoveredLines(cut.uncovered)) printLine(printable(line))
-  printLine(`the object store has a complete snapshot of ${timeText(cut.takenMs)}`)
+  const snapshot = await withRemote(flags, remote => watched(null, watch => takeSnapshot(remote, options, watch)))
+  if (flags.output === 'json') return printJson(snapshot)
+  for (const line of uncoveredLines(snapshot.uncovered)) printLine(printable(line))
+  printLine(`the object store has a complete snapshot of ${timeText(snapshot.takenMs)}`)
 }
 
 async function claim(flags: Flags & ConfirmFlags & { readonly acceptLosses?: boolean }): Promise<void> {
@@ -110,7 +110,7 @@ function printReport({
   segments,
   sizeInBytes,
   backedUpMs,
-  cuts,
+  cuts: snapshots,
   uncovered = [],
   leftovers,
   problems,
@@ -118,9 +118,9 @@ function printReport({
 }: VerifyReport): void {
   printLine(`${store}: ${plural(segments, 'segment')} of ${plural(partitions, 'partition')}, ${bytesText(sizeInBytes)}`)
   printLine(backedUpMs === null ? 'there is no backup' : `the backup is ${ageText(Date.now() - backedUpMs)} old`)
-  if (cuts)
+  if (snapshots)
     printLine(
-      `the newest complete snapshot is ${ageText(Date.now() - cuts.newestMs)} old, and the history begins at ${timeText(cuts.oldestMs)}`
+      `the newest complete snapshot is ${ageText(Date.now() - snapshots.newestMs)} old, and the history begins at ${timeText(snapshots.oldestMs)}`
     )
   else if (!problems.some(each => each.kind === 'owner')) printLine('there is no complete snapshot')
   for (const line of uncoveredLines(uncovered)) printLine(printable(line))

@@ -148,8 +148,8 @@ async function run(
   } catch (error) {
     if (!isDenied(error)) throw error
     const names: Record<string, unknown> = { ...(request.body as object), ...(request.params as object) }
-    const rights = route.needs.replace(/\{(\w+)\}/g, (_, name: string) => String(names[name]))
-    throw new Refusal(403, missingPermissionText(security?.caller.principal ?? 'the caller', rights))
+    const permissions = route.needs.replace(/\{(\w+)\}/g, (_, name: string) => String(names[name]))
+    throw new Refusal(403, missingPermissionText(security?.caller.principal ?? 'the caller', permissions))
   }
 }
 

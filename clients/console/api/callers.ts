@@ -1,4 +1,4 @@
-// Keeps separate state for each caller of /api, so that data read with one caller's rights is never shown to another
+// Keeps separate state for each caller of /api, so that data read with one caller's permissions is never shown to another
 // caller. A caller is identified by principal and IP address, because ACLs can name both.
 import type { Caller } from '../../../broker/net/request-context.ts'
 import { MoldauError } from '../../../protocol/failure.ts'

@@ -27,7 +27,7 @@ export const Session = Type.Object({
 const Operations = Type.Array(oneOf(OPERATIONS))
 const OnResources = Type.Array(Type.Object({ name: Type.String(), operations: Operations }))
 /** The operations that the caller may perform. `someTopic` has those that are allowed on at least one topic name. */
-export const Rights = Type.Object({
+export const Permissions = Type.Object({
   cluster: Operations,
   someTopic: Operations,
   topics: OnResources,
@@ -92,7 +92,7 @@ export const CertificateList = Type.Object({
 })
 
 export type Session = Static<typeof Session>
-export type Rights = Static<typeof Rights>
+export type Permissions = Static<typeof Permissions>
 export type User = Static<typeof User>
 export type UserList = Static<typeof UserList>
 export type NewPassword = Static<typeof NewPassword>

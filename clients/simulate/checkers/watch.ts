@@ -11,7 +11,7 @@ import type { History } from './replicas/history.ts'
 import { checkComplete, checkOneLeader } from './replicas/leaders.ts'
 import { Ledger, type Life } from './replicas/ledger.ts'
 import type { LogView, Mirror, ReadAt } from './replicas/mirror.ts'
-import { checkCut, checkPrefix } from './replicas/prefix.ts'
+import { checkPrefix, checkTruncation } from './replicas/prefix.ts'
 import { type QuorumView, Voters } from './voters.ts'
 
 /** The state of one replica, as its broker reports it. */
@@ -158,7 +158,7 @@ export class Watch {
     const log = replica.log.state
     const { nodeId, life } = watched
     const voters = ledger.topic === METADATA_TOPIC ? this.voters : null
-    mirror.update(log, watched.readAt, gone => checkCut(ledger, mirror, gone))
+    mirror.update(log, watched.readAt, gone => checkTruncation(ledger, mirror, gone))
     if (isLeader) {
       if (checkOneLeader(ledger, { nodeId, life }, leaderEpoch)) {
         voters?.checkElected(nodeId)

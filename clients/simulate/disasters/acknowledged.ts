@@ -1,4 +1,4 @@
-// What a cluster has promised to its clients, and so must have in every later cut.
+// What a cluster has promised to its clients, and so must have in every later snapshot.
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
 import type { Contents } from '../checkers/cuts/contents.ts'
 import { SKEW_MS } from '../workloads/run-settings.ts'
@@ -33,7 +33,7 @@ export class Acknowledged {
     this.#commits.push({ group, offset, atMs })
   }
 
-  /** Only the records of this cut are left. */
+  /** Only the records of this snapshot are left. */
   lost(topic: Topic, contents: Contents, atMs: TimestampMs): void {
     this.#lostMs.set(topic, atMs)
     const left = contents.recordsOf(topic).map(each => ({ ...each, topic, atMs }))
@@ -46,7 +46,7 @@ export class Acknowledged {
   }
 
   check(contents: Contents): void {
-    const { key, name } = contents.cut
+    const { key, name } = contents.snapshot
     const isDue = ({ atMs }: { atMs: TimestampMs }): boolean => atMs < name.takenMs - SKEW_MS
     for (const topic of TOPICS) {
       const values = new Map(contents.recordsOf(topic).map(each => [each.offset, each.value]))

@@ -50,7 +50,7 @@ export class Clients {
     this.#isFinishing = true
   }
 
-  /** Only work that coincides with a cut can make it inconsistent. */
+  /** Only work that coincides with a snapshot can make it inconsistent. */
   hurry(): void {
     this.#hurriedUntilMs = this.#nowMs + HURRY_MS
     for (const wake of this.#resting) wake()

@@ -10,7 +10,7 @@ import type { Disaster } from '../world/fault-kinds.ts'
 import { demand } from '../world/violation.ts'
 import type { SimClient } from '../world/world.ts'
 import { Operator } from './operator.ts'
-import type { Site, Snapshot } from './site.ts'
+import type { Site, SiteCopy } from './site.ts'
 import { checkRestored, SINGLES, TOPICS } from './topics.ts'
 
 export const HISTORY_MS = 10_000
@@ -24,16 +24,16 @@ export class Disasters {
   current: Site
   readonly #frame: Frame
   readonly #room: SimClient
-  readonly #newSite: (number: number, snapshot?: Snapshot) => Site
+  readonly #newSite: (number: number, siteCopy?: SiteCopy) => Site
 
-  constructor(frame: Frame, room: SimClient, newSite: (number: number, snapshot?: Snapshot) => Site) {
+  constructor(frame: Frame, room: SimClient, newSite: (number: number, siteCopy?: SiteCopy) => Site) {
     this.#frame = frame
     this.#room = room
     this.#newSite = newSite
     this.current = this.#add()
   }
 
-  /** The current cluster must have written a cut. */
+  /** The current cluster must have written a snapshot. */
   strike(disaster: Disaster): Promise<void> {
     switch (disaster) {
       case 'restore':
@@ -52,15 +52,15 @@ export class Disasters {
     }
   }
 
-  /** Resolves when the current cluster has written a cut that it has taken after the call. */
-  async nextCut(): Promise<void> {
+  /** Resolves when the current cluster has written a snapshot that it has taken after the call. */
+  async nextSnapshot(): Promise<void> {
     const site = this.current
     const sinceMs = this.#room.clock.nowMs()
     const isRefused = (): boolean =>
       site.hadRival && site.cluster.nodes.some(each => each.services?.tiering.access.health?.failure?.isRefusal)
     await this.#frame.finish(
-      'a cut is written',
-      this.#claimUntil(() => hasCutSince(site, sinceMs), isRefused)
+      'a snapshot is written',
+      this.#claimUntil(() => hasSnapshotSince(site, sinceMs), isRefused)
     )
   }
 
@@ -68,8 +68,8 @@ export class Disasters {
     for (; !isDone(); await pause(this.#room.clock, TICK_MS)) if (isRefused()) await this.operator.claim(this.current)
   }
 
-  #add(snapshot?: Snapshot): Site {
-    const site = this.#newSite(this.sites.length, snapshot)
+  #add(siteCopy?: SiteCopy): Site {
+    const site = this.#newSite(this.sites.length, siteCopy)
     this.sites.push(site)
     return site
   }
@@ -81,24 +81,24 @@ export class Disasters {
 
   async #loseCluster(goesBack: boolean): Promise<void> {
     const { clock, random } = this.#room
-    const { cuts } = this.current
-    const kept = cuts.filter(each => each.cut.name.takenMs > clock.nowMs() - HISTORY_MS + SKEW_MS)
-    const wanted = goesBack && kept.length > 0 ? random.pick(kept) : cuts.at(-1)!
+    const { snapshots } = this.current
+    const kept = snapshots.filter(each => each.snapshot.name.takenMs > clock.nowMs() - HISTORY_MS + SKEW_MS)
+    const wanted = goesBack && kept.length > 0 ? random.pick(kept) : snapshots.at(-1)!
     this.current.end()
     this.current = await this.#start(this.#add())
     await this.#restore(this.current, wanted, goesBack)
   }
 
-  async #restore(site: Site, { cut: wanted }: Contents, goesBack: boolean): Promise<void> {
+  async #restore(site: Site, { snapshot: wanted }: Contents, goesBack: boolean): Promise<void> {
     const check = async (key: string): Promise<void> => {
-      const contents = this.sites.flatMap(each => each.cuts).find(each => each.cut.key === key)
+      const contents = this.sites.flatMap(each => each.snapshots).find(each => each.snapshot.key === key)
       demand(
-        contents !== undefined && (goesBack ? key === wanted.key : !isLater(wanted.name, contents.cut.name)),
+        contents !== undefined && (goesBack ? key === wanted.key : !isLater(wanted.name, contents.snapshot.name)),
         'cut-restorable',
         () => `the restore has taken ${key}, not ${wanted.key}`
       )
       site.acknowledged.restored(contents)
-      // Retention would overtake the reader of `expiring`. The next cut shows what that topic has.
+      // Retention would overtake the reader of `expiring`. The next snapshot shows what that topic has.
       const reads = TOPICS.filter(topic => topic !== 'expiring').map(async topic =>
         checkRestored(contents, topic, await site.clients.read(topic, contents.startOf(topic)))
       )
@@ -111,20 +111,20 @@ export class Disasters {
 
   async #takeOver(): Promise<void> {
     const mistaken = await this.#start(this.#add())
-    await this.#restore(mistaken, this.current.cuts.at(-1)!, false)
+    await this.#restore(mistaken, this.current.snapshots.at(-1)!, false)
     this.#room.clock.after(2 * MISTAKE_MS, () => mistaken.end())
     await this.#frame.advance(this.#room.random.below(MISTAKE_MS))
     this.current.hadRival = true
-    await this.nextCut()
+    await this.nextSnapshot()
     mistaken.end()
   }
 
   /** A cluster on the disks as they were `ageMs` ago. It is not started. */
   async #copy(ageMs: number): Promise<Site> {
     const sinceMs = this.#room.clock.nowMs()
-    const copy = this.#add(this.current.snapshot())
+    const copy = this.#add(this.current.siteCopy())
     await this.#frame.advance(ageMs)
-    copy.isBehind = hasCutSince(this.current, sinceMs)
+    copy.isBehind = hasSnapshotSince(this.current, sinceMs)
     copy.hadRival = true
     copy.startClients()
     return copy
@@ -147,37 +147,37 @@ export class Disasters {
     clone.end()
   }
 
-  /** The topic stays deleted until no cut has it. */
+  /** The topic stays deleted until no snapshot has it. */
   async #deleteTopic(): Promise<void> {
-    const { deleter, cuts } = this.current
+    const { deleter, snapshots } = this.current
     const victim = (await this.#frame.finish('the topic is undeleted', deleter.deleteFor(HISTORY_MS + MISTAKE_MS)))!
-    await this.nextCut()
-    const last = cuts.at(-1)!
+    await this.nextSnapshot()
+    const last = snapshots.at(-1)!
     const saved = new Map(last.recordsOf(victim.name).map(each => [each.offset, each.value]))
     for (const [offset, value] of victim.acked)
       demand(
         saved.get(offset) === value,
         'cut-complete',
-        () => `${last.cut.key} lacks offset ${offset} of the undeleted ${victim.name}`
+        () => `${last.snapshot.key} lacks offset ${offset} of the undeleted ${victim.name}`
       )
     await this.#frame.finish('the topic is purged', deleter.purge(victim))
   }
 
   async #losePartition(): Promise<void> {
-    const { cluster, injector, acknowledged, cuts } = this.current
+    const { cluster, injector, acknowledged, snapshots } = this.current
     const isHealthy = (): boolean => injector.isQuiet && cluster.nodes.every(isWhole)
     await this.#frame.expect('the other partitions can lose a replica', isHealthy)
     const { topicsByName } = cluster.node(1).services!.metadata.image
     const homeOf = (topic: string): number => topicsByName.get(topic)!.partitions[0]!.replicas[0]!
     const id = homeOf(this.#room.random.pick(SINGLES))
     for (const topic of SINGLES)
-      if (homeOf(topic) === id) acknowledged.lost(topic, cuts.at(-1)!, this.#room.clock.nowMs())
+      if (homeOf(topic) === id) acknowledged.lost(topic, snapshots.at(-1)!, this.#room.clock.nowMs())
     injector.strike({ kind: 'wipe', atMs: 0, node: id - 1, other: 0, ms: TICK_MS, dice: 0 })
     await this.#frame.expect('the empty disk is filled', isHealthy)
     injector.recovered()
   }
 }
 
-function hasCutSince({ cuts }: Site, sinceMs: number): boolean {
-  return (cuts.at(-1)?.cut.name.takenMs ?? 0) > sinceMs + SKEW_MS
+function hasSnapshotSince({ snapshots }: Site, sinceMs: number): boolean {
+  return (snapshots.at(-1)?.snapshot.name.takenMs ?? 0) > sinceMs + SKEW_MS
 }

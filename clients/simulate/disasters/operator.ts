@@ -2,7 +2,7 @@
 
 import type { BackupParts } from '../../../broker/features/backup/parts.ts'
 import type { RestoreReport } from '../../../broker/features/backup/reports.ts'
-import { cutOfRestore } from '../../../broker/features/backup/restore/chosen-cut.ts'
+import { snapshotOfRestore } from '../../../broker/features/backup/restore/chosen-cut.ts'
 import { runRestore } from '../../../broker/features/backup/restore/restore.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { BrokerJobs, JOB } from '../models/admin/broker-jobs.ts'
@@ -13,12 +13,12 @@ import { GROUPS, type Group } from './topics.ts'
 export class Operator {
   readonly jobs = new BrokerJobs()
 
-  /** `check` gets the key of the restored cut, at the point where the command waits for the leaders. */
+  /** `check` gets the key of the restored snapshot, at the point where the command waits for the leaders. */
   async restore(site: Site, atMs: TimestampMs | undefined, check: (key: string) => Promise<void>): Promise<void> {
     const options = { from: STORE_URL, takesOver: true, acceptsLosses: false, keepsExpired: false, atMs }
     const { groups, key } = await this.#persist(site, async parts => ({
       ...((await runRestore(parts, 'topics', options, JOB)) as RestoreReport),
-      key: cutOfRestore(parts.metadata.image) ?? 'no cut'
+      key: snapshotOfRestore(parts.metadata.image) ?? 'no cut'
     }))
     await check(key)
     for (const { groupId, offsets } of groups.filter(each => GROUPS.includes(each.groupId as Group)))

@@ -1,7 +1,7 @@
-// One simulated run of a cluster with a back-up, which meets one disaster after the other. Every cut is checked when the
+// One simulated run of a cluster with a back-up, which meets one disaster after the other. Every snapshot is checked when the
 // store gets it. The last disaster is a restore, after which the groups must finish their work.
-import { isLater, KeptCuts } from '../checkers/cuts/kept-cuts.ts'
-import type { StoredCut } from '../checkers/cuts/stored-cut.ts'
+import { isLater, RetainedSnapshots } from '../checkers/cuts/kept-cuts.ts'
+import type { StoredSnapshot } from '../checkers/cuts/stored-cut.ts'
 import { Injector } from '../faults/injector.ts'
 import { WorldArena } from '../faults/world-arena.ts'
 import { Frame, TICK_MS } from '../frame.ts'
@@ -52,7 +52,7 @@ export class BackupRun {
   readonly #frame: Frame
   readonly #room: SimClient
   readonly #store: SimStore
-  readonly #kept: KeptCuts
+  readonly #kept: RetainedSnapshots
   readonly #disasters: Disasters
   readonly #statistics = noStatistics()
 
@@ -67,14 +67,14 @@ export class BackupRun {
     })
     this.#room = this.#world.client('store')
     this.#store = new SimStore(this.#room.process, this.#frame.fail)
-    this.#kept = new KeptCuts(this.#store.bucket.objects)
-    this.#kept.onDeleted = cut => this.#checkExpired(cut)
+    this.#kept = new RetainedSnapshots(this.#store.bucket.objects)
+    this.#kept.onDeleted = snapshot => this.#checkExpired(snapshot)
     const parts = { store: this.#store, kept: this.#kept, statistics: this.#statistics, fail: this.#frame.fail }
     const options = { layout, settings: backupSettings(seed, layout), skewMs: SKEW_MS, beside: this.#world }
     this.#disasters = new Disasters(
       this.#frame,
       this.#world.client('disasters'),
-      (number, snapshot) => new Site(parts, { ...options, seed: `${seed} ${number}` }, snapshot)
+      (number, siteCopy) => new Site(parts, { ...options, seed: `${seed} ${number}` }, siteCopy)
     )
   }
 
@@ -113,7 +113,7 @@ export class BackupRun {
     if (world.dice.of('offsets').isOneIn(2))
       await frame.finish('the offsets are high', disasters.current.raiseOffsets())
     disasters.current.startClients()
-    await disasters.nextCut()
+    await disasters.nextSnapshot()
     this.#beginFaults(faults)
     const dice = world.dice.of('calm')
     for (const disaster of this.#o.disasters ?? this.#drawDisasters(world.nowMs + this.#o.ms)) {
@@ -123,7 +123,7 @@ export class BackupRun {
     await this.#strike('restore')
     disasters.current.clients.stopWriters()
     await frame.expect('the groups have done all orders', () => {
-      const last = disasters.current.cuts.at(-1)!
+      const last = disasters.current.snapshots.at(-1)!
       return GROUPS.every(group => last.offsetOf(group) === last.recordsOf('orders').length)
     })
   }
@@ -133,7 +133,7 @@ export class BackupRun {
     lines.push({ atMs: nowMs, nodeId: 0, level: 'warn', msg: 'disaster', fields: { disaster } })
     this.#statistics.disasters++
     await this.#disasters.strike(disaster)
-    await this.#disasters.nextCut()
+    await this.#disasters.nextSnapshot()
   }
 
   *#drawDisasters(untilMs: number): Generator<Disaster> {
@@ -161,12 +161,12 @@ export class BackupRun {
     this.#frame.watchFaults(all, loadMeter(this.#statistics, TICK_MS))
   }
 
-  #checkExpired({ key, name }: StoredCut): void {
+  #checkExpired({ key, name }: StoredSnapshot): void {
     const limitMs = this.#room.clock.nowMs() + SKEW_MS - HISTORY_MS
     demand(
       this.#kept.written.some(each => isLater(each, name) && each.takenMs <= limitMs),
       'history-kept',
-      () => `${key} is deleted, although no later cut is ${HISTORY_MS} ms old`
+      () => `${key} is deleted, although no later snapshot is ${HISTORY_MS} ms old`
     )
   }
 }

@@ -4,8 +4,8 @@ import type { Backup } from '../../../broker/features/backup/backup.ts'
 import type { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { Contents } from '../checkers/cuts/contents.ts'
-import type { KeptCuts } from '../checkers/cuts/kept-cuts.ts'
-import type { StoredCut } from '../checkers/cuts/stored-cut.ts'
+import type { RetainedSnapshots } from '../checkers/cuts/kept-cuts.ts'
+import type { StoredSnapshot } from '../checkers/cuts/stored-cut.ts'
 import { Injector } from '../faults/injector.ts'
 import { WorldArena } from '../faults/world-arena.ts'
 import { ArchiveAdmin } from '../models/archives/archive-admin.ts'
@@ -26,12 +26,12 @@ const STEP_MS_MAX = 30
 
 export interface SiteParts {
   readonly store: SimStore
-  readonly kept: KeptCuts
+  readonly kept: RetainedSnapshots
   readonly statistics: Statistics
   readonly fail: (error: unknown) => void
 }
 
-export interface Snapshot {
+export interface SiteCopy {
   readonly disks: readonly MemoryFiles[]
   readonly acknowledged: Acknowledged
 }
@@ -44,8 +44,8 @@ export class Site {
   readonly injector: Injector
   readonly deleter: TopicDeleter
   /** Those that it has written, oldest first. */
-  readonly cuts: Contents[] = []
-  /** The store has a cut that this cluster knows nothing of, so it must change nothing there. */
+  readonly snapshots: Contents[] = []
+  /** The store has a snapshot that this cluster knows nothing of, so it must change nothing there. */
   isBehind = false
   /** Another cluster has used the store, and its writes may still arrive. */
   hadRival = false
@@ -53,17 +53,17 @@ export class Site {
   readonly #admin: ArchiveAdmin
   readonly #slowed = new WeakSet<Backup>()
 
-  constructor(o: SiteParts, options: SimulatedClusterOptions, snapshot?: Snapshot) {
+  constructor(o: SiteParts, options: SimulatedClusterOptions, siteCopy?: SiteCopy) {
     this.#o = o
     const cluster = new SimulatedCluster({
       ...options,
       tieringOf: process => o.store.optionsFor(process, (kind, key) => this.#changes(kind, key))
     })
     this.cluster = cluster
-    for (const [at, disk] of snapshot?.disks.entries() ?? []) cluster.nodes[at]!.disk.replaceBy(disk)
+    for (const [at, disk] of siteCopy?.disks.entries() ?? []) cluster.nodes[at]!.disk.replaceBy(disk)
     const bootstrap = new Map(cluster.nodes.map(({ id, host }) => [id, { host, port: BROKER_PORT }]))
     this.room = { ...cluster.client(CLIENT_HOST), bootstrap }
-    this.acknowledged = snapshot?.acknowledged ?? new Acknowledged()
+    this.acknowledged = siteCopy?.acknowledged ?? new Acknowledged()
     this.clients = new Clients(this.room, this.acknowledged, o.statistics)
     this.#admin = new ArchiveAdmin(new Courier(this.room, 'admin'))
     const arena = new WorldArena(cluster, [CLIENT_HOST], new Map(), o.store)
@@ -104,7 +104,7 @@ export class Site {
     this.clients.run().catch(this.#o.fail)
   }
 
-  snapshot(): Snapshot {
+  siteCopy(): SiteCopy {
     return { disks: this.cluster.nodes.map(each => each.disk.snapshot()), acknowledged: this.acknowledged.copy() }
   }
 
@@ -142,14 +142,14 @@ export class Site {
 
   #changes(kind: 'put' | 'delete', key: string): void {
     if (this.isBehind) this.#o.fail(new Violation('one-writer', `a cluster on old disks sends a ${kind} of ${key}`))
-    if (kind === 'put') this.#o.kept.sent(key, cut => this.#check(cut))
+    if (kind === 'put') this.#o.kept.sent(key, snapshot => this.#check(snapshot))
   }
 
-  #check(cut: StoredCut): void {
-    const contents = new Contents(cut)
+  #check(snapshot: StoredSnapshot): void {
+    const contents = new Contents(snapshot)
     checkConsistent(contents)
     this.acknowledged.check(contents)
-    this.cuts.push(contents)
-    this.cuts.sort((one, other) => one.cut.name.number - other.cut.name.number)
+    this.snapshots.push(contents)
+    this.snapshots.sort((one, other) => one.snapshot.name.number - other.snapshot.name.number)
   }
 }

@@ -1,4 +1,4 @@
-// The topics and groups of a run with disasters, and what must hold between them in every cut.
+// The topics and groups of a run with disasters, and what must hold between them in every snapshot.
 import { type Contents, type TextRecord, tableOf } from '../checkers/cuts/contents.ts'
 import { demand, type Invariant } from '../world/violation.ts'
 
@@ -34,7 +34,7 @@ export function outputOf(topic: Topic, { offset, value }: TextRecord): Omit<Text
 }
 
 export function checkConsistent(contents: Contents): void {
-  const { key } = contents.cut
+  const { key } = contents.snapshot
   const doneBy = (group: Group): TextRecord[] => {
     const offset = contents.offsetOf(group)
     const done = contents.recordsOf('orders').filter(each => each.offset < offset)
@@ -54,7 +54,7 @@ export function checkConsistent(contents: Contents): void {
 export function checkRestored(contents: Contents, topic: Topic, read: readonly TextRecord[]): void {
   const shown = (all: readonly TextRecord[]) =>
     topic === 'table' ? tableOf(all) : all.map(each => JSON.stringify(each))
-  checkEqual('cut-restorable', `${topic} from ${contents.cut.key}`, shown(read), shown(contents.recordsOf(topic)))
+  checkEqual('cut-restorable', `${topic} from ${contents.snapshot.key}`, shown(read), shown(contents.recordsOf(topic)))
 }
 
 function linesOf(records: readonly Omit<TextRecord, 'offset'>[]): string[] {

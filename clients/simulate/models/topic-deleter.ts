@@ -2,7 +2,7 @@
 // A request without an answer may arrive at any later time, so names are used once, and topics are deleted by id.
 
 import { partitionFor } from '../../../broker/coordination/placement.ts'
-import type { KeptTopics } from '../../../broker/features/undelete/kept-topics.ts'
+import type { SoftDeletedTopics } from '../../../broker/features/undelete/kept-topics.ts'
 import { CONSUMER_OFFSETS, ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
@@ -58,7 +58,7 @@ export class TopicDeleter {
   /** For the courier of each unfinished fault: what it waits for. */
   readonly #waiting = new Map<Courier, string>()
   readonly #undeleted: Victim[] = []
-  #newest: KeptTopics | null = null
+  #newest: SoftDeletedTopics | null = null
 
   constructor(o: TopicDeleterOptions) {
     this.#o = o
@@ -101,24 +101,24 @@ export class TopicDeleter {
       this.#o.onPurge?.(victim)
       await this.#repeat(courier, () => {
         if (this.#image.topicsById.has(victim.topicId)) return remove(courier, victim)
-        return this.#kept.find(victim.topicId) ? this.#ask(courier, 'purge', victim) : null
+        return this.#softDeleted.find(victim.topicId) ? this.#ask(courier, 'purge', victim) : null
       })
-      if (!this.#kept.wasPurged(victim.topicId)) return false
+      if (!this.#softDeleted.wasPurged(victim.topicId)) return false
       await this.#repeat(courier, () => this.#remainsOf(victim))
       return true
     })
   }
 
   /** Of the process with the newest metadata so far, also if it has ended. */
-  get #kept(): KeptTopics {
+  get #softDeleted(): SoftDeletedTopics {
     for (const { services } of this.#o.nodes)
       if (services !== null && services.metadata.endOffset > (this.#newest?.parts.metadata.endOffset ?? -1))
-        this.#newest = services.keptTopics
+        this.#newest = services.softDeletedTopics
     return this.#newest!
   }
 
   get #image() {
-    return this.#kept.parts.metadata.image
+    return this.#softDeleted.parts.metadata.image
   }
 
   async #withCourier<T>(work: (courier: Courier) => Promise<T>): Promise<T> {
@@ -177,8 +177,8 @@ export class TopicDeleter {
     let hasPosition = false
     // A late request may delete it again.
     await this.#repeat(courier, async () => {
-      const refusal = this.#kept.find(topicId) ? await this.#ask(courier, 'undelete', victim) : null
-      if (!this.#image.topicsById.has(topicId)) return this.#kept.find(topicId) ? `${refusal}` : null
+      const refusal = this.#softDeleted.find(topicId) ? await this.#ask(courier, 'undelete', victim) : null
+      if (!this.#image.topicsById.has(topicId)) return this.#softDeleted.find(topicId) ? `${refusal}` : null
       hasPosition ||= await this.#checkPosition(courier, victim)
       if (unread.size > 0) await checkRecords(courier, name, unread)
       if (unread.size > 0) return `the undeleted ${name} lacks the offsets ${[...unread.keys()]}`
@@ -208,9 +208,9 @@ export class TopicDeleter {
   }
 
   async #ask(courier: Courier, action: 'undelete' | 'purge', { name, topicId }: Victim): Promise<string> {
-    const keptRequest = [{ action, name: this.#kept.find(topicId)!.name, topicId, newName: name }]
-    const answer = await courier.ask(courier.anyNode(), describeCluster, 2, { keptRequest }, RESPONSE_TIMEOUT_MS)
-    return `${action} of ${name}: ${answer.kind === 'answered' ? answer.response.keptResponse[0]?.message : 'no answer'}`
+    const undeleteRequest = [{ action, name: this.#softDeleted.find(topicId)!.name, topicId, newName: name }]
+    const answer = await courier.ask(courier.anyNode(), describeCluster, 2, { undeleteRequest }, RESPONSE_TIMEOUT_MS)
+    return `${action} of ${name}: ${answer.kind === 'answered' ? answer.response.undeleteResponse[0]?.message : 'no answer'}`
   }
 
   #remainsOf({ name, topicId }: Victim): string | null {

@@ -3,7 +3,7 @@ import { restoreTopic } from '../../../broker/features/backup/restore/one-topic.
 import { runRestore } from '../../../broker/features/backup/restore/restore.ts'
 import { ignoreFailure } from '../../../protocol/failure.ts'
 import { pause } from '../../../storage/files/pause.ts'
-import { KeptCuts } from '../checkers/cuts/kept-cuts.ts'
+import { RetainedSnapshots } from '../checkers/cuts/kept-cuts.ts'
 import type { MirroredTopics, Topic } from '../checkers/mirrored-topics.ts'
 import { BrokerJobs, JOB } from '../models/admin/broker-jobs.ts'
 import { STORE_URL } from '../workloads/run-settings.ts'
@@ -13,13 +13,13 @@ import { Reader } from './reader.ts'
 import { Side } from './side.ts'
 
 const WHOLE = { acceptsLosses: false, keepsExpired: false }
-/** The first cut that arrives may have been taken earlier. */
-const CUTS_AWAITED = 2
+/** The first snapshot that arrives may have been taken earlier. */
+const SNAPSHOTS_AWAITED = 2
 const LOOK_MS = 500
 
 export class Restores {
   readonly jobs = new BrokerJobs()
-  readonly cuts: KeptCuts
+  readonly snapshots: RetainedSnapshots
   readonly #target: Side
   readonly #copies: MirroredTopics
   #attempts = 0
@@ -27,10 +27,10 @@ export class Restores {
   constructor(target: Side, store: SimStore, copies: MirroredTopics) {
     this.#target = target
     this.#copies = copies
-    this.cuts = new KeptCuts(store.bucket.objects)
+    this.snapshots = new RetainedSnapshots(store.bucket.objects)
   }
 
-  /** It may fail, since the store has faults, and no cut need have the topic yet. */
+  /** It may fail, since the store has faults, and no snapshot need have the topic yet. */
   async tryTopic(topic: Topic): Promise<void> {
     const { nodes, room } = this.#target
     const report = await this.jobs.persist(nodes, room, ({ backup }) =>
@@ -46,8 +46,8 @@ export class Restores {
   /** The target is lost, and `empty` takes its place. All faults must have ended. */
   async replaceTarget(empty: SimulatedCluster, topics: readonly Topic[]): Promise<void> {
     const { nodes, room } = new Side(empty.nodes, empty.client('of-restored'))
-    const wanted = this.cuts.written.length + CUTS_AWAITED
-    while (this.cuts.written.length < wanted) await pause(room.clock, LOOK_MS)
+    const wanted = this.snapshots.written.length + SNAPSHOTS_AWAITED
+    while (this.snapshots.written.length < wanted) await pause(room.clock, LOOK_MS)
     for (const node of this.#target.nodes) node.kill()
     await Promise.all(nodes.map(each => each.start()))
     const options = { ...WHOLE, from: STORE_URL, takesOver: true }

@@ -70,7 +70,7 @@ export class TwoClusters {
       tieringOf: process => {
         if (!this.#mix.includes('store')) return {}
         if (this.#source.nodes.some(each => each.process === process)) return sourceStore.optionsFor(process)
-        return store.optionsFor(process, (kind, key) => kind === 'put' && this.#restores.cuts.sent(key))
+        return store.optionsFor(process, (kind, key) => kind === 'put' && this.#restores.snapshots.sent(key))
       }
     }
     const world = new SimulatedCluster(this.#clusterOptions)
@@ -104,7 +104,7 @@ export class TwoClusters {
   #count(): Statistics {
     return {
       ...this.#statistics,
-      cuts: this.#restores.cuts.written.length,
+      cuts: this.#restores.snapshots.written.length,
       mirroredRecords: this.#copies.checkedRecords,
       mirrorRemedies: this.#operator.remedies
     }
@@ -114,10 +114,10 @@ export class TwoClusters {
     const world = this.#world
     const frame = this.#frame
     const mix = this.#mix
-    const lookAtCuts = (): void => this.#restores.cuts.look()
+    const lookAtSnapshots = (): void => this.#restores.snapshots.look()
     world.afterEach = () => {
       for (const node of world.active.splice(0)) this.#copies.look(node, this.#source.nodes.includes(node))
-      lookAtCuts()
+      lookAtSnapshots()
     }
     await world.start()
     await frame.finish('the topics exist', this.#prepareSource())
@@ -132,7 +132,7 @@ export class TwoClusters {
     const topics = WHOLE_TOPICS.filter(each => !mix.includes('forced') || this.#target.idOf(each))
     for (const topic of topics) await frame.finish(`${topic} is read to its end`, this.#checkPromoted(topic))
     // From here on the source gets the target's records, so only consumers compare the two.
-    world.afterEach = lookAtCuts
+    world.afterEach = lookAtSnapshots
     if (!mix.includes('forced')) {
       await frame.finish('the group has its offset', this.#checkGroupOffset())
       await frame.finish('the mirror is reversed', this.#reverse())

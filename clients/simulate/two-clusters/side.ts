@@ -105,9 +105,9 @@ export class Side {
   /** Never ends, because a late request may delete the topic again. */
   async #keepUndeleted(name: Topic, topicId: Uuid): Promise<void> {
     const courier = new Courier(this.room, 'admin')
-    const keptRequest = [{ action: 'undelete', name, topicId, newName: name }]
+    const undeleteRequest = [{ action: 'undelete', name, topicId, newName: name }]
     for (; ; await pause(this.room.clock, RETRY_MS))
       if (this.idOf(name) === undefined)
-        await courier.ask(courier.anyNode(), describeCluster, 2, { keptRequest }, UNDELETE_MS)
+        await courier.ask(courier.anyNode(), describeCluster, 2, { undeleteRequest }, UNDELETE_MS)
   }
 }

@@ -2,7 +2,7 @@
 // time. A registry runs in its broker's process, as its thread does, so it is killed, paused and cut off with it.
 
 import type { RegistryResponse } from '../../../broker/features/schemas/registry/calls.ts'
-import { Rights } from '../../../broker/features/schemas/registry/rights.ts'
+import { Permissions } from '../../../broker/features/schemas/registry/rights.ts'
 import { Registry } from '../../../broker/features/schemas/topic/registry.ts'
 import { avro } from '../../../protocol/schema-formats/avro/avro.ts'
 import { pause } from '../../../storage/files/pause.ts'
@@ -181,7 +181,7 @@ export class SchemaWorkload {
       const request = { method, url, body: body === undefined ? '' : JSON.stringify(body) }
       process.run(
         'io',
-        () => void this.#registryOf(node, process).answer(request, Rights.all()).then(answered, onFailed)
+        () => void this.#registryOf(node, process).answer(request, Permissions.all()).then(answered, onFailed)
       )
     })
   }

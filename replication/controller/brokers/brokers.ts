@@ -27,7 +27,7 @@ import {
   recordFor,
   refused
 } from '../decision.ts'
-import { droppedKeptEntries, uncleanReturnRecords } from '../deletions/kept-entries.ts'
+import { droppedSoftDeletedEntries, uncleanReturnRecords } from '../deletions/kept-entries.ts'
 import { isrAfterDeparture } from '../elections/isr-departure.ts'
 import { featureRefusal } from '../features/features.ts'
 import { decideSickReplicas } from '../health/sick-replicas.ts'
@@ -63,7 +63,9 @@ export function decideRegisterBroker(
   // Call decideReturn for every new process, even if the broker has no registration: after a broker was unregistered,
   // partitions may still list its id and its old directory.
   const returned = isSameIncarnation ? [] : decideReturn(image, brokerId, { isClean, logDirs: request.logDirs }, rules)
-  const records = runsKafka(request) ? droppedStoreEntries(image).concat(droppedKeptEntries(image), returned) : returned
+  const records = runsKafka(request)
+    ? droppedStoreEntries(image).concat(droppedSoftDeletedEntries(image), returned)
+    : returned
   const mayHaveLostRecords = !isSameIncarnation && request.previousBrokerEpoch !== existing?.brokerEpoch
   if (mayHaveLostRecords && !runsKafka(request)) records.push(...uncleanReturnRecords(image, brokerId))
   const brokerEpoch = isSameIncarnation ? existing.brokerEpoch : o.endOffset + records.length

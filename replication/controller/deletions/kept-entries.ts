@@ -7,15 +7,15 @@ import {
   aclsOfTopic,
   detailsResource,
   endingsResource,
-  isKept,
-  KEPT_PARTITIONS_MAX,
-  KEPT_RESOURCE,
-  type KeptDetails,
-  type KeptLayout,
-  type KeptTopic,
-  keptTopics,
+  isSoftDeleted,
   OF_TOPICS,
   pieceName,
+  SOFT_DELETED_PARTITIONS_MAX,
+  type SoftDeletedDetails,
+  type SoftDeletedLayout,
+  type SoftDeletedTopic,
+  softDeletedTopics,
+  UNDELETE_RESOURCE,
   uncleanName
 } from '../../metadata/kept-topics.ts'
 import type { Topic } from '../../metadata/partition.ts'
@@ -30,7 +30,7 @@ const PIECE_LENGTH = 30_000
 /** The entries of one request must fit into one batch. */
 const REQUEST_LENGTH_MAX = 4_000_000
 
-export interface Keeping extends Pick<KeptTopic, 'deletedMs' | 'isTimeAgreed' | 'deletedBy' | 'isReplaced'> {
+export interface Keeping extends Pick<SoftDeletedTopic, 'deletedMs' | 'isTimeAgreed' | 'deletedBy' | 'isReplaced'> {
   readonly topicsMax: number
 }
 
@@ -69,39 +69,42 @@ export function keepingRecords(
   let length = 0
   return topics.flatMap(topic => {
     const { name, topicId, partitions } = topic
-    if (count >= topicsMax || INTERNAL_TOPICS.has(name) || partitions.length > KEPT_PARTITIONS_MAX)
+    if (count >= topicsMax || INTERNAL_TOPICS.has(name) || partitions.length > SOFT_DELETED_PARTITIONS_MAX)
       return droppingRecords(image, topicId)
-    const kept: KeptTopic = {
+    const softDeleted: SoftDeletedTopic = {
       topicId,
       name,
       partitionCount: partitions.length,
       leaderEpoch: partitions[0]?.leaderEpoch ?? 0,
       ...deletion
     }
-    const summary = asciiJson(kept)
+    const summary = asciiJson(softDeleted)
     const details = asciiJson(detailsOf(image, topic))
     if (length + summary.length + details.length > REQUEST_LENGTH_MAX) return droppingRecords(image, topicId)
     count++
     length += summary.length + details.length
-    return [...pieceRecords(image, detailsResource(topicId), details), keptRecord(image, OF_TOPICS, topicId, summary)]
+    return [
+      ...pieceRecords(image, detailsResource(topicId), details),
+      undeleteRecord(image, OF_TOPICS, topicId, summary)
+    ]
   })
 }
 
 /** The text must be ASCII. */
 export function pieceRecords(image: MetadataImage, resource: string, text: string): MetadataRecord[] {
   return Array.from({ length: Math.ceil(text.length / PIECE_LENGTH) }, (_, at) =>
-    keptRecord(image, resource, pieceName(at), text.slice(at * PIECE_LENGTH, (at + 1) * PIECE_LENGTH))
+    undeleteRecord(image, resource, pieceName(at), text.slice(at * PIECE_LENGTH, (at + 1) * PIECE_LENGTH))
   )
 }
 
-/** For the batch that removes these topics: marks the kept topics whose names they have had. */
+/** For the batch that removes these topics: marks the soft-deleted topics whose names they have had. */
 export function reusedNameRecords(image: MetadataImage, topics: readonly Topic[]): MetadataRecord[] {
   const names = new Set(topics.map(each => each.name))
-  return keptTopics(image)
+  return softDeletedTopics(image)
     .filter(each => names.has(each.name))
     .map(each => detailsResource(each.topicId))
-    .filter(resource => !image.configs(KEPT_RESOURCE, resource).has(NAME_REUSED))
-    .map(resource => keptRecord(image, resource, NAME_REUSED, 'true'))
+    .filter(resource => !image.configs(UNDELETE_RESOURCE, resource).has(NAME_REUSED))
+    .map(resource => undeleteRecord(image, resource, NAME_REUSED, 'true'))
 }
 
 /** For the batch that gives a topic with records a name under which clients may have used another topic. All its
@@ -114,8 +117,8 @@ export function takeoverRecords(
 ): MetadataRecord[] {
   if (isStagedName(name) || nodeWithout(REPLACES_TOPICS, image, voters) !== null) return []
   return [
-    keptRecord(image, endingsResource(topicId), TAKEOVER_EPOCH, String(leaderEpoch)),
-    keptRecord(image, PAUSED_READS, topicId, String(leaderEpoch))
+    undeleteRecord(image, endingsResource(topicId), TAKEOVER_EPOCH, String(leaderEpoch)),
+    undeleteRecord(image, PAUSED_READS, topicId, String(leaderEpoch))
   ]
 }
 
@@ -124,8 +127,8 @@ function asciiJson(value: unknown): string {
   return JSON.stringify(value).replace(/[^ -~]/g, each => `\\u${each.charCodeAt(0).toString(16).padStart(4, '0')}`)
 }
 
-function detailsOf(image: MetadataImage, topic: Topic): KeptDetails {
-  const layouts: KeptLayout[] = []
+function detailsOf(image: MetadataImage, topic: Topic): SoftDeletedDetails {
+  const layouts: SoftDeletedLayout[] = []
   const positions = new Map<string, number>()
   const partitions = topic.partitions.map(each => {
     const { replicas, directories, addingReplicas, removingReplicas, isr, elr } = each
@@ -143,32 +146,34 @@ function detailsOf(image: MetadataImage, topic: Topic): KeptDetails {
 export function droppingRecords(image: MetadataImage, topicId: Uuid): MetadataRecord[] {
   const resources = [detailsResource(topicId), endingsResource(topicId), stagingResource(topicId)]
   const removals = resources.flatMap(each => removalsOf(image, each))
-  return isKept(image, topicId) ? [keptRecord(image, OF_TOPICS, topicId, null), ...removals] : removals
+  return isSoftDeleted(image, topicId) ? [undeleteRecord(image, OF_TOPICS, topicId, null), ...removals] : removals
 }
 
 /** For the registration of a node of Kafka, whose snapshots would lack the entries. */
-export function droppedKeptEntries(image: MetadataImage): MetadataRecord[] {
+export function droppedSoftDeletedEntries(image: MetadataImage): MetadataRecord[] {
   return [...image.configResources()]
-    .filter(each => each.resourceType === KEPT_RESOURCE)
+    .filter(each => each.resourceType === UNDELETE_RESOURCE)
     .flatMap(each => removalsOf(image, each.resourceName))
 }
 
 /** For the registration of a broker that may have lost acknowledged records. */
 export function uncleanReturnRecords(image: MetadataImage, brokerId: BrokerId): MetadataRecord[] {
-  return Array.from(image.configs(KEPT_RESOURCE, OF_TOPICS).keys(), detailsResource)
-    .filter(resource => !image.configs(KEPT_RESOURCE, resource).has(uncleanName(brokerId)))
-    .map(resource => keptRecord(image, resource, uncleanName(brokerId), 'true'))
+  return Array.from(image.configs(UNDELETE_RESOURCE, OF_TOPICS).keys(), detailsResource)
+    .filter(resource => !image.configs(UNDELETE_RESOURCE, resource).has(uncleanName(brokerId)))
+    .map(resource => undeleteRecord(image, resource, uncleanName(brokerId), 'true'))
 }
 
 export function removalsOf(image: MetadataImage, resource: string): MetadataRecord[] {
-  return Array.from(image.configs(KEPT_RESOURCE, resource).keys(), name => keptRecord(image, resource, name, null))
+  return Array.from(image.configs(UNDELETE_RESOURCE, resource).keys(), name =>
+    undeleteRecord(image, resource, name, null)
+  )
 }
 
-export function keptRecord(
+export function undeleteRecord(
   image: MetadataImage,
   resourceName: string,
   name: string,
   value: string | null
 ): MetadataRecord {
-  return recordFor(image)('ConfigRecord', { resourceType: KEPT_RESOURCE, resourceName, name, value })
+  return recordFor(image)('ConfigRecord', { resourceType: UNDELETE_RESOURCE, resourceName, name, value })
 }

@@ -88,7 +88,7 @@ function skipEpochs(from: LeaderEpoch, { random }: Rules): LeaderEpoch {
 }
 
 /** Precedes an election whose leader is not proven to have all acknowledged records. As after an unclean election, the
- *  other replicas then set aside what they truncate. */
+ *  other replicas then quarantine what they truncate. */
 function doubtRecord(
   image: MetadataImage,
   { topic, partitionId }: Leaderless,

@@ -5,7 +5,7 @@
 import { INTERNAL_TOPICS, ResourceType } from '../../../protocol/constants.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
-import { hasMark, KNOWS_CUTS, mark, nodeWithout } from '../../metadata/programs.ts'
+import { hasMark, KNOWS_BACKUP_SNAPSHOTS, mark, nodeWithout } from '../../metadata/programs.ts'
 
 type Settings = ReadonlyMap<string, string>
 
@@ -28,7 +28,7 @@ export interface TieringFacts {
 export function tieringMarks(facts?: TieringFacts): ReturnType<typeof mark>[] {
   return [
     KNOWS_TIERING,
-    KNOWS_CUTS,
+    KNOWS_BACKUP_SNAPSHOTS,
     ...(facts?.startsWithStore ? [NAMES_STORE] : []),
     ...(facts?.refusesTiering ? [REFUSES_TIERING] : [])
   ]

@@ -1,10 +1,10 @@
 // Chooses the leader and the in-sync set of a partition that is undeleted. The in-sync set at the deletion is not enough
 // for that, because nothing has watched the files since. A replica counts only if its running broker has reported them.
 import assert from 'node:assert/strict'
-import type { KeptCopy } from '../../../protocol/cluster/kept-topics.ts'
+import type { SoftDeletedCopy } from '../../../protocol/cluster/kept-topics.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 
-export interface KeptReplica {
+export interface SoftDeletedReplica {
   readonly brokerId: BrokerId
   /** It had all committed records at the deletion, and its directory of that time is still in use. */
   readonly wasComplete: boolean
@@ -13,19 +13,19 @@ export interface KeptReplica {
   readonly hasAnswered: boolean
   /** It has files, which cannot be used. */
   readonly isDamaged: boolean
-  readonly copy: KeptCopy | null
+  readonly copy: SoftDeletedCopy | null
 }
 
-export interface KeptElection {
+export interface SoftDeletedElection {
   /** The leader comes first. Empty if no broker has answered. */
-  readonly isr: readonly KeptReplica[]
+  readonly isr: readonly SoftDeletedReplica[]
   /** The leader is known to have all committed records. */
   readonly isClean: boolean
   /** Why the operator has to accept this choice, or null. */
   readonly risk: string | null
 }
 
-export function electAmongKept(replicas: readonly KeptReplica[]): KeptElection {
+export function electAmongSoftDeleted(replicas: readonly SoftDeletedReplica[]): SoftDeletedElection {
   const election = elect(replicas)
   const { isr, isClean, risk } = election
   assert(
@@ -37,7 +37,7 @@ export function electAmongKept(replicas: readonly KeptReplica[]): KeptElection {
   return election
 }
 
-function elect(replicas: readonly KeptReplica[]): KeptElection {
+function elect(replicas: readonly SoftDeletedReplica[]): SoftDeletedElection {
   const answered = replicas.filter(each => each.hasAnswered).sort(longestFirst)
   const trusted = answered.filter(each => each.copy !== null && each.wasComplete && !each.isUnclean)
   const [best] = trusted
@@ -60,10 +60,10 @@ function elect(replicas: readonly KeptReplica[]): KeptElection {
 }
 
 /** Whether a replica may have records that the leader lacks. If the leader's disk is outdated, they were committed. */
-export function mayHaveMore(replica: KeptReplica, leader: KeptReplica): boolean {
+export function mayHaveMore(replica: SoftDeletedReplica, leader: SoftDeletedReplica): boolean {
   return !replica.hasAnswered || longestFirst(replica, leader) < 0
 }
 
-function longestFirst({ copy: a }: KeptReplica, { copy: b }: KeptReplica): number {
+function longestFirst({ copy: a }: SoftDeletedReplica, { copy: b }: SoftDeletedReplica): number {
   return (b?.lastEpoch ?? -1) - (a?.lastEpoch ?? -1) || (b?.endOffset ?? -1) - (a?.endOffset ?? -1)
 }

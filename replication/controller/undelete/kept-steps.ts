@@ -1,31 +1,31 @@
-// The steps by which brokers change kept topics. Each can be repeated, also by two brokers at once.
+// The steps by which brokers change soft-deleted topics. Each can be repeated, also by two brokers at once.
 
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs, Uuid } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
 import {
   detailsResource,
-  KEPT_RESOURCE,
-  type KeptTopic,
-  keptTopicOf,
-  keptTopics,
   OF_PURGED,
   OF_TOPICS,
   outcomeName,
-  outcomeOf
+  outcomeOf,
+  type SoftDeletedTopic,
+  softDeletedTopicOf,
+  softDeletedTopics,
+  UNDELETE_RESOURCE
 } from '../../metadata/kept-topics.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { storeDeletions } from '../../metadata/store-deletions.ts'
 import type { Decision, Rules } from '../decision.ts'
-import { droppingRecords, keepingRefusal, keptRecord } from '../deletions/kept-entries.ts'
+import { droppingRecords, keepingRefusal, undeleteRecord } from '../deletions/kept-entries.ts'
 import { storeDeletionRecords } from '../deletions/store-deletions.ts'
 import { decideReplacementStep, decideResume, type ReplacementStep, type Resume } from './replace.ts'
-import { decideUndelete, type KeptOutcome, refusedStep, takenStep, type Undelete } from './undelete.ts'
+import { decideUndelete, refusedStep, takenStep, type Undelete, type UndeleteOutcome } from './undelete.ts'
 
 /** A late step must not apply to a later deletion of the same topic. */
-type Deletions = readonly Pick<KeptTopic, 'topicId' | 'leaderEpoch'>[]
+type Deletions = readonly Pick<SoftDeletedTopic, 'topicId' | 'leaderEpoch'>[]
 
-export type KeptStep =
+export type UndeleteStep =
   | ({ readonly kind: 'undelete' } & Undelete)
   | ReplacementStep
   | Resume
@@ -43,7 +43,7 @@ export type KeptStep =
 const ENTRIES_MAX = 5000
 const PURGED_MAX = 1000
 
-export function parseKeptStep(json: Buffer): KeptStep {
+export function parseUndeleteStep(json: Buffer): UndeleteStep {
   try {
     const step = JSON.parse(json.toString())
     if (Array.isArray(step.topics ?? step.topicIds ?? step.reports)) return step
@@ -56,13 +56,13 @@ export function parseKeptStep(json: Buffer): KeptStep {
 
 /** The deleted topics of this name that may still have records on the disks or in the store. */
 export function purgeableIds(image: MetadataImage, name: string): Uuid[] {
-  const kept = keptTopics(image).filter(each => each.name === name)
+  const softDeleted = softDeletedTopics(image).filter(each => each.name === name)
   const stored = [...storeDeletions(image)].filter(([, each]) => each.name === name)
-  const ids = new Set([...kept.map(each => each.topicId), ...stored.map(([topicId]) => topicId)])
+  const ids = new Set([...softDeleted.map(each => each.topicId), ...stored.map(([topicId]) => topicId)])
   return [...ids].filter(topicId => !image.topicsById.has(topicId))
 }
 
-export function decideKeptStep(image: MetadataImage, step: KeptStep, rules: Rules): Decision<KeptOutcome> {
+export function decideUndeleteStep(image: MetadataImage, step: UndeleteStep, rules: Rules): Decision<UndeleteOutcome> {
   switch (step.kind) {
     case 'undelete':
       return decideUndelete(image, step, rules)
@@ -79,16 +79,16 @@ export function decideKeptStep(image: MetadataImage, step: KeptStep, rules: Rule
       return forEach(image, step.topics, each => droppingRecords(image, each.topicId))
     case 'set-time':
       return forEach(image, step.topics, each => {
-        const agreed: KeptTopic = { ...each, deletedMs: step.deletedMs, isTimeAgreed: true }
-        return each.isTimeAgreed ? [] : [keptRecord(image, OF_TOPICS, each.topicId, JSON.stringify(agreed))]
+        const agreed: SoftDeletedTopic = { ...each, deletedMs: step.deletedMs, isTimeAgreed: true }
+        return each.isTimeAgreed ? [] : [undeleteRecord(image, OF_TOPICS, each.topicId, JSON.stringify(agreed))]
       })
     case 'end-transaction':
       return forEach(image, step.topics, ({ topicId }) => {
         const resource = detailsResource(topicId)
         // The producer's later transactions have written to another topic of the same name.
         if (outcomeOf(image, topicId, step.producerId) !== null) return []
-        if (image.configs(KEPT_RESOURCE, resource).size >= ENTRIES_MAX) return []
-        return [keptRecord(image, resource, outcomeName(step.producerId), String(step.commits === true))]
+        if (image.configs(UNDELETE_RESOURCE, resource).size >= ENTRIES_MAX) return []
+        return [undeleteRecord(image, resource, outcomeName(step.producerId), String(step.commits === true))]
       })
     default:
       step satisfies never
@@ -101,7 +101,7 @@ function decidePurge(
   name: string,
   topicIds: readonly Uuid[],
   rules: Rules
-): Decision<KeptOutcome> {
+): Decision<UndeleteOutcome> {
   if (topicIds.some(each => image.topicsById.has(each))) return refusedStep('it has just been undeleted')
   const purged = purgeableIds(image, name).filter(topicId => topicIds.includes(topicId))
   const records = purged.flatMap(topicId => [
@@ -113,23 +113,23 @@ function decidePurge(
 }
 
 function purgeMarks(image: MetadataImage, topicIds: readonly Uuid[]): MetadataRecord[] {
-  const known = image.configs(KEPT_RESOURCE, OF_PURGED)
+  const known = image.configs(UNDELETE_RESOURCE, OF_PURGED)
   const added = topicIds.filter(each => !known.has(each)).slice(-PURGED_MAX)
   const forgotten = [...known.keys(), ...added].slice(0, -PURGED_MAX)
   return [
-    ...forgotten.map(each => keptRecord(image, OF_PURGED, each, null)),
-    ...added.map(each => keptRecord(image, OF_PURGED, each, 'true'))
+    ...forgotten.map(each => undeleteRecord(image, OF_PURGED, each, null)),
+    ...added.map(each => undeleteRecord(image, OF_PURGED, each, 'true'))
   ]
 }
 
 function forEach(
   image: MetadataImage,
   topics: Deletions,
-  recordsOf: (topic: KeptTopic) => MetadataRecord[]
-): Decision<KeptOutcome> {
+  recordsOf: (topic: SoftDeletedTopic) => MetadataRecord[]
+): Decision<UndeleteOutcome> {
   const records = topics.flatMap(({ topicId, leaderEpoch }) => {
-    const kept = keptTopicOf(image, topicId)
-    return kept !== null && kept.leaderEpoch === leaderEpoch ? recordsOf(kept) : []
+    const softDeleted = softDeletedTopicOf(image, topicId)
+    return softDeleted !== null && softDeleted.leaderEpoch === leaderEpoch ? recordsOf(softDeleted) : []
   })
   return takenStep(records)
 }

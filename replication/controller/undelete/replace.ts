@@ -5,7 +5,7 @@ import { INTERNAL_TOPICS, ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
-import { KEPT_RESOURCE } from '../../metadata/kept-topics.ts'
+import { UNDELETE_RESOURCE } from '../../metadata/kept-topics.ts'
 import { writingMirrorOf } from '../../metadata/mirror-state.ts'
 import { NO_LEADER, recordFieldsOf, type Topic } from '../../metadata/partition.ts'
 import { kafkaNodeRefusal, nodeWithout, REPLACES_TOPICS } from '../../metadata/programs.ts'
@@ -14,14 +14,14 @@ import { PAUSED_WRITES, type PauseKind, pausesOf, RUN_ID, stagingResource } from
 import { type Decision, type Rules, recordFor } from '../decision.ts'
 import {
   type Keeping,
-  keptRecord,
   pieceRecords,
   protectionRefusal,
   removalsOf,
-  takeoverRecords
+  takeoverRecords,
+  undeleteRecord
 } from '../deletions/kept-entries.ts'
 import { decideDeleteTopics, newNameRefusal } from '../topics/topics.ts'
-import { type KeptOutcome, refusedStep, takenStep } from './undelete.ts'
+import { refusedStep, takenStep, type UndeleteOutcome } from './undelete.ts'
 
 interface OfRun {
   readonly stagedId: Uuid
@@ -60,21 +60,21 @@ export function replacementRefusal(image: MetadataImage, name: string, voters: r
   return mirror === null ? protectionRefusal(image, name) : `mirror ${mirror} writes to ${name}`
 }
 
-export function decideResume(image: MetadataImage, { pause, topicId, token }: Resume): Decision<KeptOutcome> {
-  return takenStep(pausesOf(image, pause).get(topicId) === token ? [keptRecord(image, pause, topicId, null)] : [])
+export function decideResume(image: MetadataImage, { pause, topicId, token }: Resume): Decision<UndeleteOutcome> {
+  return takenStep(pausesOf(image, pause).get(topicId) === token ? [undeleteRecord(image, pause, topicId, null)] : [])
 }
 
 export function decideReplacementStep(
   image: MetadataImage,
   step: ReplacementStep,
   rules: Rules
-): Decision<KeptOutcome> {
+): Decision<UndeleteOutcome> {
   const staged = image.topicsById.get(step.stagedId)
   if (staged === undefined) return refusedStep('the staged topic was deleted')
   // A broker repeats a step whose answer was lost.
   if (!isStagedName(staged.name)) return step.kind === 'replace' ? takenStep([]) : refusedStep('it is replaced already')
   const resource = stagingResource(staged.topicId)
-  if (step.kind !== 'claim' && image.configs(KEPT_RESOURCE, resource).get(RUN_ID) !== step.runId)
+  if (step.kind !== 'claim' && image.configs(UNDELETE_RESOURCE, resource).get(RUN_ID) !== step.runId)
     return refusedStep('another command has taken over the replacement')
   const name = finalName(staged.name)
   const refusal = replacementRefusal(image, name, rules.voters)
@@ -82,16 +82,16 @@ export function decideReplacementStep(
   if ('progress' in step)
     return takenStep([
       ...removalsOf(image, resource),
-      keptRecord(image, resource, RUN_ID, step.runId),
+      undeleteRecord(image, resource, RUN_ID, step.runId),
       ...pieceRecords(image, resource, step.progress)
     ])
   if ((image.topicsByName.get(name)?.topicId ?? null) !== step.presentId)
     return refusedStep(`${name} was created or deleted meanwhile`)
   if (step.kind === 'replace') return decideReplace(image, staged, step, rules)
-  return takenStep([keptRecord(image, PAUSED_WRITES, step.presentId, step.token)])
+  return takenStep([undeleteRecord(image, PAUSED_WRITES, step.presentId, step.token)])
 }
 
-function decideReplace(image: MetadataImage, staged: Topic, step: Replace, rules: Rules): Decision<KeptOutcome> {
+function decideReplace(image: MetadataImage, staged: Topic, step: Replace, rules: Rules): Decision<UndeleteOutcome> {
   const { presentId, token, keeping } = step
   if (staged.partitions.some(each => each.leader === NO_LEADER))
     return refusedStep(`a partition of ${staged.name} has no leader`)
@@ -103,7 +103,7 @@ function decideReplace(image: MetadataImage, staged: Topic, step: Replace, rules
   if (failure !== undefined) return refusedStep(failure.errorMessage ?? errorMessage(failure.errorCode))
   return takenStep([
     ...deletion.records,
-    keptRecord(image, PAUSED_WRITES, presentId, null),
+    undeleteRecord(image, PAUSED_WRITES, presentId, null),
     ...renamingRecords(image, staged, rules)
   ])
 }

@@ -1,7 +1,7 @@
-// Creates a kept topic again, with its id and its settings. Each partition begins a new leader epoch, so a broker that has
+// Creates a soft-deleted topic again, with its id and its settings. Each partition begins a new leader epoch, so a broker that has
 // missed both the deletion and the undelete sees an ordinary election.
 
-import type { CopiesReport, KeptCopy } from '../../../protocol/cluster/kept-topics.ts'
+import type { CopiesReport, SoftDeletedCopy } from '../../../protocol/cluster/kept-topics.ts'
 import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
@@ -12,11 +12,11 @@ import {
   endingName,
   endingOf,
   endingsResource,
-  KEPT_RESOURCE,
-  type KeptDetails,
-  keptDetailsOf,
-  keptTopicOf,
   outcomeOf,
+  type SoftDeletedDetails,
+  softDeletedDetailsOf,
+  softDeletedTopicOf,
+  UNDELETE_RESOURCE,
   uncleanName
 } from '../../metadata/kept-topics.ts'
 import {
@@ -32,31 +32,31 @@ import type { MetadataRecord } from '../../metadata/records.ts'
 import { NAME_REUSED } from '../../metadata/replacements.ts'
 import { isUnassigned } from '../../metadata/replica-directory.ts'
 import { type Decision, defaultDirectory, isActive, type Rules, recordFor } from '../decision.ts'
-import { droppingRecords, keepingRefusal, keptRecord, takeoverRecords } from '../deletions/kept-entries.ts'
+import { droppingRecords, keepingRefusal, takeoverRecords, undeleteRecord } from '../deletions/kept-entries.ts'
 import { cancelledStoreDeletion } from '../deletions/store-deletions.ts'
 import { tieredTopicRefusal } from '../object-store/tiering-checks.ts'
 import { newPartition } from '../partitions/election.ts'
 import { newNameRefusal } from '../topics/topics.ts'
-import { electAmongKept, type KeptReplica, mayHaveMore } from './kept-election.ts'
+import { electAmongSoftDeleted, mayHaveMore, type SoftDeletedReplica } from './kept-election.ts'
 import { withoutRemovedBrokers } from './removed-brokers.ts'
 
 export interface Undelete {
   readonly topicId: Uuid
-  /** Of the KeptTopic for which the reports were made. */
+  /** Of the SoftDeletedTopic for which the reports were made. */
   readonly leaderEpoch: LeaderEpoch
   readonly name: string
   readonly acceptsLoss: boolean
   readonly reports: readonly CopiesReport[]
 }
 
-export interface KeptOutcome {
+export interface UndeleteOutcome {
   readonly refusal: string | null
   readonly notes: readonly string[]
 }
 
 /** A broker's report, by partition. */
 interface Answer {
-  readonly copies: ReadonlyMap<number, readonly KeptCopy[]>
+  readonly copies: ReadonlyMap<number, readonly SoftDeletedCopy[]>
   readonly damaged: ReadonlySet<number>
 }
 type Answers = ReadonlyMap<BrokerId, Answer>
@@ -72,11 +72,11 @@ const UNDECIDED = 'a transaction that was open at the deletion has not ended yet
 const FEWER_REPLICAS = 'it has fewer replicas, because a broker was removed from the cluster'
 const WITHOUT_FILES = 'empty, with no files on the disk; that is normal if nothing was ever written to it'
 
-export function refusedStep(refusal: string): Decision<KeptOutcome> {
+export function refusedStep(refusal: string): Decision<UndeleteOutcome> {
   return { records: [], response: { refusal, notes: [] } }
 }
 
-export function takenStep(records: MetadataRecord[]): Decision<KeptOutcome> {
+export function takenStep(records: MetadataRecord[]): Decision<UndeleteOutcome> {
   return { records, response: { refusal: null, notes: [] } }
 }
 
@@ -84,17 +84,17 @@ export function decideUndelete(
   image: MetadataImage,
   step: Undelete,
   rules: Pick<Rules, 'voters'>
-): Decision<KeptOutcome> {
+): Decision<UndeleteOutcome> {
   const { topicId, name } = step
   // A broker repeats a step whose answer was lost.
   if (image.topicsById.get(topicId)?.name === name) return takenStep([])
-  const kept = keptTopicOf(image, topicId)
-  if (kept?.leaderEpoch !== step.leaderEpoch) return refusedStep('it is no longer retained')
+  const softDeleted = softDeletedTopicOf(image, topicId)
+  if (softDeleted?.leaderEpoch !== step.leaderEpoch) return refusedStep('it is no longer retained')
   if (image.topicsByName.has(name))
     return refusedStep(
       `a topic ${name} exists; add --replace to take its place and keep its records while its producers and consumers run, or choose another name with --as`
     )
-  const details = keptDetailsOf(image, topicId)
+  const details = softDeletedDetailsOf(image, topicId)
   const refusal =
     keepingRefusal(image, rules.voters) ??
     newNameRefusal(image, name) ??
@@ -114,7 +114,8 @@ export function decideUndelete(
     return refusedStep(`${risks.join('; ')}; try again later, or discard those records with --accept-loss`)
   const make = recordFor(image)
   const resource = { resourceType: ResourceType.TOPIC, resourceName: name }
-  const isTakeover = name !== kept.name || image.configs(KEPT_RESOURCE, detailsResource(topicId)).has(NAME_REUSED)
+  const isTakeover =
+    name !== softDeleted.name || image.configs(UNDELETE_RESOURCE, detailsResource(topicId)).has(NAME_REUSED)
   const records = [
     ...droppingRecords(image, topicId),
     ...(isTakeover ? takeoverRecords(image, step, leaderEpoch, rules.voters) : []),
@@ -141,7 +142,7 @@ function answersIn({ brokers }: MetadataImage, reports: readonly CopiesReport[])
 function undeletePartition(
   image: MetadataImage,
   { topicId, leaderEpoch }: { readonly topicId: Uuid; readonly leaderEpoch: LeaderEpoch },
-  details: KeptDetails,
+  details: SoftDeletedDetails,
   index: number,
   answers: Answers
 ): { records: MetadataRecord[]; remarks: Remark[] } {
@@ -149,7 +150,7 @@ function undeletePartition(
   const { complete, ...layout } = details.layouts[position]!
   const before = { ...newPartition(layout.replicas, complete, layout.directories), ...layout }
   const replicas = layout.replicas.map(id => replicaOf(image, topicId, before, id, index, answers.get(id)))
-  const { isr, isClean, risk } = electAmongKept(replicas)
+  const { isr, isClean, risk } = electAmongSoftDeleted(replicas)
   const [leader] = isr
   const isUnclean = !isClean && leader !== undefined && (risk !== null || leader.copy !== null)
   const isInDoubt = leader !== undefined && replicas.some(replica => mayHaveMore(replica, leader))
@@ -175,7 +176,7 @@ function undeletePartition(
     if (open.producerId >= MIRRORED_PRODUCER_IDS) continue
     const commits = endingOf(image, topicId, index, open) ?? outcomeOf(image, topicId, open.producerId)
     if (commits === null) remarks.push({ index, text: UNDECIDED, isRisk: true })
-    records.push(keptRecord(image, endingsResource(topicId), endingName(index, open), String(commits ?? false)))
+    records.push(undeleteRecord(image, endingsResource(topicId), endingName(index, open), String(commits ?? false)))
   }
   return { records, remarks }
 }
@@ -187,7 +188,7 @@ function replicaOf(
   brokerId: BrokerId,
   index: number,
   answer: Answer | undefined
-): KeptReplica {
+): SoftDeletedReplica {
   const copies = answer?.copies.get(index)
   const assigned = directoryOf(before, brokerId)
   const copy = copies?.find(each => each.directoryId === assigned) ?? copies?.[0] ?? null
@@ -197,7 +198,7 @@ function replicaOf(
   return {
     brokerId,
     wasComplete: before.isr.includes(brokerId) && isInPlace,
-    isUnclean: image.configs(KEPT_RESOURCE, detailsResource(topicId)).has(uncleanName(brokerId)),
+    isUnclean: image.configs(UNDELETE_RESOURCE, detailsResource(topicId)).has(uncleanName(brokerId)),
     hasAnswered: answer !== undefined,
     isDamaged: answer?.damaged.has(index) === true,
     copy
@@ -209,7 +210,7 @@ function hasDirectory(image: MetadataImage, before: Partition, brokerId: BrokerI
 }
 
 /** A registration with a new disk has corrected only the topics that existed then. */
-function directoryFor(image: MetadataImage, before: Partition, { brokerId, copy }: KeptReplica): Uuid {
+function directoryFor(image: MetadataImage, before: Partition, { brokerId, copy }: SoftDeletedReplica): Uuid {
   if (copy !== null) return copy.directoryId
   return hasDirectory(image, before, brokerId) ? directoryOf(before, brokerId) : defaultDirectory(image, brokerId)
 }

@@ -132,8 +132,8 @@ export class ClusterAdmin {
     })
     const refused = responses.find(each => each.errorCode !== 0)
     if (refused) throw new Error(`topic not deleted: error ${refused.errorCode}`)
-    // Kept topics would fill the disk during the next measurements. Kafka ignores the field.
-    for (const name of names) await ask(this.pipe, describeCluster, 0, { keptRequest: [{ action: 'purge', name }] })
+    // Soft-deleted topics would fill the disk during the next measurements. Kafka ignores the field.
+    for (const name of names) await ask(this.pipe, describeCluster, 0, { undeleteRequest: [{ action: 'purge', name }] })
   }
 
   /** Returns the address (host:port) of a group's coordinator. With key type 1, `key` is a transactional id instead of

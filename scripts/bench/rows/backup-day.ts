@@ -4,7 +4,7 @@ import { connect } from '../../../clients/connection.ts'
 import { SimulatedCluster } from '../../../clients/simulate/world/world.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
-import { lastCutNumber } from '../../../replication/metadata/store-state.ts'
+import { lastSnapshotNumber } from '../../../replication/metadata/store-state.ts'
 import { MemoryStore } from '../../../storage/store/memory-store.ts'
 import { figureOf } from '../summary.ts'
 import type { LifeScene, Outcome } from '../workload.ts'
@@ -52,7 +52,7 @@ export async function liveBackupDay({ progress }: Pick<LifeScene, 'progress'>, p
     }
     return intervals
   }
-  const lastCut = (): number => lastCutNumber(world.node(1).services!.metadata.image)
+  const lastCut = (): number => lastSnapshotNumber(world.node(1).services!.metadata.image)
   try {
     await world.start()
     const { host, port } = world.bootstrap[0]!

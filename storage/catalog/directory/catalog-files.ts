@@ -36,7 +36,7 @@ type Logs = ReadonlyMap<string, Log>
 interface Cap {
   readonly to: Offset
   /** How many truncations of the log had been completed when this truncation began. */
-  readonly cuts: number
+  readonly truncations: number
   /** The active segment before the truncation. */
   readonly active: ActiveSegment
 }
@@ -287,7 +287,7 @@ export class CatalogFiles {
    *  a truncation is recorded only when it is durable. Unsynced recovered data may stem from such a truncation. */
   #activeOf({ name, state }: Log): ActiveSegment {
     const cap = this.#caps.get(name)
-    if (cap?.cuts === state.truncation.count) return cap.active
+    if (cap?.truncations === state.truncation.count) return cap.active
     if (state.writer.isRecoveredUnsynced && state.options.activeWas) return state.options.activeWas
     const { baseOffset, sizeInBytes } = state.segments.active
     return { baseOffset, sizeInBytes }
@@ -320,7 +320,7 @@ export class CatalogFiles {
    *  end offset would make the next recovery delete the whole log. */
   async lower(name: string, to: Offset, logs: Logs): Promise<void> {
     const log = logs.get(name)
-    if (log) this.#caps.set(name, { to, cuts: log.state.truncation.count, active: this.#activeOf(log) })
+    if (log) this.#caps.set(name, { to, truncations: log.state.truncation.count, active: this.#activeOf(log) })
     if (log && this.highWatermarkOf(name) > to) {
       this.recordHighWatermark(name, to)
       await this.writeHighWatermarks(logs)
@@ -424,7 +424,7 @@ export class CatalogFiles {
     const { name } = log
     const cap = this.#caps.get(name)
     if (!cap) return offset
-    if (log.state.truncation.count !== cap.cuts) this.#caps.delete(name)
+    if (log.state.truncation.count !== cap.truncations) this.#caps.delete(name)
     else return Math.min(offset, cap.to)
     return offset
   }

@@ -72,7 +72,7 @@ export async function surveyDirectories(o: DirectorySet): Promise<Survey> {
 }
 
 /** Says why the directories cannot be a new cluster, if there is no metadata in them. A start would then begin without
- *  topics, and would set all partitions aside. */
+ *  topics, and would quarantine all partitions. */
 async function lostMetadata(files: Files, directories: readonly SurveyedDirectory[]): Promise<string | null> {
   const first = directories[0]!
   // A directory with partitions and no owner is refused when it is opened, with a better reason.

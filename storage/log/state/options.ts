@@ -41,7 +41,7 @@ export interface SharedStorage {
 }
 
 /** Takes the bytes that a truncation removes. */
-export interface CutKeeper {
+export interface QuarantineWriter {
   /** Copies the segment from `position` on, where the records from `offset` on begin. */
   copy(segment: Segment, position: number, offset: Offset): Promise<void>
   /** Takes the file of a segment that has left the log. */
@@ -127,5 +127,10 @@ export interface LogOptions extends SharedStorage {
    *  values are durable. */
   readonly beforeTruncation?: (to: Offset) => Promise<void>
   /** Called before a truncation whose records are to be kept. */
-  readonly keepCut?: (topicPartition: TopicPartition, from: Offset, upto: Offset, isUncommitted: boolean) => CutKeeper
+  readonly beginQuarantine?: (
+    topicPartition: TopicPartition,
+    from: Offset,
+    upto: Offset,
+    isUncommitted: boolean
+  ) => QuarantineWriter
 }

@@ -3,7 +3,7 @@
 // every batch beyond the recovery point and rebuilds indexes, epochs and producer state from there. The log ends before
 // the first invalid batch. If that batch is beyond the synced end in the checkpoint file, the batch is an incomplete
 // write (a torn tail) and is truncated. If the batch is below the synced end, the log is corrupt: the log is not
-// opened, and nothing is changed. Valid batches that follow the log end are set aside, never deleted. The checked data
+// opened, and nothing is changed. Valid batches that follow the log end are quarantined, never deleted. The checked data
 // counts as durable only after a sync, either here or later by the log's writer, unless the log ends as recorded.
 import path from 'node:path'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
@@ -24,7 +24,7 @@ import { HeaderOrder } from './header-order.ts'
 import { settleLeftovers } from './leftovers.ts'
 import type { LogOptions } from './options.ts'
 import { RecoveredProducers } from './recovered-producers.ts'
-import { setSegmentAside, setTailAside } from './set-aside.ts'
+import { quarantineSegment, quarantineTail } from './set-aside.ts'
 import { walkSegment } from './walk.ts'
 
 /** Recovery is followed by a checkpoint if it has checked more bytes than this. Checking a few bytes again at the next
@@ -52,7 +52,7 @@ export interface Recovered {
   /** Size of the torn tail that was removed. */
   readonly truncatedBytes: number
   /** The names of the files with valid batches that were removed from the log. */
-  readonly setAside: readonly string[]
+  readonly quarantined: readonly string[]
   /** The names of the damaged files that were rebuilt from the batches. */
   readonly rebuiltFiles: readonly string[]
   /** True if the checksums of the log's files do not cover all that is below its recovery point. */
@@ -132,7 +132,7 @@ export function nothingYet(o: LogOptions): Recovered {
     unsynced: null,
     needsCheckpoint: false,
     truncatedBytes: 0,
-    setAside: NO_FILES,
+    quarantined: NO_FILES,
     rebuiltFiles: NO_FILES,
     lacksChecksums: false,
     gapsEnd: 0
@@ -156,7 +156,7 @@ class Recovery {
   /** True if recovery did more than check a single valid segment. */
   #isChanged = false
   #truncatedBytes = 0
-  #setAside = NO_FILES
+  #quarantined = NO_FILES
   #gapsEnd: Offset = 0
   #checksums: LogChecksums | null = null
   #hasUncheckedSegments = false
@@ -228,7 +228,7 @@ class Recovery {
       rebuiltFiles: this.#rebuiltFiles,
       lacksChecksums: this.#hasUncheckedSegments || (this.#checksums?.recoveryPoint ?? 0) < this.#o.recoveryPoint,
       truncatedBytes: this.#truncatedBytes,
-      setAside: this.#setAside,
+      quarantined: this.#quarantined,
       gapsEnd: this.#gapsEnd
     }
   }
@@ -270,7 +270,7 @@ class Recovery {
   async #begin(offset: Offset): Promise<Recovered> {
     const { files, directory, clock } = this.#o
     this.#unsynced = null
-    for (const segment of this.#segments) this.#keep(await setSegmentAside(this.#o, segment))
+    for (const segment of this.#segments) this.#keep(await quarantineSegment(this.#o, segment))
     await this.#snapshots.deleteAbove(-1)
     this.#epochs = new LeaderEpochs()
     this.#producers.clear()
@@ -329,13 +329,13 @@ class Recovery {
       0,
       this.#segments.findLastIndex(segment => segment.baseOffset < from)
     )
-    const cuts = new Map<Segment, number>()
+    const truncations = new Map<Segment, number>()
     let end = this.#segments[start]!.baseOffset
     let count = start
     for (; count < this.#segments.length; count++) {
       const segment = this.#segments[count]!
       if (count > start) {
-        if (segment.baseOffset !== end && !this.#mayHaveHole(segment.baseOffset, end, cuts)) break
+        if (segment.baseOffset !== end && !this.#mayHaveHole(segment.baseOffset, end, truncations)) break
         if (segment.baseOffset !== end) this.#gapsEnd = segment.baseOffset
         this.#producers.segmentBegins(segment.baseOffset)
       }
@@ -353,15 +353,17 @@ class Recovery {
         }
       )
       end = Math.max(segment.baseOffset, walk)
-      if (segment.sizeInBytes < fileSize) cuts.set(segment, fileSize)
+      if (segment.sizeInBytes < fileSize) truncations.set(segment, fileSize)
     }
     this.#producers.reach(end)
     this.#checkEnd(end)
     // A rebuilt time index still lacks its last entry, the segment's largest timestamp. `seal` adds it.
     for (const segment of this.#segments.slice(start, -1)) segment.seal()
-    if (cuts.size === 0 && count === this.#segments.length && this.#isWrittenDown(from, end)) return this.#leave(end)
-    this.#isChanged = this.#o.isSuspect === true || cuts.size > 0 || count < this.#segments.length || count > start + 1
-    await this.#cut(count, cuts)
+    if (truncations.size === 0 && count === this.#segments.length && this.#isWrittenDown(from, end))
+      return this.#leave(end)
+    this.#isChanged =
+      this.#o.isSuspect === true || truncations.size > 0 || count < this.#segments.length || count > start + 1
+    await this.#cut(count, truncations)
     await this.#snapshots.deleteAbove(from)
     await this.#syncRebuiltAborts()
     await this.#producers.writeSnapshots().catch(error => {
@@ -463,9 +465,9 @@ class Recovery {
    *  leaves gaps; a compacted log written by Kafka has no recorded synced end, so gaps are accepted at any offset. So
    *  they are in a foreign log, as Kafka accepts them, unless records that moldau has synced are missing from a log
    *  that is not compacted. Any other gap means a torn tail, and so does a gap after a segment that recovery has to
-   *  truncate (`cuts`). */
-  #mayHaveHole(base: Offset, end: Offset, cuts: Map<Segment, number>): boolean {
-    if (base < end || cuts.size > 0) return false
+   *  truncate (`truncations`). */
+  #mayHaveHole(base: Offset, end: Offset, truncations: Map<Segment, number>): boolean {
+    if (base < end || truncations.size > 0) return false
     const { recoveryPoint, syncedEnd = Number.POSITIVE_INFINITY, config } = this.#o
     if (this.#o.isForeign && (config.compacts || end >= (this.#o.syncedEnd ?? 0))) return true
     if (base <= Math.min(this.#o.cleanerPoint ?? 0, this.#o.syncedEnd ?? 0)) return true
@@ -498,21 +500,21 @@ class Recovery {
   }
 
   /** Truncates the torn segments after their last valid batch and removes the segments after the log end. */
-  async #cut(count: number, cuts: Map<Segment, number>): Promise<void> {
+  async #cut(count: number, truncations: Map<Segment, number>): Promise<void> {
     const { files, openFiles } = this.#o
     for (const segment of this.#segments.splice(count)) {
       this.#truncatedBytes += segment.sizeInBytes
-      this.#keep(await setSegmentAside(this.#o, segment))
+      this.#keep(await quarantineSegment(this.#o, segment))
     }
-    for (const [segment, fileSize] of cuts) {
+    for (const [segment, fileSize] of truncations) {
       this.#truncatedBytes += fileSize - segment.sizeInBytes
-      this.#keep(await setTailAside(this.#o, segment))
+      this.#keep(await quarantineTail(this.#o, segment))
       files.ftruncate(openFiles.use(segment.file), segment.sizeInBytes)
     }
   }
 
   #keep(file: string | null): void {
-    if (file !== null) this.#setAside = [...this.#setAside, path.basename(file)]
+    if (file !== null) this.#quarantined = [...this.#quarantined, path.basename(file)]
   }
 
   /** Syncs all checked files and the directory. Indexes, epochs and producers become durable with the next checkpoint.

@@ -10,7 +10,7 @@ import type { Segment } from '../segments/segment.ts'
 import { copyBytes, deleteSegmentFiles } from '../segments/segment-files.ts'
 import { isValidBatch } from './walk.ts'
 
-export const SET_ASIDE_SUFFIX = '.set-aside'
+export const QUARANTINE_SUFFIX = '.set-aside'
 
 const SLICE_BYTES = 1024 * 1024
 /** The position and the value of the format version in a batch. */
@@ -26,39 +26,39 @@ interface Place {
 }
 
 /** A path beside `file` that is not in use. */
-export function setAsidePath(files: Files, file: string): string {
+export function quarantinePath(files: Files, file: string): string {
   for (let number = 1; ; number++) {
-    const aside = `${file}.${number}${SET_ASIDE_SUFFIX}`
-    if (files.sizeOf(aside) === null) return aside
+    const quarantineFile = `${file}.${number}${QUARANTINE_SUFFIX}`
+    if (files.sizeOf(quarantineFile) === null) return quarantineFile
   }
 }
 
 /** Takes a whole segment out of the log. Returns the new path of its file, or null if the file had no valid batch and
  *  was deleted. The caller syncs the directory. */
-export async function setSegmentAside(o: Place, segment: Segment): Promise<string | null> {
-  const aside = (await hasValidBatch(o, segment, 0)) ? setAsidePath(o.files, segment.file.path) : null
+export async function quarantineSegment(o: Place, segment: Segment): Promise<string | null> {
+  const quarantineFile = (await hasValidBatch(o, segment, 0)) ? quarantinePath(o.files, segment.file.path) : null
   o.openFiles.close(segment.file)
-  if (aside !== null) o.files.rename(segment.file.path, aside)
+  if (quarantineFile !== null) o.files.rename(segment.file.path, quarantineFile)
   await deleteSegmentFiles(o, segment)
-  return aside
+  return quarantineFile
 }
 
 /** Durably copies what follows the last batch of the segment, if there is a valid batch among it. Returns the path of
  *  the copy, or null. */
-export async function setTailAside(o: Place, segment: Segment): Promise<string | null> {
+export async function quarantineTail(o: Place, segment: Segment): Promise<string | null> {
   const { files, openFiles } = o
   if (!(await hasValidBatch(o, segment, segment.sizeInBytes))) return null
-  const aside = setAsidePath(files, segment.file.path)
+  const quarantineFile = quarantinePath(files, segment.file.path)
   const range = { from: segment.sizeInBytes, upto: files.sizeOf(segment.file.path) as number }
   const fd = openFiles.pin(segment.file)
   try {
-    await copyBytes(files, fd, range, aside + TEMPORARY_SUFFIX)
+    await copyBytes(files, fd, range, quarantineFile + TEMPORARY_SUFFIX)
   } finally {
     openFiles.unpin(segment.file)
   }
-  files.rename(aside + TEMPORARY_SUFFIX, aside)
-  await files.syncDirectory(path.dirname(aside))
-  return aside
+  files.rename(quarantineFile + TEMPORARY_SUFFIX, quarantineFile)
+  await files.syncDirectory(path.dirname(quarantineFile))
+  return quarantineFile
 }
 
 /** Whether a valid batch begins anywhere at or after `from`. The length of a damaged batch cannot be trusted, so every

@@ -52,7 +52,7 @@ export class LogState {
   readonly wasWalked: boolean
   /** Number of bytes that recovery removed from the end of the log. */
   readonly truncatedBytes: number
-  readonly setAside: Recovered['setAside']
+  readonly quarantined: Recovered['quarantined']
   readonly rebuiltFiles: Recovered['rebuiltFiles']
   readonly gapsEnd: Recovered['gapsEnd']
   config: LogConfig
@@ -92,7 +92,7 @@ export class LogState {
     this.options = o
     this.wasWalked = recovered.wasWalked
     this.truncatedBytes = recovered.truncatedBytes
-    this.setAside = recovered.setAside
+    this.quarantined = recovered.quarantined
     this.rebuiltFiles = recovered.rebuiltFiles
     this.gapsEnd = recovered.gapsEnd
     this.config = o.config

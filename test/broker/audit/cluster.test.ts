@@ -39,7 +39,7 @@ test('three brokers with logins', async t => {
   const nodeId = (active.nodeId % 3) + 1
   const bob = { principal: 'User:bob', clientHost: '192.0.2.7' }
 
-  await t.test('no request without rights is logged', async t => {
+  await t.test('no request without permissions is logged', async t => {
     const connections = { broker: await onEachBroker('alice'), controller: [await onController('alice')] }
     for (const { api, listeners, versions, request } of samplesOf('present', topicId)) {
       for (const each of listeners.flatMap(listener => connections[listener]))

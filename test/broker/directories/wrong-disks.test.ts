@@ -68,7 +68,7 @@ test('a replica does not move onto the directory of a topic that differs in case
   t.strictSame([await node.read('one'), await node.read('One')], [['one'], ['One']])
 })
 
-test('what recovery has set aside survives a move', async t => {
+test('what recovery has quarantined survives a move', async t => {
   const node = await nodeWithTopics(t)
   await node.files.writeFileAtomically('/a/one-0/x.log.1.set-aside', Buffer.from('x'))
   await node.move('one', '/b')

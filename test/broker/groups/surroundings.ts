@@ -15,7 +15,7 @@ export class TestSurroundings implements Surroundings {
   readonly topics = {
     byName: new Map<string, Topic>(),
     byId: new Map<Uuid, Topic>(),
-    isKept: () => false,
+    isSoftDeleted: () => false,
     hasTakenOverName: () => false,
     version: 0,
     namesVersion: 0

@@ -108,7 +108,7 @@ test('with a SASL_SSL listener, HTTP accepts passwords and tokens, but not while
   shows(t, await get(ADMIN), { status: 503 })
 })
 
-test('if a client listener needs no login, an HTTP caller without credentials has the rights of ANONYMOUS', async t => {
+test('if a client listener needs no login, an HTTP caller without credentials has the permissions of ANONYMOUS', async t => {
   const { get, outside } = await serve(t, 'listener.security.protocol.map=CLIENT:PLAINTEXT,BROKER:SSL')
   shows(t, await get({}), { status: 403, text: /User:ANONYMOUS needs Describe/ })
   shows(t, await get({ auth: 'admin:wrong' }), { status: 401 })

@@ -119,7 +119,7 @@ test('an idle connection that is only slow stays, and one in regular use is not 
   t.strictSame([ends, streams.map(each => each.destroyed)], [[], [false, true]])
 })
 
-test('a link whose rights belong to its first connection sends nothing on a second one', async t => {
+test('a link whose permissions belong to its first connection sends nothing on a second one', async t => {
   const { requests, ask, answer, pass } = await world(t, { closesWhenDown: true })
   pass(60_000)
   const asked = ask()

@@ -158,7 +158,7 @@ export class Node {
       tiering: { reads: null },
       // No write is forwarded, so none can be late.
       kafkajs: { writers: { admit: () => ErrorCode.NONE } },
-      keptTopics: { outdatedProducers: { refuses: () => false } },
+      softDeletedTopics: { outdatedProducers: { refuses: () => false } },
       authorizer: new Authorizer(parts)
     } as unknown as Services
     this.isUp = true

@@ -19,7 +19,7 @@ async function joinKafka(errorCode: number, set: readonly string[] = []) {
   const world = new QuorumWorld({ nodes: 4, set: [voters], setOf: id => (id === 4 ? broker : []) })
   world.isFormattedByKafka = true
   const handle = () => ({ errorCode, clusterId: errorCode === ErrorCode.NONE ? ID : '' })
-  world.handlers.push(handler({ api: describeCluster, rights: {}, guard: null, handle }) as unknown as Handler)
+  world.handlers.push(handler({ api: describeCluster, permissions: {}, guard: null, handle }) as unknown as Handler)
   for (const node of world.nodes.slice(0, 3)) await node.format(ID)
   await world.startAll()
   const joiner = world.node(4)
@@ -35,7 +35,7 @@ test("a node with an empty directory learns the cluster id from Kafka's controll
   t.strictSame(await joinKafka(ErrorCode.NONE), { clusterId: ID, warnings: 0 })
 })
 
-test('without the right to ask for the id, it takes the configured one if the leader accepts that', async t => {
+test('without the permission to ask for the id, it takes the configured one if the leader accepts that', async t => {
   const denied = ErrorCode.CLUSTER_AUTHORIZATION_FAILED
   t.strictSame(await joinKafka(denied, [`moldau.cluster.id=${ID}`]), { clusterId: ID, warnings: 0 })
   t.strictSame(await joinKafka(denied), { clusterId: null, warnings: 1 })

@@ -23,7 +23,7 @@ import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 /** The broker's own handler also reports features, which these nodes do not have. */
 const onApiVersions = handler({
   api: apiVersions,
-  rights: {},
+  permissions: {},
   guard: null,
   handle: () => ({
     apiKeys: APIS.map(({ key, versions: [minVersion, maxVersion] }) => ({ apiKey: key, minVersion, maxVersion }))

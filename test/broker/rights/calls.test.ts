@@ -1,4 +1,4 @@
-// Goes through the table of moldau's own calls. The caller has all rights of a call, or all but one.
+// Goes through the table of moldau's own calls. The caller has all permissions of a call, or all but one.
 import { test } from 'tap'
 import { call } from '../../../broker/handlers/cluster/call.ts'
 import { CALLS, type CallField } from '../../../broker/handlers/cluster/calls.ts'
@@ -26,7 +26,7 @@ const VERIFY: Need[] = ['DESCRIBE_CONFIGS CLUSTER']
 const COMMANDS = [
   'storeRequest',
   'mirrorRequest',
-  'keptRequest',
+  'undeleteRequest',
   'rebuildRequest',
   'quarantineRequest',
   'retryRequest',
@@ -34,7 +34,7 @@ const COMMANDS = [
 ]
 
 const ofStore = (action: string, needs: Need[]): Case<'storeRequest'> => ({
-  // A job that has begun would be open to its owner without rights.
+  // A job that has begun would be open to its owner without permissions.
   value: [{ action, stops: true }],
   needs,
   isServed: each => each.storeResponse.length > 0
@@ -46,10 +46,13 @@ const ofMirror = (json: string, needs: Need[]): Case<'mirrorRequest'> => ({
   isServed: each => each.mirrorResponse.length > 0
 })
 
-const ofKept = (request: NonNullable<Request['keptRequest']>[number], needs: Need[]): Case<'keptRequest'> => ({
+const ofSoftDeleted = (
+  request: NonNullable<Request['undeleteRequest']>[number],
+  needs: Need[]
+): Case<'undeleteRequest'> => ({
   value: [{ name: NAME, ...request }],
   needs,
-  isServed: each => each.keptResponse.length > 0
+  isServed: each => each.undeleteResponse.length > 0
 })
 
 const ofQuarantine = (action: string, needs: Need[]): Case<'quarantineRequest'> => ({
@@ -69,12 +72,12 @@ const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Fie
     ofMirror('{"action":"delete","name":"absent"}', [...LOOK, ...CHANGE]),
     ofMirror('', [...LOOK, ...CHANGE])
   ],
-  keptRequest: [
-    ofKept({ action: 'list' }, []),
-    ofKept({ action: 'purge' }, ['DELETE TOPIC']),
-    ofKept({ action: 'undelete' }, ['DELETE TOPIC', 'CREATE TOPIC']),
-    ofKept({ action: 'undelete', allowsNewReaders: true }, ['DELETE TOPIC', 'CREATE TOPIC', 'ALTER CLUSTER']),
-    ...['sizes', 'copies', 'unknown'].map(action => ofKept({ action }, ['CLUSTER_ACTION CLUSTER']))
+  undeleteRequest: [
+    ofSoftDeleted({ action: 'list' }, []),
+    ofSoftDeleted({ action: 'purge' }, ['DELETE TOPIC']),
+    ofSoftDeleted({ action: 'undelete' }, ['DELETE TOPIC', 'CREATE TOPIC']),
+    ofSoftDeleted({ action: 'undelete', allowsNewReaders: true }, ['DELETE TOPIC', 'CREATE TOPIC', 'ALTER CLUSTER']),
+    ...['sizes', 'copies', 'unknown'].map(action => ofSoftDeleted({ action }, ['CLUSTER_ACTION CLUSTER']))
   ],
   rebuildRequest: [
     {
@@ -112,10 +115,10 @@ const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Fie
   includePlacement: [{ value: true, needs: LOOK, isServed: each => each.traffic !== null }]
 }
 
-// @ts-expect-error The rights are missing.
+// @ts-expect-error The permissions are missing.
 call({ name: 'open', kind: 'report', handle: () => ({}) })
-// @ts-expect-error The list of rights is empty.
-call({ name: 'open', kind: 'report', rights: [], handle: () => ({}) })
+// @ts-expect-error The list of permissions is empty.
+call({ name: 'open', kind: 'report', permissions: [], handle: () => ({}) })
 
 test('each tagged field of the request has a call with a name of its own', async t => {
   const tagged = Object.entries(describeCluster.request.fields).filter(([, field]) => field.shape.tagNumber >= 0)
@@ -141,7 +144,7 @@ test('the calls in DescribeCluster', async t => {
         t.strictSame(await outcome(), { isServed: true, errors: [] })
         for (const lacking of needs) {
           const errors = COMMANDS.includes(field) ? [`${lacking.split(' ')[1]}_AUTHORIZATION_FAILED`] : []
-          // Only a denial takes away a right that another one implies.
+          // Only a denial takes away a permission that another one implies.
           await setAcls(admin, [...allowed, aclOf(lacking, NAME, DENY)])
           t.strictSame(await outcome(), { isServed: false, errors }, lacking)
         }

@@ -1,11 +1,11 @@
-// Tests every API in every version and on both kinds of listeners. The caller has no rights, all required rights, or
-// all but one of the required rights.
+// Tests every API in every version and on both kinds of listeners. The caller has no permissions, all required permissions, or
+// all but one of the required permissions.
 import { test } from 'tap'
 import { on } from '../../../broker/handlers/base/check.ts'
 import { handler } from '../../../broker/handlers/base/handler.ts'
 import type { Services } from '../../../broker/handlers/base/services.ts'
 import { HANDLERS } from '../../../broker/handlers/index.ts'
-import { rightsAsMarkdown } from '../../../broker/handlers/rights-markdown.ts'
+import { permissionsAsMarkdown } from '../../../broker/handlers/rights-markdown.ts'
 import type { Connection } from '../../../clients/connection.ts'
 import { APIS } from '../../../protocol/apis.ts'
 import { heartbeat } from '../../../protocol/messages/heartbeat.ts'
@@ -81,7 +81,9 @@ test('every API with a guard has a sample request, and only the known APIs have 
     'SaslHandshake'
   ])
   t.ok(
-    rightsAsMarkdown().includes('| OffsetDelete, DeleteShareGroupOffsets | Delete on the group; Read on the topic |')
+    permissionsAsMarkdown().includes(
+      '| OffsetDelete, DeleteShareGroupOffsets | Delete on the group; Read on the topic |'
+    )
   )
 })
 
@@ -90,14 +92,14 @@ test('every API of the protocol has exactly one definition', async t => {
 })
 
 // The build fails if the compiler accepts one of these definitions.
-// @ts-expect-error The rights are missing.
+// @ts-expect-error The permissions are missing.
 handler({ api: heartbeat, guard: null, handle: () => ({}) })
 // @ts-expect-error The guard is missing.
-handler({ api: heartbeat, rights: { group: on('GROUP', 'READ') }, handle: () => ({}) })
+handler({ api: heartbeat, permissions: { group: on('GROUP', 'READ') }, handle: () => ({}) })
 handler({
   api: heartbeat,
-  rights: { group: on('GROUP', 'READ') },
-  // @ts-expect-error The guard asks for a right that the definition lacks.
+  permissions: { group: on('GROUP', 'READ') },
+  // @ts-expect-error The guard asks for a permission that the definition lacks.
   guard: (request, check) => check.passOrRefuse(request, 'topic', request.groupId),
   handle: () => ({})
 })
@@ -110,7 +112,7 @@ for (const brokers of [1, 3]) {
     const samples = samplesFor(brokers, NAME, topicId)
     const denials = (): number => nodes.reduce((sum, each) => sum + each.authorizer.denials, 0)
 
-    await t.test('a user without rights changes nothing, and cannot tell whether a resource exists', async t => {
+    await t.test('a user without permissions changes nothing, and cannot tell whether a resource exists', async t => {
       await setAcls(admin, [aclOf('READ TOPIC', NAME, { principal: 'User:bob' })])
       const before = stateOf(nodes)
       const ofAbsent = samplesFor(brokers, 'absent', UNKNOWN_ID)
@@ -128,23 +130,26 @@ for (const brokers of [1, 3]) {
       t.equal(stateOf(nodes), before)
     })
 
-    await t.test('each request is allowed with the listed rights, and denied if any one right is missing', async t => {
-      for (const sample of samples.filter(each => brokers === 1 || each.api.listeners.includes('controller'))) {
-        const { api, needs, alternative } = sample
-        const everything = needs.map(need => aclOf(need.replace(/^\w+/, 'ALL') as Need, NAME))
-        for (const need of needs) {
-          await setAcls(admin, [...everything, aclOf(need, NAME, DENY), aclOf(alternative ?? need, NAME, DENY)])
-          const served = (await responsesTo(sample, alice)).filter(each => !isDenied(sample, each))
-          t.strictSame(served, [], `${api.name} needs ${need}`)
+    await t.test(
+      'each request is allowed with the listed permissions, and denied if any one permission is missing',
+      async t => {
+        for (const sample of samples.filter(each => brokers === 1 || each.api.listeners.includes('controller'))) {
+          const { api, needs, alternative } = sample
+          const everything = needs.map(need => aclOf(need.replace(/^\w+/, 'ALL') as Need, NAME))
+          for (const need of needs) {
+            await setAcls(admin, [...everything, aclOf(need, NAME, DENY), aclOf(alternative ?? need, NAME, DENY)])
+            const served = (await responsesTo(sample, alice)).filter(each => !isDenied(sample, each))
+            t.strictSame(served, [], `${api.name} needs ${need}`)
+          }
+          await setAcls(
+            admin,
+            needs.map(need => aclOf(need, NAME))
+          )
+          const before = denials()
+          const denied = (await responsesTo(sample, alice)).filter(each => !isServed(sample, each))
+          t.strictSame([denied, denials()], [[], before], `${api.name} is served with ${needs.join(', ')}`)
         }
-        await setAcls(
-          admin,
-          needs.map(need => aclOf(need, NAME))
-        )
-        const before = denials()
-        const denied = (await responsesTo(sample, alice)).filter(each => !isServed(sample, each))
-        t.strictSame([denied, denials()], [[], before], `${api.name} is served with ${needs.join(', ')}`)
       }
-    })
+    )
   })
 }

@@ -1,10 +1,10 @@
-// A user without the rights of a broker who fetches as a follower.
+// A user without the permissions of a broker who fetches as a follower.
 import { test } from 'tap'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { securedCluster } from './fixture.ts'
 import { errorsIn } from './users.ts'
 
-test('a fetch as a follower without the right is refused for each topic, and gets no session', async t => {
+test('a fetch as a follower without the permission is refused for each topic, and gets no session', async t => {
   const { alice } = await securedCluster(t)
   const request = {
     replicaId: 2,

@@ -1,4 +1,4 @@
-// Requests for the APIs of consumer, share and streams groups, with the rights that they need.
+// Requests for the APIs of consumer, share and streams groups, with the permissions that they need.
 import { alterShareGroupOffsets } from '../../../protocol/messages/alter-share-group-offsets.ts'
 import { consumerGroupDescribe } from '../../../protocol/messages/consumer-group-describe.ts'
 import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
@@ -20,8 +20,8 @@ import { writeShareGroupState } from '../../../protocol/messages/write-share-gro
 import { type Uuid, ZERO_UUID } from '../../../protocol/types.ts'
 import { NODE, type Sample, sample } from './sample.ts'
 
-/** The group `name` is a classic group, so none of these requests can change it. Some topic rights are checked only if
- *  the group or the session exists; group-topics.test.ts tests those rights. */
+/** The group `name` is a classic group, so none of these requests can change it. Some topic permissions are checked only if
+ *  the group or the session exists; group-topics.test.ts tests those permissions. */
 export function ofAssignedGroups(name: string, topicId: Uuid): Sample[] {
   const member = { groupId: name, memberId: 'stranger', memberEpoch: 1, shareSessionEpoch: 1 }
   const subscriber = {

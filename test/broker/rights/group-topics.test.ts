@@ -1,4 +1,4 @@
-// Rights on the topics of consumer, share and streams groups. The user has all rights on groups, and none on the topic
+// Permissions on the topics of consumer, share and streams groups. The user has all permissions on groups, and none on the topic
 // `hidden`.
 
 import { test } from 'tap'
@@ -20,7 +20,7 @@ const DENIED = 'TOPIC_AUTHORIZATION_FAILED'
 const JOINING = { memberId: 'a', rebalanceTimeoutMs: 60_000, topicPartitions: [] }
 const NO_TASKS = { activeTasks: [], standbyTasks: [], warmupTasks: [] }
 
-test('consumer, share and streams groups need rights on their topics', async t => {
+test('consumer, share and streams groups need permissions on their topics', async t => {
   const { admin, alice, active } = await securedCluster(t)
   const ids: Record<string, string> = {}
   for (const name of ['open', 'visible', 'hidden']) ids[name] = await createResources([admin], name)
@@ -52,7 +52,7 @@ test('consumer, share and streams groups need rights on their topics', async t =
     t.equal(await ofAdmin.offsets(), 'visible 0+1 hidden 0+1')
   })
 
-  await t.test('describing a group needs the Describe right on every topic that the group uses', async t => {
+  await t.test('describing a group needs the Describe permission on every topic that the group uses', async t => {
     await ofAdmin.join('a', ['hidden'])
     await admin.send(consumerGroupHeartbeat, 1, { ...JOINING, groupId: 'c', subscribedTopicNames: ['hidden'] })
     const topology = { subtopologies: [{ subtopologyId: '0', sourceTopics: ['hidden'] }] }
@@ -74,7 +74,7 @@ test('consumer, share and streams groups need rights on their topics', async t =
     t.strictSame(assignment?.topicPartitions, [{ topicId: ids.open, partitions: [0] }])
   })
 
-  await t.test('creating an internal topic of a streams group needs the Create right', async t => {
+  await t.test('creating an internal topic of a streams group needs the Create permission', async t => {
     await addAcls(admin, [aclOf('DESCRIBE TOPIC', 'refused'), aclOf('ALL TOPIC', 'created')])
     const join = (name: string) => {
       const topology = {

@@ -1,4 +1,4 @@
-// Tests the authorization of requests between nodes: enabling the authorizer, restarting, and losing a right. Without
+// Tests the authorization of requests between nodes: enabling the authorizer, restarting, and losing a permission. Without
 // logins, all nodes and clients are User:ANONYMOUS.
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
@@ -128,7 +128,7 @@ test('authorization between nodes that are not super users', async t => {
   })
 
   await t.test(
-    'after a full restart, nodes log their missing right, and start after they are added to super.users',
+    'after a full restart, nodes log their missing permission, and start after they are added to super.users',
     async t => {
       await Promise.all(nodes.map(each => each.kill()))
       lines.length = 0

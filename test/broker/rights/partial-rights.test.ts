@@ -1,4 +1,4 @@
-// Requests of a user who has rights on the resources called `open`, and none on those called `hidden`.
+// Requests of a user who has permissions on the resources called `open`, and none on those called `hidden`.
 import { type Test, test } from 'tap'
 import { recordOnce } from '../../../broker/metrics/lag-recorder.ts'
 import { bitOf } from '../../../broker/security/acls/rules.ts'
@@ -55,7 +55,7 @@ test('Produce appends only to the allowed topics; with acks=0, a denied topic cl
   t.strictSame(ends(), [3, 1])
 })
 
-test('revoking a right affects a pending fetch and all later fetches of its session', async t => {
+test('revoking a permission affects a pending fetch and all later fetches of its session', async t => {
   const { alice, admin, active } = await withOpen(t, 'READ TOPIC')
   const { sessionId } = await alice.send(fetch, 12, { sessionEpoch: 0, topics: [reading('open', 1)] })
   const opened = t.capture(active.fetchSessions, 'open', active.fetchSessions.open)
@@ -161,7 +161,7 @@ test('authorization of requests that a broker forwards to the controller', async
   const { alice, admin, active } = await securedCluster(t, 3)
   const topicNames = (): string[] => [...active.metadata.image.topicsByName.keys()]
 
-  await t.test('a topic is auto-created only if the user has the right to create it', async t => {
+  await t.test('a topic is auto-created only if the user has the permission to create it', async t => {
     await setAcls(admin, [aclOf('DESCRIBE TOPIC'), aclOf('CREATE TOPIC', 'open')])
     for (const coordinatorKeys of [[], ['hidden']]) await alice.send(findCoordinator, 4, { coordinatorKeys })
     await alice.send(addOffsetsToTxn, 3, { transactionalId: 'hidden', groupId: 'hidden' })

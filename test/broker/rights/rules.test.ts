@@ -186,7 +186,7 @@ test('different notations of an IP address are equal, and malformed address rang
   )
 })
 
-test('before the ACLs are loaded, only super users have rights, and a log line says what to do', async t => {
+test('before the ACLs are loaded, only super users have permissions, and a log line says what to do', async t => {
   const { authorizer, lines } = authorizerOf(true)
   const mayVote = (caller: Requester): boolean => authorizer.allows(caller, 'CLUSTER_ACTION', 'CLUSTER', CLUSTER_NAME)
   t.strictSame([ROOT, ALICE, ALICE].map(mayVote), [true, false, false])

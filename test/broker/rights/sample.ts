@@ -1,4 +1,4 @@
-// A request, together with the rights that it needs.
+// A request, together with the permissions that it needs.
 import type { Operation, ResourceKind } from '../../../protocol/acls.ts'
 import type { Api, RequestDraft } from '../../../protocol/schema.ts'
 
@@ -12,7 +12,7 @@ export interface Sample {
   readonly listeners: Api['listeners']
   /** Another right on the same resource that would also be enough. */
   readonly alternative?: Need
-  /** True if a caller without rights gets no error, and the response just omits the resource. */
+  /** True if a caller without permissions gets no error, and the response just omits the resource. */
   readonly isList?: boolean
 }
 

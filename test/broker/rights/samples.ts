@@ -1,4 +1,4 @@
-// One or more requests for each API that needs rights. The rights are written here independently of the broker's table.
+// One or more requests for each API that needs permissions. The permissions are written here independently of the broker's table.
 
 import { envelopeOf } from '../../../broker/net/envelopes.ts'
 import { AclOperation, AclPermission, AclResource } from '../../../protocol/acls.ts'

@@ -1,5 +1,5 @@
 // Settings and requests for tests with an authorizer. They use only the protocol, so they also work with Apache Kafka. The
-// nodes and the test itself log in as the super user admin; alice and bob have only the rights that a test gives them.
+// nodes and the test itself log in as the super user admin; alice and bob have only the permissions that a test gives them.
 import assert from 'node:assert/strict'
 import { type Connection, connect } from '../../../clients/connection.ts'
 import {

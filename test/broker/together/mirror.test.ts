@@ -81,7 +81,7 @@ test('a restored standby has ordinary topics, without the open transactions of i
   await (await pair.source.transactional(t, 'one')).write('orders', 'b=open')
   await pair.create()
   await pair.copied('orders', 2)
-  await pair.target.cut()
+  await pair.target.snapshot()
   await pair.target.lose()
   const restored = await Site.start(t, bucket)
   await restored.restore(bucket)
@@ -95,7 +95,7 @@ test('a mirror goes on with a restored source, and stops where that has lost cop
   const topics = ['whole', 'short']
   for (const name of topics) await pair.source.create(name)
   for (const name of topics) await pair.source.write(name, 'a=1')
-  const atMs = await pair.source.cut()
+  const atMs = await pair.source.snapshot()
   await pair.source.write('short', 'b=lost')
   await pair.create()
   await pair.copied('short', 2)

@@ -26,7 +26,7 @@ test('a topic that is saved and deleted during a move comes back, and the move g
   await site.write('orders', 'a=1')
   await site.cluster.nodes[2]!.stop()
   await beginMove(site, 'orders', [3])
-  await site.cut()
+  await site.snapshot()
   await deleteTopic(site, 'orders')
   await undeleteTopic(site.remote, { name: 'orders' })
   await site.restoreTopic('orders', 'restored')

@@ -24,7 +24,7 @@ test('undeletes and restores count towards no quota', async t => {
   const site = await Site.start(t, new Bucket(), IN_PACKS)
   await site.create('orders', {}, 3)
   await site.write('orders', 'a=1')
-  await site.cut()
+  await site.snapshot()
   await setQuotas(site, { controller_mutation_rate: 0.001, producer_byte_rate: 1 })
   await deleteTopic(site, 'orders')
   await undeleteTopic(site.remote, { name: 'orders' })

@@ -9,10 +9,10 @@ import { SENDS_LETTERS, TAKES_LETTERS, VALIDATED, WORKERS, work } from './fixtur
 /** The number 1 in the schema with the id 1. */
 const VALID = 'a=\0\0\0\0\x01\x02'
 
-test("an id keeps its meaning when the registry's topic is undeleted, or restored from an earlier cut", async t => {
+test("an id keeps its meaning when the registry's topic is undeleted, or restored from an earlier snapshot", async t => {
   const site = await Site.start(t, new Bucket(), IN_PACKS)
   await site.register('int')
-  const atMs = await site.cut()
+  const atMs = await site.snapshot()
   await deleteTopic(site, '_schemas')
   await undeleteTopic(site.remote, { name: '_schemas' })
   t.strictSame([await site.register('long'), await site.register('int')], [2, 1])
@@ -39,7 +39,7 @@ for (const [kind, settings] of Object.entries({ tiered: TIERED, compacted: COMPA
     await site.create('int', { ...VALIDATED, ...settings })
     await site.write('int', VALID, 'b')
     await t.rejects(site.write('int', 'a=text'), /schema/)
-    await site.cut()
+    await site.snapshot()
     await site.restoreTopic('int', 'restored')
     await deleteTopic(site, 'int')
     await undeleteTopic(site.remote, { name: 'int', newName: 'undeleted' })

@@ -1,7 +1,12 @@
 // The meaning of the flags of `moldau acl`, and the answers of `moldau acl check`.
 import { test } from 'tap'
 import { type AccessRules, answerFrom } from '../../../clients/admin/access-check.ts'
-import { checkNoPattern, collectHosts, parsePrincipal, rightsOf } from '../../../clients/commands/security/acl-flags.ts'
+import {
+  checkNoPattern,
+  collectHosts,
+  parsePrincipal,
+  permissionsOf
+} from '../../../clients/commands/security/acl-flags.ts'
 import { javaHost, type NamedAcl } from '../../../clients/remote/acls.ts'
 import { shows } from '../../harness/shows.ts'
 
@@ -15,17 +20,20 @@ const QUESTION = {
 const ALLOW: NamedAcl = { ...QUESTION, permission: 'ALLOW', patternType: 'LITERAL', host: '*' }
 const NONE: AccessRules = { acls: [], superUsers: '', allowsIfNoAcl: false }
 
-test('--producer grants either the same operations as in kafka-acls, or only the essential Write right', async t => {
+test('--producer grants either the same operations as in kafka-acls, or only the essential Write permission', async t => {
   const flags = { producer: true, topic: ['orders'], transactionalId: ['tx'] }
   const texts = (extent: 'all' | 'essential') =>
-    rightsOf(flags, extent).map(each => `${each.operation} ${each.resourceName}`)
+    permissionsOf(flags, extent).map(each => `${each.operation} ${each.resourceName}`)
   t.strictSame(texts('all'), ['WRITE orders', 'DESCRIBE orders', 'CREATE orders', 'WRITE tx', 'DESCRIBE tx'])
   t.strictSame(texts('essential'), ['WRITE orders', 'WRITE tx'])
 })
 
 test('flags for an ACL that would never apply are refused', async t => {
-  t.throws(() => rightsOf({ group: ['g'], operation: ['WRITE'] }, 'all'), /for group g, --operation can be all, read/)
-  t.throws(() => rightsOf({ group: ['g'], producer: true }, 'all'), /for group g/)
+  t.throws(
+    () => permissionsOf({ group: ['g'], operation: ['WRITE'] }, 'all'),
+    /for group g, --operation can be all, read/
+  )
+  t.throws(() => permissionsOf({ group: ['g'], producer: true }, 'all'), /for group g/)
   t.throws(() => checkNoPattern({ ...ALLOW, resourceName: 'orders*' }), /--prefix/)
   t.throws(() => collectHosts('app.test'), /IP address/)
   t.throws(() => parsePrincipal(''), /empty/)

@@ -42,7 +42,7 @@ test('commands work against a broker that was set up by moldau secure', async t 
     t.match((await withLogin(admin, 'doctor')).out, /^warning the certificate CN=moldau-node of broker 1 expires in/)
   })
 
-  await t.test('a user has exactly the rights that its ACLs grant', async t => {
+  await t.test('a user has exactly the permissions that its ACLs grant', async t => {
     shows(t, await withLogin(admin, 'user add alice --password-stdin --save', 'pä "ss\\\r\n', alice), { code: 0 })
     t.ok(isPrivate(alice))
     await withLogin(admin, 'acl allow alice --producer --topic ord --prefix')

@@ -70,7 +70,7 @@ test('idle connections cannot lock out health checks and /metrics', async t => {
   )
 })
 
-test('a replay ends with the login or the rights of its user, and an administrator can stop it', async t => {
+test('a replay ends with the login or the permissions of its user, and an administrator can stop it', async t => {
   const { ask, addUser, addAcls } = await startSecured(t, ['moldau.topics=orders,copy'])
   for (let count = 0; count < 3; count++)
     await ask(ADMIN, 'POST /api/topics/orders/records', { value: 'x'.repeat(5000) })

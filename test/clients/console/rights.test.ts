@@ -1,4 +1,4 @@
-// Tests what /api and /metrics return on a broker with ACLs, to callers with no login, no rights or few rights.
+// Tests what /api and /metrics return on a broker with ACLs, to callers with no login, no permissions or few permissions.
 import { type Test, test } from 'tap'
 import { Value } from 'typebox/value'
 import { clientNetwork } from '../../../broker/security/client-network.ts'
@@ -54,7 +54,7 @@ const INPUTS: Readonly<Record<string, { body?: object; query?: Record<string, st
   'GET /api/acls/check': { query: ACL },
   'PATCH /api/quotas': { body: { entity: { user: 'new' }, limits: { producer_byte_rate: 1 } } }
 }
-/** The status that a user without rights gets from these routes. All other routes must respond with 403. */
+/** The status that a user without permissions gets from these routes. All other routes must respond with 403. */
 const STATUSES: Readonly<Record<string, number>> = {
   'GET /api/deleted-topics': 200,
   'GET /api/overview': 200,
@@ -183,7 +183,7 @@ async function everyRoute(t: Test, secured: Secured): Promise<void> {
   for (const path of ['/livez', '/readyz', '/']) shows(t, await ask({}, `GET ${path}`), { status: 200 }, path)
 }
 
-async function fewRights(t: Test, { ask, addUser, addAcls }: Secured): Promise<void> {
+async function fewPermissions(t: Test, { ask, addUser, addAcls }: Secured): Promise<void> {
   const viewer = await addUser('viewer')
   const pages = {
     overview: contract.Overview,
@@ -320,15 +320,19 @@ async function sessions(t: Test, { ask, addUser, output }: Secured): Promise<voi
   t.notMatch(output(), new RegExp(`(admin|chosen|wrong)-password|${password}`))
 }
 
-test('the HTTP server of a broker with ACLs enforces logins and rights', async t => {
+test('the HTTP server of a broker with ACLs enforces logins and permissions', async t => {
   const secured = await startSecured(t, [
     'group.initial.rebalance.delay.ms=0',
     'offsets.topic.num.partitions=1',
     'moldau.schema.registry=on'
   ])
   await fill(secured)
-  await t.test('without a login or without rights, no route changes or discloses anything', t => everyRoute(t, secured))
-  await t.test('a user with few rights gets every page, minus the forbidden parts', t => fewRights(t, secured))
+  await t.test('without a login or without permissions, no route changes or discloses anything', t =>
+    everyRoute(t, secured)
+  )
+  await t.test('a user with few permissions gets every page, minus the forbidden parts', t =>
+    fewPermissions(t, secured)
+  )
   await t.test('a user sees and changes only the subjects of topics that the ACLs allow', t => subjects(t, secured))
   await t.test('users, ACLs and quotas are changed, and bad input gets a clear error', t => administration(t, secured))
   await t.test('a session ends with a logout, a new password or the deletion of its user', t => sessions(t, secured))

@@ -49,7 +49,7 @@ test(
   }
 )
 
-test('a user sees only the buttons that the rights allow', LONG_IN_CHROMIUM, async t => {
+test('a user sees only the buttons that the permissions allow', LONG_IN_CHROMIUM, async t => {
   const { address, ask, addAcls } = await startSecured(t, ['moldau.topics=orders'])
   for (const topic of ['orders', 'prices'])
     await ask(ADMIN, `POST /subjects/${topic}-value/versions`, { schema: '"int"' })

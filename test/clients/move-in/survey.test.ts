@@ -15,7 +15,7 @@ import { brokerWith, run } from '../commands/command-process.ts'
 
 const BACKOFF = { name: 'moldau.share.retry.backoff.ms', value: '5' }
 
-test('a survey says which rights it lacks, and names no group that the user may not see', async t => {
+test('a survey says which permissions it lacks, and names no group that the user may not see', async t => {
   const { cluster, admin } = await securedCluster(t)
   await admin.send(createTopics, 7, {
     topics: [{ name: 'a', numPartitions: 1, replicationFactor: 1 }],
@@ -29,17 +29,17 @@ test('a survey says which rights it lacks, and names no group that the user may 
   const remote = await Remote.connect({ addresses: [{ host: '127.0.0.1', port: cluster.node(1).port }], network })
   t.teardown(() => remote.close())
 
-  shows(t, await survey(remote, true), { mode: 'kraft', nodes: [], lackingRights: ['Describe on the cluster'] })
+  shows(t, await survey(remote, true), { mode: 'kraft', nodes: [], lackingPermissions: ['Describe on the cluster'] })
   await addAcls(admin, [aclOf('DESCRIBE CLUSTER')])
   shows(t, await survey(remote, true), {
     nodes: [{ nodeId: 1, program: 'moldau', version: VERSION, isRunning: true, isActiveController: true }],
     ownFeatures: [/^a group sets moldau\.share/],
-    lackingRights: ['Describe on all topics']
+    lackingPermissions: ['Describe on all topics']
   })
   await addAcls(admin, [aclOf('DESCRIBE TOPIC'), aclOf('DESCRIBE GROUP')])
   shows(t, await survey(remote, true), {
     ownFeatures: [/^group jobs sets/],
-    lackingRights: ['DescribeConfigs on all topics']
+    lackingPermissions: ['DescribeConfigs on all topics']
   })
 })
 

@@ -36,7 +36,7 @@ function topic(name: string, replicas: number[], changes: Partial<Topic> = {}, i
 function cluster(changes: Partial<Cluster> = {}): Cluster {
   const nodes = [node(1, { isActiveController: true }), node(2), node(3)]
   const levels = new Map([['metadata.version', 33]])
-  const none = { reassignments: [], ownFeatures: [], ownsStore: false, lackingRights: [] }
+  const none = { reassignments: [], ownFeatures: [], ownsStore: false, lackingPermissions: [] }
   return {
     clusterId: 'c',
     mode: 'kraft',
@@ -68,7 +68,7 @@ test('a healthy cluster gets its steps, with the active controller last', async 
   const found = check(cluster(), '-b k1:9092')
   shows(t, found, { obstacles: [], warnings: [], way: 'node by node', order: [2, 3, 1] })
   t.match(found.steps[1], /^Node 2 \(broker, controller\): .*'moldau move-in status -b k1:9092 --wait 30m'/)
-  t.equal(check(cluster({ nodes: [], lackingRights: ['Describe on the cluster'] }), '').way, 'unknown')
+  t.equal(check(cluster({ nodes: [], lackingPermissions: ['Describe on the cluster'] }), '').way, 'unknown')
   const nodes = [1, 2, 3].map(id => node(id, { program: 'moldau' }))
   shows(t, check(cluster({ nodes, topics: [topic('a', [1])] }), ''), { obstacles: [], way: 'none', steps: [] })
 })
@@ -142,7 +142,7 @@ test('no node may stop, and the move is not done, while anything is out of order
     [third({ directories: { ...DIRECTORIES, isMoving: true } }), /between the directories of broker 3/],
     [{ topics: [topic('a', [1, 2, 3], {}, [1, 2])] }, /not all replicas are in sync: a-0/],
     [{ reassignments: [{ topic: 'a', partition: 0 }] }, /being reassigned: a-0/],
-    [{ lackingRights: ['Describe on all topics'] }, /lacks the permission Describe on all topics/]
+    [{ lackingPermissions: ['Describe on all topics'] }, /lacks the permission Describe on all topics/]
   ]
   for (const [changes, text] of cases) {
     shows(t, obstaclesOf(changes), [text])

@@ -4,7 +4,7 @@ import { test } from 'tap'
 import { causesOf } from '../../../clients/admin/checks/causes.ts'
 import { clockFindings } from '../../../clients/admin/checks/clocks.ts'
 import { nodesOf } from '../../../clients/admin/checks/conditions.ts'
-import { cutRecordFindings } from '../../../clients/admin/checks/cut-records.ts'
+import { truncatedRecordFindings } from '../../../clients/admin/checks/cut-records.ts'
 import { named, ordered, unchecked } from '../../../clients/admin/checks/finding.ts'
 import type { QuorumReading, Status, Survey, View, Visit } from '../../../clients/admin/checks/observations.ts'
 import { redundancyFindings } from '../../../clients/admin/checks/redundancy.ts'
@@ -46,8 +46,8 @@ function viewOf(nodeId: number, scene: Scene): View {
     knowsVoters: true,
     controllers,
     fullDirectories: [],
-    cutRecords: [],
-    uncommittedCuts: 0,
+    truncatedRecords: [],
+    uncommittedTruncations: 0,
     redundancy: [],
     saturation: [],
     refusals: [],
@@ -413,10 +413,10 @@ test('a wrong clock is named with its node and its offset, or as a disagreement 
   )
 })
 
-test('records that were set aside after an unclean election are named with their place', async t => {
-  const cutRecords = [{ count: 3, bytes: 2048, newest: '/data/orders-0.cut000003-stray' }]
+test('records that were quarantined after an unclean election are named with their place', async t => {
+  const truncatedRecords = [{ count: 3, bytes: 2048, newest: '/data/orders-0.cut000003-stray' }]
   t.strictSame(
-    cutRecordFindings([{ nodeId: 2, cutRecords }]).map(each => each.text),
+    truncatedRecordFindings([{ nodeId: 2, truncatedRecords }]).map(each => each.text),
     [
       'broker 2 keeps 2.0 KB of possibly acknowledged records that an election has removed, in /data/orders-0.cut000003-stray and 2 more directories'
     ]

@@ -1,4 +1,4 @@
-// Outages of three nodes with mutual TLS between them, as an administrator and as a user without rights see them.
+// Outages of three nodes with mutual TLS between them, as an administrator and as a user without permissions see them.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'

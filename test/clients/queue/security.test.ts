@@ -1,4 +1,4 @@
-// queue() with TLS, SASL and ACLs, and the rights for a queue in the console.
+// queue() with TLS, SASL and ACLs, and the permissions for a queue in the console.
 import { test } from 'tap'
 import { Value } from 'typebox/value'
 import { Group } from '../../../clients/console/contract/groups.ts'
@@ -8,7 +8,7 @@ import { until } from '../../harness/waiting.ts'
 import { ADMIN, allow, startSecured } from '../console/secured-console.ts'
 import { QUEUE_SETTINGS } from './stage.ts'
 
-test('a worker needs Read on its topic and group; a redrive with a missing right sends no records', async t => {
+test('a worker needs Read on its topic and group; a redrive with a missing permission sends no records', async t => {
   const { ask, addUser, addAcls, bootstrap, authority } = await startSecured(
     t,
     Object.entries(QUEUE_SETTINGS).map(each => each.join('='))
@@ -52,16 +52,16 @@ test('a worker needs Read on its topic and group; a redrive with a missing right
     settings: null,
     queue: { deadLetters: null, partitions: [{ failed: 1 }] }
   })
-  const rights = [
+  const permissions = [
     allow('bob', 'DESCRIBE_CONFIGS', 'GROUP', 'billing'),
     allow('bob', 'READ', 'TOPIC', 'dlq.billing'),
     allow('bob', 'DESCRIBE', 'GROUP', 'billing.redrive'),
     allow('bob', 'WRITE', 'TOPIC', 'orders'),
     allow('bob', 'READ', 'GROUP', 'billing.redrive')
   ]
-  for (const right of rights) {
-    shows(t, await ask(bob, 'POST /api/groups/billing/redrive', {}), { status: 403 }, `without ${right.operation}`)
-    await addAcls(right)
+  for (const permission of permissions) {
+    shows(t, await ask(bob, 'POST /api/groups/billing/redrive', {}), { status: 403 }, `without ${permission.operation}`)
+    await addAcls(permission)
   }
   shows(t, await ask(bob, 'POST /api/groups/billing/redrive', {}), { status: 200, text: /"sent":1,/ })
   t.equal((await view(ADMIN)).partitions[0]?.end, 2)

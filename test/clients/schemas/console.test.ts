@@ -41,7 +41,7 @@ test('records have their decoded values beside their bytes, and are found by the
   })
 })
 
-test('the login of an outside registry serves only callers with rights on the cluster', longOnly, async t => {
+test('the login of an outside registry serves only callers with permissions on the cluster', longOnly, async t => {
   const { broker, remote } = await startRegistry(t)
   const caller = { remote: async () => remote, mayDescribeCluster: false, mayAlterCluster: false }
   const { client } = new SchemaAccess(new Map([['schema.registry.url', broker.schemaRegistry]]), caller)

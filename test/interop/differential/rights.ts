@@ -1,5 +1,5 @@
 // Compares moldau with Apache Kafka and its StandardAuthorizer: the responses to every request of a user with too few
-// rights, and the validation and the filters of ACLs.
+// permissions, and the validation and the filters of ACLs.
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { isFailure } from '../../../protocol/failure.ts'
@@ -28,7 +28,7 @@ import { Stage } from './stage.ts'
 
 type Addresses = Pick<Target, 'bootstrap' | 'controllers'>
 
-/** The users to test, each with its rights. `isExact` is false if the user's requests change the state of the brokers.
+/** The users to test, each with its permissions. `isExact` is false if the user's requests change the state of the brokers.
  *  For such a user, only authorization errors are compared, and only in the newest request version. */
 const USERS: readonly { readonly title: string; readonly needs: Need[]; readonly isExact: boolean }[] = [
   { title: 'no rights', needs: [], isExact: true },
@@ -66,7 +66,7 @@ const ON_PURPOSE: [path: RegExp, why: string][] = [
   [/^invalid .*: -1 \| 42$/, 'INVALID_REQUEST is more precise than UNKNOWN_SERVER_ERROR']
 ]
 
-export const differentialRights: Suite = {
+export const differentialPermissions: Suite = {
   name: 'differential-rights',
   settings: SECURED,
   unhealthy: 'single requests leave partial state, and the checks of health have no login here',

@@ -29,7 +29,7 @@ export interface Client {
   /** Writes VALUE and returns the first value of the topic. Rejects with the error of the client. */
   roundTrip(cluster: Cluster, login: Login, topic: string): Promise<string>
   wrongPassword: RegExp
-  missingRight: RegExp
+  missingPermission: RegExp
 }
 
 export function kafkajsOf(cluster: Cluster, login: Login, more: Partial<KafkaConfig> = {}): Kafka {
@@ -90,7 +90,7 @@ export function toolArguments(cluster: Cluster, login: Login): string[] {
 export const java: Client = {
   name: 'Java',
   wrongPassword: /SaslAuthenticationException/,
-  missingRight: /TopicAuthorizationException/,
+  missingPermission: /TopicAuthorizationException/,
   async roundTrip(cluster, login, topic) {
     const common = [...toolArguments(cluster, login), '--topic', topic]
     await cluster.tools.ok('kafka-console-producer', [...common, '--sync'], { input: `${VALUE}\n` })
@@ -102,7 +102,7 @@ export const java: Client = {
 const kafkajs: Client = {
   name: 'kafkajs',
   wrongPassword: /KafkaJSSASLAuthenticationError/,
-  missingRight: /Topic authorization failed/,
+  missingPermission: /Topic authorization failed/,
   async roundTrip(cluster, login, topic) {
     const kafka = kafkajsOf(cluster, login)
     await send(kafka, topic, [{ value: VALUE }])
@@ -131,13 +131,13 @@ export const clients: Client[] = [
     name: 'librdkafka',
     ...inPython('confluent_kafka'),
     wrongPassword: /code=_AUTHENTICATION.*Authentication failed/,
-    missingRight: /TOPIC_AUTHORIZATION_FAILED/
+    missingPermission: /TOPIC_AUTHORIZATION_FAILED/
   },
   {
     name: 'kafka-python',
     ...inPython('kafka'),
     // After SaslHandshake version 0, a broker can refuse a login only by closing the connection.
     wrongPassword: /<authenticating>.*Error receiving reply/,
-    missingRight: /TopicAuthorizationFailedError/
+    missingPermission: /TopicAuthorizationFailedError/
   }
 ]

@@ -111,7 +111,7 @@ async function checkClient(cluster: Cluster, client: Client, logins: Login[], ch
     })
     if (cluster.fast && login.mechanism !== ALICE.mechanism) continue
     await checks.check(`${title}: producing without the right Write is refused`, () =>
-      assert.rejects(client.roundTrip(cluster, login, 'forbidden'), client.missingRight)
+      assert.rejects(client.roundTrip(cluster, login, 'forbidden'), client.missingPermission)
     )
     if (!PASSWORD_MECHANISMS.some(each => each === login.mechanism)) continue
     await checks.check(`${title}: a wrong password is refused`, () =>

@@ -42,7 +42,7 @@ export const toolChecks: Record<string, (cluster: Cluster) => Promise<void>> = {
     await tool(cluster, 'kafka-acls', `--add ${denial}`)
     await untilPrinted(cluster, 'kafka-acls', '--list', /DENY/)
     await assert.rejects(tool(cluster, 'kafka-acls', `--remove --force ${denial}`, ALICE), /ClusterAuthorization/)
-    await assert.rejects(java.roundTrip(cluster, ALICE, 'alice-denied'), java.missingRight)
+    await assert.rejects(java.roundTrip(cluster, ALICE, 'alice-denied'), java.missingPermission)
     await tool(cluster, 'kafka-acls', `--remove --force ${denial}`)
     await untilPrinted(cluster, 'kafka-acls', '--list', /^(?!.*DENY)/s)
   },
@@ -73,7 +73,7 @@ export const toolChecks: Record<string, (cluster: Cluster) => Promise<void>> = {
     await untilPrinted(cluster, 'kafka-delegation-tokens', '--describe --owner-principal User:alice', /tokens : 1/)
     await tokens(`--renew --renew-time-period -1 --hmac ${secret}`)
     assert.equal(await java.roundTrip(cluster, login, 'alice-token'), VALUE)
-    await assert.rejects(java.roundTrip(cluster, login, 'forbidden'), java.missingRight)
+    await assert.rejects(java.roundTrip(cluster, login, 'forbidden'), java.missingPermission)
     await tokens(`--expire --expiry-time-period -1 --hmac ${secret}`)
     await untilPrinted(cluster, 'kafka-delegation-tokens', '--describe --owner-principal User:alice', /tokens : 0/)
     await assert.rejects(java.roundTrip(cluster, login, 'alice-token'), java.wrongPassword)

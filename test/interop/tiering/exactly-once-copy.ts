@@ -73,7 +73,7 @@ export class ExactlyOnceCopy {
     assert.ok(Math.min(...restored) >= SAVED_INPUTS_MIN, `the group is at ${restored}`)
     assert.deepEqual(await outputsOf(remote), restored.map(offsetsBelow), 'the output is the work up to the positions')
 
-    // So the service has work in every partition, even if it had caught up at the cut.
+    // So the service has work in every partition, even if it had caught up at the backup snapshot.
     const producer = await producerOf(bootstrap)
     await sendInputs(producer).finally(() => producer.disconnect())
     const ends = inputs.map(each => each + 1)

@@ -33,7 +33,7 @@ export function restoreTransactions(folder: string): Promise<void> {
   return loseAndRestore(folder, new TransactionalLoad(), { ...QUICK, ...UNDER_LOAD })
 }
 
-/** As with the defaults, the records are only in the packs of the cuts. */
+/** As with the defaults, the records are only in the packs of the backup snapshots. */
 export function restoreCopy(folder: string): Promise<void> {
   return loseAndRestore(folder, new ExactlyOnceCopy(), { ...UNDER_LOAD, 'group.initial.rebalance.delay.ms': '0' })
 }

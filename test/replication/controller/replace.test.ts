@@ -4,7 +4,7 @@ import { stagedName } from '../../../protocol/cluster/replacement.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { controllerFeatures } from '../../../replication/controller/activation.ts'
 import { recordFor } from '../../../replication/controller/decision.ts'
-import { decideKeptStep, type KeptStep } from '../../../replication/controller/undelete/kept-steps.ts'
+import { decideUndeleteStep, type UndeleteStep } from '../../../replication/controller/undelete/kept-steps.ts'
 import { NO_LEADER, recordFieldsOf } from '../../../replication/metadata/partition.ts'
 import { clientRulesOf, PAUSED_WRITES } from '../../../replication/metadata/replacements.ts'
 import { shows } from '../../harness/shows.ts'
@@ -22,7 +22,7 @@ function paused(leader = 1) {
   image.apply(make('TopicRecord', { name: stagedName('a'), topicId: stagedId }))
   image.apply(make('PartitionRecord', recordFieldsOf(stagedId, 0, { ...partition(on), leader })))
   image.apply(make('PartitionRecord', recordFieldsOf(presentId, 0, { ...partition(on), leaderEpoch: 5 })))
-  const take = (step: KeptStep) => run(on, decideKeptStep(image, step, on.rules)).refusal
+  const take = (step: UndeleteStep) => run(on, decideUndeleteStep(image, step, on.rules)).refusal
   const ofRun = { stagedId, presentId, runId: 'first', token: 'current' }
   take({ kind: 'claim', ...ofRun, progress: '' })
   take({ kind: 'pause', ...ofRun })

@@ -4,9 +4,9 @@ import { ZERO_UUID } from '../../../protocol/types.ts'
 import { controllerFeatures } from '../../../replication/controller/activation.ts'
 import { storeRecord } from '../../../replication/controller/object-store/store-state.ts'
 import { decideDeleteTopics } from '../../../replication/controller/topics/topics.ts'
-import { decideKeptStep } from '../../../replication/controller/undelete/kept-steps.ts'
+import { decideUndeleteStep } from '../../../replication/controller/undelete/kept-steps.ts'
 import { deltaBetween } from '../../../replication/metadata/difference.ts'
-import { isKept, KEPT_RESOURCE } from '../../../replication/metadata/kept-topics.ts'
+import { isSoftDeleted, UNDELETE_RESOURCE } from '../../../replication/metadata/kept-topics.ts'
 import { storeDeletionOf } from '../../../replication/metadata/store-deletions.ts'
 import { OF_CLUSTER } from '../../../replication/metadata/store-state.ts'
 import { shows } from '../../harness/shows.ts'
@@ -42,13 +42,13 @@ function deleted(upgraded = [1, 2, 3], replicas = [1, 2, 3]) {
   const undelete = (reports: ReturnType<typeof report>[], more = {}) =>
     run(
       on,
-      decideKeptStep(
+      decideUndeleteStep(
         image,
         { kind: 'undelete', topicId, leaderEpoch: 0, name: 'a', acceptsLoss: false, reports, ...more },
         on.rules
       )
     ).refusal
-  const entries = () => [...image.configResources()].filter(each => each.resourceType === KEPT_RESOURCE)
+  const entries = () => [...image.configResources()].filter(each => each.resourceType === UNDELETE_RESOURCE)
   return { on, image, before, topicId, report, undelete, entries }
 }
 
@@ -71,7 +71,7 @@ test('a replica on a removed broker moves to another one, if there is one', asyn
   }
 })
 
-test('a replica that has not answered sets aside what it truncates later', async t => {
+test('a replica that has not answered quarantines what it truncates later', async t => {
   const { on, report, undelete } = deleted()
   t.equal(undelete([report(1, 5), report(2, 5)]), null)
   shows(t, partition(on), { isr: [1, 2], leaderRecoveryState: 0, uncleanEpoch: 1 })
@@ -92,7 +92,7 @@ test('a broker that may have lost records leads only if the loss is accepted, or
 test('a single replica without files comes back empty, and a note says when that is normal', async t => {
   const { on, image, topicId, report } = deleted([1, 2, 3], [1])
   const step = { kind: 'undelete', topicId, leaderEpoch: 0, name: 'a', acceptsLoss: false } as const
-  t.strictSame(run(on, decideKeptStep(image, { ...step, reports: [report(1)] }, on.rules)), {
+  t.strictSame(run(on, decideUndeleteStep(image, { ...step, reports: [report(1)] }, on.rules)), {
     refusal: null,
     notes: ['partition 0: empty, with no files on the disk; that is normal if nothing was ever written to it']
   })
@@ -106,14 +106,14 @@ test('a snapshot shows another name as a deletion and a creation', async t => {
   t.strictSame([deletedTopics.get(topicId)?.name, [...createdTopics]], ['a', [topicId]])
 })
 
-test('a purge reaches the store also when the topic is not kept any more', async t => {
+test('a purge reaches the store also when the topic is not soft-deleted any more', async t => {
   const { on, image, topicId, report, undelete } = deleted()
-  run(on, decideKeptStep(image, { kind: 'drop', topics: [{ topicId, leaderEpoch: 7 }] }, on.rules))
-  t.ok(isKept(image, topicId), 'a step for another deletion is ignored')
-  run(on, decideKeptStep(image, { kind: 'drop', topics: [{ topicId, leaderEpoch: 0 }] }, on.rules))
+  run(on, decideUndeleteStep(image, { kind: 'drop', topics: [{ topicId, leaderEpoch: 7 }] }, on.rules))
+  t.ok(isSoftDeleted(image, topicId), 'a step for another deletion is ignored')
+  run(on, decideUndeleteStep(image, { kind: 'drop', topics: [{ topicId, leaderEpoch: 0 }] }, on.rules))
   t.match(undelete([report(1, 5)]), /no longer retained/)
   t.equal(storeDeletionOf(image, topicId)?.isPurged, false)
-  run(on, decideKeptStep(image, { kind: 'purge', name: 'a', topicIds: [topicId] }, on.rules))
+  run(on, decideUndeleteStep(image, { kind: 'purge', name: 'a', topicIds: [topicId] }, on.rules))
   t.equal(storeDeletionOf(image, topicId)?.isPurged, true)
 })
 

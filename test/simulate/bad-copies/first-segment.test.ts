@@ -67,7 +67,7 @@ for (const who of ['leader', 'leader and the controller']) {
   })
 }
 
-test('a refused log is set aside if its replica was moved to other brokers', async t => {
+test('a refused log is quarantined if its replica was moved to other brokers', async t => {
   const { world, segmentsOf, start, stop, reassign } = await payments(200)
   await stop(3)
   const [first] = segmentsOf(3)

@@ -20,7 +20,7 @@ import { History, outcomeOf, type Send } from '../../../clients/simulate/checker
 import { checkComplete, checkOneLeader } from '../../../clients/simulate/checkers/replicas/leaders.ts'
 import { Ledger } from '../../../clients/simulate/checkers/replicas/ledger.ts'
 import type { Mirror } from '../../../clients/simulate/checkers/replicas/mirror.ts'
-import { checkCut, checkPrefix } from '../../../clients/simulate/checkers/replicas/prefix.ts'
+import { checkPrefix, checkTruncation } from '../../../clients/simulate/checkers/replicas/prefix.ts'
 import { type Row, Rows, rowAt } from '../../../clients/simulate/checkers/replicas/rows.ts'
 import { lackOf } from '../../../clients/simulate/checkers/whole.ts'
 import type { SimNode } from '../../../clients/simulate/world/node.ts'
@@ -201,8 +201,8 @@ test('the checker reports replicas that differ, and the truncation of committed 
   t.throws(() => checkPrefix(ledger, mirror, 2), /^equal-prefix: /)
   const gone = [ledger.rows[1] as Row]
   const cut = give(ledger, 2, [row({ base: 0 })])
-  t.throws(() => checkCut(ledger, cut, gone), /^kept-prefix: /)
-  t.doesNotThrow(() => checkCut(ledger, cut, [ledger.known.intern(row({ base: 7 }))]))
+  t.throws(() => checkTruncation(ledger, cut, gone), /^kept-prefix: /)
+  t.doesNotThrow(() => checkTruncation(ledger, cut, [ledger.known.intern(row({ base: 7 }))]))
   const rows = new Rows('events-0')
   rows.intern(row({ base: 3, value: 'one' }))
   t.throws(() => rows.intern(row({ base: 3, value: 'other' })), /^one-batch: /)

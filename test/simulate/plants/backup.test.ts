@@ -4,7 +4,7 @@ import { simulate } from '../../../clients/simulate/run.ts'
 import { BACKUP_KINDS, DISASTERS } from '../../../clients/simulate/world/fault-kinds.ts'
 import { longOnly } from '../../form.ts'
 
-test('every cut is consistent and can be restored, through faults and each disaster', longOnly, async t => {
+test('every snapshot is consistent and can be restored, through faults and each disaster', longOnly, async t => {
   const faults = { kinds: BACKUP_KINDS, everyMs: 6000, disasters: DISASTERS }
   const { violation, statistics } = await simulate({ seed: 1, ms: 80_000, brokers: 3, hasDisasters: true, ...faults })
   t.equal(violation?.message, undefined)

@@ -1,4 +1,4 @@
-// Bugs in cuts, their history and restores. Like the bugs in planted.ts, they are injected into the compiled program.
+// Bugs in snapshots, their history and restores. Like the bugs in planted.ts, they are injected into the compiled program.
 import type { Disaster } from '../../../clients/simulate/world/fault-kinds.ts'
 import { one, type Plant } from './planted.ts'
 
@@ -13,7 +13,7 @@ const BUGS: readonly (Plant & { readonly disasters?: readonly Disaster[] })[] = 
     changes: one('broker/transactions/shard.js', 'hold?.isHolding', 'false')
   },
   {
-    name: 'backup: a cut does not wait for the markers of earlier commits',
+    name: 'backup: a snapshot does not wait for the markers of earlier commits',
     expected: ['cut-consistent'],
     changes: one('broker/transactions/shard.js', "?.state === 'PrepareCommit'", ' === null'),
     kinds: ['slow-disk']
@@ -40,7 +40,7 @@ const BUGS: readonly (Plant & { readonly disasters?: readonly Disaster[] })[] = 
     ]
   },
   {
-    name: 'backup: the history keeps only two cuts',
+    name: 'backup: the history keeps only two snapshots',
     expected: ['history-kept'],
     changes: one(HISTORY, 'each.takenMs > limitMs', 'false')
   },
@@ -51,7 +51,7 @@ const BUGS: readonly (Plant & { readonly disasters?: readonly Disaster[] })[] = 
     disasters: ['old-disks']
   },
   {
-    name: 'backup: the leaders of a restored cluster delete before its first cut',
+    name: 'backup: the leaders of a restored cluster delete before its first snapshot',
     expected: ['cut-restorable'],
     changes: one(OWNERSHIP, 'await this.#beginHistory();', ''),
     disasters: ['restore-earlier']
@@ -63,14 +63,14 @@ const BUGS: readonly (Plant & { readonly disasters?: readonly Disaster[] })[] = 
     disasters: ['restore']
   },
   {
-    name: 'backup: a lost partition does not get the tail of the cut',
+    name: 'backup: a lost partition does not get the tail of the snapshot',
     expected: ['cut-complete'],
     changes: one('broker/features/backup/restore/lost-partitions.js', 'saved?.kind !== kind', 'true'),
     disasters: ['lost-partition']
   }
 ]
 
-/** Most need no faults, which only make cuts rarer. */
+/** Most need no faults, which only make snapshots rarer. */
 export const BACKUP_PLANTS: readonly Plant[] = BUGS.map(({ disasters, ...each }) => ({
   kinds: [],
   ...each,

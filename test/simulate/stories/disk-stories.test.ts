@@ -43,7 +43,7 @@ test(
   }
 )
 
-test('metadata that has not caught up does not set aside the log of a later topic', longOnly, async t => {
+test('metadata that has not caught up does not quarantine the log of a later topic', longOnly, async t => {
   t.equal(await stories.metadataOlderThanLogs(), 3)
   const planted = await withBug(t, one('broker/partitions/directories/directories.js', '=== topic.topicId)', '!== 0)'))
   t.equal(await planted.metadataOlderThanLogs(), 0)

@@ -13,9 +13,9 @@ test('an unclean election does not take an empty disk while another replica has 
   t.equal(await stories.emptyDiskReturnsFirst(), 3)
 })
 
-test('records that may have been committed are set aside, and others are not', async t => {
-  t.strictSame(await stories.committedRecordsAreCut(), ['orders-0.cut000001-stray/00000000000000000001.log'])
-  t.strictSame(await stories.uncommittedRecordIsCut(), ['log-cut'])
+test('records that may have been committed are quarantined, and others are not', async t => {
+  t.strictSame(await stories.committedRecordsAreTruncated(), ['orders-0.cut000001-stray/00000000000000000001.log'])
+  t.strictSame(await stories.uncommittedRecordIsTruncated(), ['log-cut'])
 })
 
 test('the scenes find each mend when it is undone', longOnly, async t => {
@@ -24,7 +24,7 @@ test('the scenes find each mend when it is undone', longOnly, async t => {
   const hasty = await withBug(t, one(BEST_LOG, 'isPatient && live.length < replicas.length', 'false'))
   t.equal(await hasty.emptyDiskReturnsFirst(), 0)
   const byHighWatermark = await withBug(t, one(FOLLOWER, ' || firstEpoch < uncleanEpoch', ''))
-  t.strictSame(await byHighWatermark.committedRecordsAreCut(), [])
+  t.strictSame(await byHighWatermark.committedRecordsAreTruncated(), [])
   const always = await withBug(t, one(FOLLOWER, 'firstEpoch < uncleanEpoch', 'true'))
-  t.not((await always.uncommittedRecordIsCut()).length, 1)
+  t.not((await always.uncommittedRecordIsTruncated()).length, 1)
 })

@@ -34,8 +34,8 @@ export function emptyDiskReturnsFirst(): Promise<number | undefined> {
 }
 
 /** The leader alone commits two records, and is killed before it has stored its high watermark. The follower is elected
- *  without them. Returns the files that the former leader sets aside, after it has missed the election. */
-export function committedRecordsAreCut(): Promise<string[]> {
+ *  without them. Returns the files that the former leader quarantines, after it has missed the election. */
+export function committedRecordsAreTruncated(): Promise<string[]> {
   const settings = { 'replica.high.watermark.checkpoint.interval.ms': 600_000 }
   return play({ brokers: 5, settings }, async (world, courier) => {
     const [leader, follower] = world.nodes as [SimNode, SimNode]
@@ -52,8 +52,8 @@ export function committedRecordsAreCut(): Promise<string[]> {
   })
 }
 
-/** The leader is killed with a record that no follower has. Returns what it logs about cuts, and sets aside. */
-export function uncommittedRecordIsCut(): Promise<string[]> {
+/** The leader is killed with a record that no follower has. Returns what it logs about cuts, and quarantines. */
+export function uncommittedRecordIsTruncated(): Promise<string[]> {
   return play({ brokers: 3 }, async (world, courier) => {
     const { clock } = courier.room
     const [leader, ...followers] = world.nodes as [SimNode, SimNode, SimNode]

@@ -6,7 +6,7 @@ import * as stories from './outage-stories.ts'
 import { storiesWithBug } from './stories-with-bug.ts'
 
 const withBug = (t: Test, changes: Plant['changes']) => storiesWithBug<typeof stories>(t, 'outage-stories', changes)
-const NOTHING_LOST = { nextOffset: 5, areReplicasEqual: true, setAsideBy: [] }
+const NOTHING_LOST = { nextOffset: 5, areReplicasEqual: true, quarantinedBy: [] }
 const ONLY_COPY_IS_LATE = { minIsr: 2, isSecondBehind: true, thirdDelayMs: 40_000 }
 
 test('a node on an old snapshot does not truncate replicas that return in time', async t => {
@@ -22,11 +22,11 @@ test('a node on an old snapshot does not truncate replicas that return in time',
     t.strictSame(await stories.returnOnOldSnapshot(outage), NOTHING_LOST, JSON.stringify(outage))
 })
 
-test('a replica that returns too late sets its acknowledged records aside, and then agrees with the others', async t => {
+test('a replica that returns too late quarantines its acknowledged records, and then agrees with the others', async t => {
   t.strictSame(await stories.returnOnOldSnapshot(ONLY_COPY_IS_LATE), {
     nextOffset: 2,
     areReplicasEqual: true,
-    setAsideBy: [3]
+    quarantinedBy: [3]
   })
 })
 
@@ -47,7 +47,7 @@ test('the scenarios find planted bugs', longOnly, async t => {
   )
   t.equal((await hasty.returnOnOldSnapshot({ ...ONLY_COPY_IS_LATE, thirdDelayMs: 6000 })).nextOffset, 2)
   const certain = await withBug(t, one('replication/controller/elections/leaderless.js', '!choice.isInDoubt && ', ''))
-  t.strictSame((await certain.returnOnOldSnapshot(ONLY_COPY_IS_LATE)).setAsideBy, [])
+  t.strictSame((await certain.returnOnOldSnapshot(ONLY_COPY_IS_LATE)).quarantinedBy, [])
   const inTurn = await withBug(
     t,
     one('replication/controller/elections/isr-departure.js', '? others : []', '? others : others')

@@ -23,8 +23,8 @@ export interface Outcome {
   readonly nextOffset: number | null
   /** All nodes have the same records and the same partition metadata, with all replicas in sync. */
   readonly areReplicasEqual: boolean
-  /** The nodes that report records that they have set aside as a possible loss. */
-  readonly setAsideBy: readonly number[]
+  /** The nodes that report records that they have quarantined as a possible loss. */
+  readonly quarantinedBy: readonly number[]
 }
 
 /** No high watermark is stored, so that only the logs tell what was committed. */
@@ -63,9 +63,9 @@ export function returnOnOldSnapshot(outage: Outage): Promise<Outcome> {
     for (let count = 0; count < 4; count++) await write(courier, 'orders')
     await started
     await pause(clock, 8000)
-    const setAsideBy = world.nodes.filter(hasSetAside).map(node => node.id)
+    const quarantinedBy = world.nodes.filter(hasQuarantined).map(node => node.id)
     const isInSync = first.services?.metadata.image.topicsByName.get('orders')?.partitions[0]?.isr.length === 3
-    return { nextOffset, areReplicasEqual: isInSync && new Set(world.nodes.map(stateOf)).size === 1, setAsideBy }
+    return { nextOffset, areReplicasEqual: isInSync && new Set(world.nodes.map(stateOf)).size === 1, quarantinedBy }
   })
 }
 
@@ -76,8 +76,8 @@ async function delayRecovery(node: SimNode, clock: Clock, delayMs: number): Prom
   partitions.openLogs = () => pause(nodeClock, delayMs).then(openLogs)
 }
 
-function hasSetAside({ services }: SimNode): boolean {
-  return services!.catalog.online.some(each => each.parts.cutRecords.count() > 0)
+function hasQuarantined({ services }: SimNode): boolean {
+  return services!.catalog.online.some(each => each.parts.truncatedRecords.count() > 0)
 }
 
 /** All nodes lose power, and the leader returns late with one more record than the others. With `isAcknowledged`, node 2
@@ -104,8 +104,8 @@ export function lateLeader(isAcknowledged: boolean): Promise<{ possibleLoss: num
     await write(courier, 'orders')
     await first.start()
     await pause(clock, 3000)
-    const { cutRecords } = first.services!.catalog.online[0]!.parts
-    return { possibleLoss: cutRecords.count(), uncommitted: cutRecords.uncommittedCount }
+    const { truncatedRecords } = first.services!.catalog.online[0]!.parts
+    return { possibleLoss: truncatedRecords.count(), uncommitted: truncatedRecords.uncommittedCount }
   })
 }
 

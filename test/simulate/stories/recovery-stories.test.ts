@@ -5,15 +5,15 @@ import { one } from '../plants/planted.ts'
 import * as stories from './recovery-stories.ts'
 import { storiesWithBug } from './stories-with-bug.ts'
 
-const NOTHING_LOST = { offsets: [3, 4], areReplicasEqual: true, minIsr: '2', setAside: [] }
-const LATER_RECORDS_KEPT = { ...NOTHING_LOST, setAside: ['late-0', 'orders-0'] }
+const NOTHING_LOST = { offsets: [3, 4], areReplicasEqual: true, minIsr: '2', quarantined: [] }
+const LATER_RECORDS_KEPT = { ...NOTHING_LOST, quarantined: ['late-0', 'orders-0'] }
 
 test('a recovered node serves alone, and empty nodes join it one by one', async t => {
   t.strictSame(await stories.lostMajority({ returns: 'empty' }), NOTHING_LOST)
   t.strictSame(await stories.lostMajority({ returns: 'empty', isDynamic: true, crashAfterMs: 20 }), NOTHING_LOST)
 })
 
-test('old nodes with longer logs join the recovered cluster, and set their later records aside', async t => {
+test('old nodes with longer logs join the recovered cluster, and quarantine their later records', async t => {
   for (const returns of ['old', 'apart', 'rival', 'ahead'] as const)
     for (const isDynamic of [false, true])
       t.strictSame(
@@ -27,7 +27,7 @@ test('other survivors keep the records that the recovered node has missed', asyn
   for (const shape of ['five', 'separate'] as const)
     t.strictSame(
       await stories.lostMajority({ shape, returns: 'empty', isBehind: true }),
-      { ...NOTHING_LOST, offsets: [5, 6], setAside: ['late-0'] },
+      { ...NOTHING_LOST, offsets: [5, 6], quarantined: ['late-0'] },
       shape
     )
 })

@@ -33,8 +33,8 @@ export interface Outcome {
   readonly offsets: readonly (number | null)[]
   readonly areReplicasEqual: boolean
   readonly minIsr: string | undefined
-  /** The partitions of which some node has set records aside. */
-  readonly setAside: readonly string[]
+  /** The partitions of which some node has quarantined records. */
+  readonly quarantined: readonly string[]
 }
 
 export function lostMajority(loss: Loss): Promise<Outcome> {
@@ -73,7 +73,7 @@ export function lostMajority(loss: Loss): Promise<Outcome> {
         offsets,
         areReplicasEqual: isInSync && new Set(replicas.map(id => stateOf(world.node(id)))).size === 1,
         minIsr: image.configs(ResourceType.TOPIC, 'orders').get('min.insync.replicas'),
-        setAside: [...new Set(files.flatMap(file => /(\w+-0)\.\w+-stray/.exec(file)?.[1] ?? []))].sort()
+        quarantined: [...new Set(files.flatMap(file => /(\w+-0)\.\w+-stray/.exec(file)?.[1] ?? []))].sort()
       }
     },
     2 * LIMIT_MS

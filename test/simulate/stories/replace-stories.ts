@@ -5,7 +5,7 @@ import { Courier } from '../../../clients/simulate/world/courier.ts'
 import { layoutOf } from '../../../clients/simulate/world/layout.ts'
 import type { SimulatedCluster } from '../../../clients/simulate/world/world.ts'
 import { encodeSubscription } from '../../../protocol/cluster/consumer-protocol.ts'
-import type { KeptAnswers } from '../../../protocol/cluster/kept-topics.ts'
+import type { UndeleteAnswers } from '../../../protocol/cluster/kept-topics.ts'
 import { stagedName } from '../../../protocol/cluster/replacement.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
@@ -132,10 +132,10 @@ class Scene {
   }
 
   /** Returns null for a refusal. */
-  async #step<Action extends keyof KeptAnswers>(action: Action): Promise<KeptAnswers[Action] | null> {
+  async #step<Action extends keyof UndeleteAnswers>(action: Action): Promise<UndeleteAnswers[Action] | null> {
     const details = Buffer.from(JSON.stringify({ runId: 'run', presentId: this.#presentId, ends: [this.#copiedEnd] }))
-    const keptRequest = [{ action, name: NAME, newName: STAGED, topicId: this.#stagedId, details }]
-    const [answer] = (await this.#ask(describeCluster, 2, { keptRequest }, () => true)).keptResponse
+    const undeleteRequest = [{ action, name: NAME, newName: STAGED, topicId: this.#stagedId, details }]
+    const [answer] = (await this.#ask(describeCluster, 2, { undeleteRequest }, () => true)).undeleteResponse
     return answer?.failure === null ? JSON.parse(answer.report.toString()) : null
   }
 

@@ -28,7 +28,7 @@ test('a coordinator that hears late of an undelete does not deny the position', 
   t.equal(await stories.lateCoordinator(), 7)
 })
 
-test('a kept topic expires by the time of most brokers', async t => {
+test('a soft-deleted topic expires by the time of most brokers', async t => {
   t.strictSame(await stories.expiry(), [['orders'], [], 0])
 })
 

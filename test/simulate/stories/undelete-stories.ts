@@ -21,17 +21,19 @@ import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import type { RequestDraft } from '../../../protocol/schema.ts'
-import { isKept, keptTopics } from '../../../replication/metadata/kept-topics.ts'
+import { isSoftDeleted, softDeletedTopics } from '../../../replication/metadata/kept-topics.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { create, LIMIT_MS, play, write } from './stories.ts'
 
-type KeptRequest = NonNullable<RequestDraft<typeof describeCluster>['keptRequest']>[number]
+type UndeleteRequest = NonNullable<RequestDraft<typeof describeCluster>['undeleteRequest']>[number]
 
 const DAY_MS = 86_400_000
 const FEW_PARTITIONS = { 'offsets.topic.num.partitions': 1, 'transaction.state.log.num.partitions': 1 }
 
-const keptFiles = (node: SimNode): string[] => node.disk.filesUnder(DATA_DIRECTORY).filter(each => /\.kept/.test(each))
-const keptNames = (node: SimNode): string[] => keptTopics(node.services!.metadata.image).map(each => each.name)
+const softDeletedFiles = (node: SimNode): string[] =>
+  node.disk.filesUnder(DATA_DIRECTORY).filter(each => /\.kept/.test(each))
+const softDeletedNames = (node: SimNode): string[] =>
+  softDeletedTopics(node.services!.metadata.image).map(each => each.name)
 export const logOf = (node: SimNode, topic: string) => node.services?.catalog.get({ topic, partition: 0 })
 export const recordOf = (courier: Courier, value: string) => ({
   key: null,
@@ -51,15 +53,15 @@ export function remove(courier: Courier, name: string): Promise<void> {
 }
 
 /** Returns the refusal, or 'done'. */
-async function undelete(courier: Courier, nodeId: number, request: KeptRequest): Promise<string> {
+async function undelete(courier: Courier, nodeId: number, request: UndeleteRequest): Promise<string> {
   const answer = await courier.ask(
     nodeId,
     describeCluster,
     2,
-    { keptRequest: [{ action: 'undelete', ...request }] },
+    { undeleteRequest: [{ action: 'undelete', ...request }] },
     15_000
   )
-  const response = answer.kind === 'answered' ? answer.response.keptResponse[0] : undefined
+  const response = answer.kind === 'answered' ? answer.response.undeleteResponse[0] : undefined
   return response?.failure === null ? 'done' : (response?.message ?? 'no answer')
 }
 
@@ -73,7 +75,7 @@ export function leaderLosesItsCopy(): Promise<unknown[]> {
     for (let count = 0; count < 3; count++) await write(courier, 'orders')
     await remove(courier, 'orders')
     await pause(clock, 1000)
-    assert(leader.disk.flipBitAt(keptFiles(leader).find(each => each.endsWith('moldau-kept'))!, 15))
+    assert(leader.disk.flipBitAt(softDeletedFiles(leader).find(each => each.endsWith('moldau-kept'))!, 15))
     await follower.stop()
     const without = await undelete(courier, 3, { name: 'orders' })
     await follower.start()
@@ -96,7 +98,7 @@ export function onlyCopyIsDamaged(): Promise<unknown[]> {
     await write(courier, 'orders')
     await remove(courier, 'orders')
     await pause(courier.room.clock, 1000)
-    assert(node.disk.flipBitAt(keptFiles(node).find(each => each.endsWith('moldau-kept'))!, 15))
+    assert(node.disk.flipBitAt(softDeletedFiles(node).find(each => each.endsWith('moldau-kept'))!, 15))
     const seen: unknown[] = []
     for (const acceptsLoss of [false, true]) seen.push(await undelete(courier, 1, { name: 'orders', acceptsLoss }))
     seen.push(await write(courier, 'orders'), strays())
@@ -145,8 +147,8 @@ export function lateCoordinator(): Promise<number | undefined> {
     // It appends no metadata, and so applies none.
     new WorldArena(world, [], new Map()).hangDisk(link.nodeId - 1, 3000)
     void undelete(courier, controller.id, { name: 'orders' })
-    while (keptNames(controller).length > 0) await pause(courier.room.clock, 1)
-    assert.deepEqual(keptNames(world.node(link.nodeId)), ['orders'])
+    while (softDeletedNames(controller).length > 0) await pause(courier.room.clock, 1)
+    assert.deepEqual(softDeletedNames(world.node(link.nodeId)), ['orders'])
     for (; ; link.nodeId = -1) {
       const response = await link.ask(offsetFetch, 4, { groupId: link.groupId, topics })
       if (response?.errorCode === ErrorCode.NONE) return response.topics[0]?.partitions[0]?.committedOffset
@@ -154,7 +156,7 @@ export function lateCoordinator(): Promise<number | undefined> {
   })
 }
 
-/** Returns the kept topics while one clock is two days ahead, and when all are, and then the number of kept files. */
+/** Returns the soft-deleted topics while one clock is two days ahead, and when all are, and then the number of kept files. */
 export function expiry(): Promise<unknown[]> {
   return play({ brokers: 3 }, async (world, courier) => {
     await create(courier, 'orders', [1, 2, 3])
@@ -164,13 +166,13 @@ export function expiry(): Promise<unknown[]> {
     for (const ids of [[1], [2, 3]]) {
       for (const id of ids) world.node(id).jumpClock(2 * DAY_MS)
       await pause(courier.room.clock, 5000)
-      seen.push(keptNames(world.node(1)))
+      seen.push(softDeletedNames(world.node(1)))
     }
-    return [...seen, world.nodes.flatMap(keptFiles).length]
+    return [...seen, world.nodes.flatMap(softDeletedFiles).length]
   })
 }
 
-/** Three topics are deleted where two may be kept, and then the disk gets short. Returns the kept topics after each. */
+/** Three topics are deleted where two may be kept, and then the disk gets short. Returns the soft-deleted topics after each. */
 export function bounds(): Promise<string[][]> {
   return play(
     {
@@ -190,15 +192,15 @@ export function bounds(): Promise<string[][]> {
         await remove(courier, name)
       }
       await pause(courier.room.clock, 3000)
-      const counted = keptNames(node)
+      const counted = softDeletedNames(node)
       node.disk.fill(900_000)
       await pause(courier.room.clock, 5000)
-      return [counted, keptNames(node)]
+      return [counted, softDeletedNames(node)]
     }
   )
 }
 
-/** Returns the kept topics, and the files of a topic that was deleted on a disk without any room. */
+/** Returns the soft-deleted topics, and the files of a topic that was deleted on a disk without any room. */
 export function fullDisk(): Promise<string[]> {
   return play({ brokers: 1 }, async (world, courier) => {
     const node = world.node(1)
@@ -207,7 +209,7 @@ export function fullDisk(): Promise<string[]> {
     node.disk.fill(0)
     await remove(courier, 'orders')
     await pause(courier.room.clock, 3000)
-    return [...keptNames(node), ...node.disk.filesUnder(DATA_DIRECTORY).filter(each => each.includes('orders'))]
+    return [...softDeletedNames(node), ...node.disk.filesUnder(DATA_DIRECTORY).filter(each => each.includes('orders'))]
   })
 }
 
@@ -333,7 +335,7 @@ class Mistakes {
     const courier = this.#courier
     const request = { topics: [{ topicId: this.#topicId }], timeoutMs: 4000 }
     let isAnswered = true
-    for (; !this.#isKept(); await pause(courier.room.clock, 20)) {
+    for (; !this.#isSoftDeleted(); await pause(courier.room.clock, 20)) {
       const answer = await courier.ask(courier.anyNode(), deleteTopics, 6, request, 5000)
       const errorCode = answer.kind === 'answered' ? answer.response.responses[0]?.errorCode : null
       if (answer.kind === 'lost' || errorCode === ErrorCode.REQUEST_TIMED_OUT) isAnswered = false
@@ -341,9 +343,9 @@ class Mistakes {
     return isAnswered
   }
 
-  #isKept(): boolean {
+  #isSoftDeleted(): boolean {
     return this.#world.nodes.some(
-      ({ status, services }) => status === 'up' && isKept(services!.metadata.image, this.#topicId)
+      ({ status, services }) => status === 'up' && isSoftDeleted(services!.metadata.image, this.#topicId)
     )
   }
 

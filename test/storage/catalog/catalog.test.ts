@@ -171,7 +171,7 @@ test('a deleted topic disappears at once, its files are removed later, and a rec
   t.equal((await catalog.getOrCreate(orders(0), topicId(2), config)).logEndOffset, 1, 'not corrupt, no old offsets')
   life.clock.advance(0)
   t.ok(existsSync(join(life.directory, doomed[0]!)), 'nothing is deleted yet')
-  await catalog.setAsideStrays()
+  await catalog.quarantineStrays()
   life.clock.advance(0)
   await until(() => !existsSync(join(life.directory, doomed[0]!)))
   await catalog.remove(orders(0))
@@ -191,7 +191,7 @@ test('a log is renamed and kept if its topic is unknown, or was replaced by a to
   await catalog.close({ brokerEpoch: 1 })
   catalog = await life.begin()
   t.equal((await catalog.getOrCreate(orders(0), topicId(2), config)).logEndOffset, 0)
-  await catalog.setAsideStrays()
+  await catalog.quarantineStrays()
   t.equal(readdirSync(life.directory).filter(name => /^orders-[01]\.[0-9a-f]{32}-stray$/.test(name)).length, 2)
   await catalog.close({ brokerEpoch: 1 })
   catalog = await life.begin()
@@ -306,7 +306,7 @@ test('if opening a log fails because of a bug, the log is not replaced by an emp
   }
   for (let ask = 0; ask < 2; ask++) {
     await t.rejects(catalog.getOrCreate(orders(0), topicId(1), config), { message: /a bug/ })
-    await catalog.setAsideStrays()
+    await catalog.quarantineStrays()
   }
   life.files.fault = null
   t.ok(existsSync(directory), 'the directory is unchanged')
@@ -371,7 +371,7 @@ test('the catalog also manages the metadata log, and never treats it as a stray 
   await append(log, 3)
   await catalog.close({ brokerEpoch: 1 })
   catalog = await life.begin()
-  await catalog.setAsideStrays()
+  await catalog.quarantineStrays()
   const again = await catalog.getOrCreate(metadata, topicId(1), config)
   shows(t, again.state, { logEndOffset: 3, wasWalked: false })
   await append(again, 3)

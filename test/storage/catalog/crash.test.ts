@@ -93,7 +93,7 @@ class Story {
     if (files !== this.#files) return
     this.#catalog = catalog
     await Promise.all([...this.#existing.values()].map(async each => await this.#check(each, await this.#open(each))))
-    await catalog.setAsideStrays()
+    await catalog.quarantineStrays()
   }
 
   #open(each: Expected): Promise<Log> {

@@ -1,4 +1,4 @@
-// Records that a truncation sets aside: where they go, that no byte is missing, and how much disk they may take.
+// Records that a truncation quarantines: where they go, that no byte is missing, and how much disk they may take.
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { test } from 'tap'
@@ -14,7 +14,7 @@ function bytesIn(directory: string): Buffer {
   return Buffer.concat(names.sort().map(name => readFileSync(join(directory, name))))
 }
 
-const cutsIn = (life: Life): string[] =>
+const truncationsIn = (life: Life): string[] =>
   readdirSync(life.directory)
     .filter(name => name.endsWith('-stray'))
     .sort()
@@ -47,7 +47,7 @@ test('the cut bytes and the remaining ones make up the old log', async t => {
     shows(t, life.events.at(-1), { level: 'warn', event: 'cut-records-kept', data })
   }
   await (await filled(catalog, 9)).truncateTo(1)
-  t.equal(cutsIn(life).length, cases.length, 'an ordinary truncation keeps nothing')
+  t.equal(truncationsIn(life).length, cases.length, 'an ordinary truncation keeps nothing')
   await catalog.close({ brokerEpoch: 1 })
 })
 
@@ -67,14 +67,14 @@ test('a log that begins anew from the store keeps the segments that differ from 
       [1, 6]
     ])
   )
-  t.strictSame(cutsIn(life), [])
+  t.strictSame(truncationsIn(life), [])
   await (await filled(catalog, 1)).beginAt(
     end([
       [0, 0],
       [1, 5]
     ])
   )
-  t.strictSame(readdirSync(join(life.directory, cutsIn(life)[0] ?? '')), ['00000000000000000004.log'])
+  t.strictSame(readdirSync(join(life.directory, truncationsIn(life)[0] ?? '')), ['00000000000000000004.log'])
   await catalog.close({ brokerEpoch: 1 })
 })
 
@@ -87,17 +87,17 @@ test('the oldest cuts are deleted beyond a tenth of the disk, also after a resta
   await catalog.close({ brokerEpoch: 1 })
   catalog = await life.begin()
   await (await filled(catalog, 2)).truncateTo(0, true)
-  t.strictSame(cutsIn(life), ['orders-1.cut000002-stray', 'orders-2.cut000003-stray'])
+  t.strictSame(truncationsIn(life), ['orders-1.cut000002-stray', 'orders-2.cut000003-stray'])
   shows(t, life.events.at(-1), { event: 'cut-records-deleted' })
   totalBytes = 20_000
   await (await filled(catalog, 3)).truncateTo(0, true)
-  const summary = await catalog.parts.cutRecords.summary()
+  const summary = await catalog.parts.truncatedRecords.summary()
   shows(t, summary, { count: 1, bytes: bytesIn(summary?.newest ?? '').length })
-  t.strictSame(cutsIn(life), [basename(summary?.newest ?? '')])
+  t.strictSame(truncationsIn(life), [basename(summary?.newest ?? '')])
   rmSync(summary?.newest ?? '', { recursive: true })
-  t.equal(catalog.parts.cutRecords.count(), summary?.count)
-  t.equal(await catalog.parts.cutRecords.summary(), null)
-  t.equal(catalog.parts.cutRecords.count(), 0)
+  t.equal(catalog.parts.truncatedRecords.count(), summary?.count)
+  t.equal(await catalog.parts.truncatedRecords.summary(), null)
+  t.equal(catalog.parts.truncatedRecords.count(), 0)
   await catalog.close({ brokerEpoch: 1 })
 })
 
@@ -117,12 +117,12 @@ test('uncommitted records are no possible loss, also after a restart, and displa
   life.files.diskUsage = async () => ({ totalBytes: 100_000, freeBytes: 100_000 })
   let catalog = await life.begin()
   for (const partition of [0, 1, 2]) await (await filled(catalog, partition)).truncateTo(0, true, partition > 0)
-  t.strictSame(cutsIn(life), ['orders-0.cut000001-stray', 'orders-2.cut000003-stray'])
+  t.strictSame(truncationsIn(life), ['orders-0.cut000001-stray', 'orders-2.cut000003-stray'])
   await catalog.close({ brokerEpoch: 1 })
   catalog = await life.begin()
-  t.equal(catalog.parts.cutRecords.count(), 1)
-  shows(t, await catalog.parts.cutRecords.summary(), { count: 1, newest: /orders-0/ })
+  t.equal(catalog.parts.truncatedRecords.count(), 1)
+  shows(t, await catalog.parts.truncatedRecords.summary(), { count: 1, newest: /orders-0/ })
   await removeEntry(catalog, 'orders-0.cut000001-stray')
-  t.equal(catalog.parts.cutRecords.count(), 0)
+  t.equal(catalog.parts.truncatedRecords.count(), 0)
   await catalog.close({ brokerEpoch: 1 })
 })

@@ -29,12 +29,12 @@ async function afterCrash(life: Life, catalog: Catalog, log: Log) {
   const reopened = await life.begin()
   const again = await reopened.getOrCreate(orders(0), topicId(1), config)
   const { records } = await again.read(FAR, { upto: FAR + 1, maxBytes: 1000, minOneMessage: true })
-  const found = { end: again.logEndOffset, read: baseOffset(records[0]!, 0), setAside: again.state.setAside }
+  const found = { end: again.logEndOffset, read: baseOffset(records[0]!, 0), quarantined: again.state.quarantined }
   await reopened.close({ brokerEpoch: 1 })
   return found
 }
 
-const WHOLE = { end: FAR + 1, read: FAR, setAside: [] }
+const WHOLE = { end: FAR + 1, read: FAR, quarantined: [] }
 
 test('a log without a directory starts the segments that high offsets need', async t => {
   const life = new Life()

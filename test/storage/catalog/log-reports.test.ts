@@ -24,7 +24,7 @@ test('if many partitions of a topic are deleted or renamed, one event is logged'
   ])
   await catalog.close({ brokerEpoch: 1 })
   catalog = await life.begin()
-  await catalog.setAsideStrays()
+  await catalog.quarantineStrays()
   await catalog.close({ brokerEpoch: 1 })
   shows(t, linesOf('log-set-aside'), [{ topic: 'wide', partitions: 8, directory: /wide-\d+\.\w+-stray$/ }])
   t.equal(linesOf('log-set-aside').length, 1)

@@ -49,13 +49,13 @@ test('a log that is created during the removal of the other one waits for it', a
   t.strictSame(await machine.agenda.settled(valuesOf(await openUpper(machine))), ['upper'])
 })
 
-test('the name is free when the directory of a deleted topic has been set aside', async t => {
+test('the name is free when the directory of a deleted topic has been quarantined', async t => {
   const machine = await withLower()
   machine.end('kill')
   const { spellings } = await machine.start()
   await t.rejects(openUpper(machine))
   t.strictSame(spellings.takeUnblocked(), [])
-  await machine.agenda.settled(machine.catalog.setAsideStrays())
+  await machine.agenda.settled(machine.catalog.quarantineStrays())
   t.strictSame(spellings.takeUnblocked(), ['T-0'])
   t.equal((await openUpper(machine)).logEndOffset, 0)
 })

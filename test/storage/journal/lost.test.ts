@@ -117,7 +117,7 @@ test('a log with other replicas opens, and the loss is remembered until the logs
   await machine.start()
   t.strictSame(await machine.valuesAfter('drop'), ALL.slice(0, 2))
   t.equal(machine.catalog.hadShortLogs, true)
-  await machine.agenda.settled(machine.catalog.setAsideStrays())
+  await machine.agenda.settled(machine.catalog.quarantineStrays())
   t.equal(machine.files.sizeOf(LIST), null)
 })
 

@@ -158,7 +158,7 @@ test('a log that ends below its synced offset is corrupt: it is not opened, and 
   }
 })
 
-test('recovery truncates the log at an invalid batch, and sets the later segments aside', async t => {
+test('recovery truncates the log at an invalid batch, and quarantines the later segments', async t => {
   const fixture = await written()
   const [, second] = [...fixture.log.state.segments]
   const fd = fixture.files.open(second?.file.path ?? '', 'write')
@@ -188,18 +188,18 @@ test('valid batches after damage are kept, and a tail without any is not', async
     files.flipBit(path, 8 * ((files.sizeOf(path) as number) - fromEnd))
     const before = files.readFileSync(path) as Buffer
     const { state } = await reopen(fixture, files, { recoveryPoint: 0, syncedEnd: 0 })
-    t.equal(state.setAside.length, kept)
-    const parts = [path, ...state.setAside.map(name => `/data/t-0/${name}`)].map(
+    t.equal(state.quarantined.length, kept)
+    const parts = [path, ...state.quarantined.map(name => `/data/t-0/${name}`)].map(
       file => files.readFileSync(file) as Buffer
     )
     t.equal(Buffer.concat(parts).equals(before), kept > 0, 'the segment and the copy have all bytes')
   }
 })
 
-test('segments below a log start offset beyond the log end are set aside', async t => {
+test('segments below a log start offset beyond the log end are quarantined', async t => {
   const fixture = await written()
   const { state } = await reopen(fixture, fixture.files, { logStartOffset: 100 })
-  t.strictSame([state.logEndOffset, state.setAside.length], [100, fixture.log.state.segments.count])
+  t.strictSame([state.logEndOffset, state.quarantined.length], [100, fixture.log.state.segments.count])
 })
 
 test('a damaged .swap file replaces nothing', async t => {

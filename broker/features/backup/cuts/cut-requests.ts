@@ -1,4 +1,4 @@
-// Sends the requests of a cut to other brokers. Each is a job there (../jobs.ts), and is repeated until it is done.
+// Sends the requests of a snapshot to other brokers. Each is a job there (../jobs.ts), and is repeated until it is done.
 import { errorName } from '../../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import { describeCluster } from '../../../../protocol/messages/describe-cluster.ts'
@@ -6,17 +6,17 @@ import type { BrokerId } from '../../../../protocol/types.ts'
 import type { Link } from '../../../coordination/broker-calls.ts'
 import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
-import { type CutRequest, notNow, WAITS_FOR } from './steps.ts'
+import { notNow, type SnapshotRequest, WAITS_FOR } from './steps.ts'
 
 const RESPONSE_MS = 5000
 /** A broker that reports what it waits for enforces its own deadlines. Those up to 0.5.0 do neither, and get these. */
 const UNREPORTED_STEP_MS = 30_000
 const UNREPORTED_TRANSFER_MS = 900_000
-const TRANSFERS: ReadonlySet<CutRequest['kind']> = new Set(['take', 'check-copies', 'prepare', 'save'])
+const TRANSFERS: ReadonlySet<SnapshotRequest['kind']> = new Set(['take', 'check-copies', 'prepare', 'save'])
 
 type Parts = Pick<BackupParts, 'clock' | 'random' | 'openLink'>
 
-export class CutRequests {
+export class SnapshotRequests {
   readonly #o: Parts
   readonly #links = new Map<BrokerId, Link>()
   #isClosed = false
@@ -26,7 +26,7 @@ export class CutRequests {
   }
 
   /** `job` is told what the broker waits for. Rejects with ERR_TIMEOUT if a deadline of the work has passed. */
-  async ask<Result>(brokerId: BrokerId, request: CutRequest, job: Job): Promise<Result> {
+  async ask<Result>(brokerId: BrokerId, request: SnapshotRequest, job: Job): Promise<Result> {
     const { clock, random } = this.#o
     const jobId = random.uuid()
     const beganMs = clock.monotonicMs()
@@ -48,7 +48,7 @@ export class CutRequests {
     throw notNow('the broker is stopping')
   }
 
-  async #send(brokerId: BrokerId, request: CutRequest, jobId: string) {
+  async #send(brokerId: BrokerId, request: SnapshotRequest, jobId: string) {
     const link = this.#links.get(brokerId) ?? this.#o.openLink(brokerId)
     this.#links.set(brokerId, link)
     const storeRequest = [{ action: 'cut', jobId, details: JSON.stringify(request) }]

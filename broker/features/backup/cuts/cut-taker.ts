@@ -1,15 +1,15 @@
-// Leads all brokers through the steps of a cut, checks that they were the leaders, and writes the cut's document. The live
-// broker with the lowest id does this. If two believe that they are this one, only one gets the cut's number.
+// Leads all brokers through the steps of a snapshot, checks that they were the leaders, and writes the snapshot's document. The live
+// broker with the lowest id does this. If two believe that they are this one, only one gets the snapshot's number.
 import { isStagedName } from '../../../../protocol/cluster/replacement.ts'
 import { CONSUMER_OFFSETS, TRANSACTION_STATE } from '../../../../protocol/constants.ts'
 import { ignoreFailure, isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import type { BrokerId, TimestampMs } from '../../../../protocol/types.ts'
-import { keptTopics } from '../../../../replication/metadata/kept-topics.ts'
+import { softDeletedTopics } from '../../../../replication/metadata/kept-topics.ts'
 import { NO_LEADER, type Partition } from '../../../../replication/metadata/partition.ts'
 import {
   HISTORY,
   isRestoring,
-  lastCutNumber,
+  lastSnapshotNumber,
   OF_CLUSTER,
   resourceOf
 } from '../../../../replication/metadata/store-state.ts'
@@ -25,23 +25,30 @@ import { BACKUP_INTERVAL, coverageOf } from '../coverage.ts'
 import { historyStepMs } from '../history/history.ts'
 import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
-import { isWhole, lastOwnCut } from '../restore/chosen-cut.ts'
+import { isWhole, lastOwnSnapshot } from '../restore/chosen-cut.ts'
 import { type SavedCluster, savedCluster, withoutBounds } from '../stored/cluster.ts'
-import { CUT, type CutDocument, type CutName, cutKey, packName, packsFolder } from '../stored/cuts.ts'
+import {
+  packName,
+  packsFolder,
+  SNAPSHOT,
+  type SnapshotDocument,
+  type SnapshotName,
+  snapshotKey
+} from '../stored/cuts.ts'
 import type { Kind } from '../stored/folders.ts'
-import type { CurrentCut } from '../stored/sign-of-life.ts'
-import type { CutRequests } from './cut-requests.ts'
+import type { CurrentSnapshot } from '../stored/sign-of-life.ts'
+import type { SnapshotRequests } from './cut-requests.ts'
 import type { Participant } from './participant.ts'
 import { Rests } from './rests.ts'
 import { Sections } from './sections.ts'
 import {
-  type CutMode,
-  type CutStep,
   type Leaderships,
   notNow,
   type Prepared,
   type Released,
   type SavedSections,
+  type SnapshotMode,
+  type SnapshotStep,
   WAITS_FOR
 } from './steps.ts'
 
@@ -54,24 +61,24 @@ const QUICK_PREPARATION_MS = 1000
 /** How long a commit waits at most. Within these bounds, the limit is twice what the last attempt needed. */
 const HOLD_MS_MIN = 100
 const HOLD_MS_MAX = 1600
-/** Without a check, a lost pack would spoil the cuts of a whole day. */
+/** Without a check, a lost pack would spoil the snapshots of a whole day. */
 const PACKS_CHECK_MS = 3_600_000
-/** A cut is slow if it takes longer than the interval, within these bounds. */
+/** A snapshot is slow if it takes longer than the interval, within these bounds. */
 const SLOW_MS_MIN = 10_000
 const SLOW_MS_MAX = 60_000
 
-type AskAll = <Result>(step: CutStep) => Promise<Result[]>
+type AskAll = <Result>(step: SnapshotStep) => Promise<Result[]>
 
-interface Written extends CurrentCut {
+interface Written extends CurrentSnapshot {
   readonly claim: string
   readonly json: string
   readonly sections: ReadonlyMap<string, PackExtent>
 }
 
-export class CutTaker {
+export class SnapshotTaker {
   readonly #o: BackupParts
   readonly #own: Participant
-  readonly #requests: CutRequests
+  readonly #requests: SnapshotRequests
   #holdMs = HOLD_MS_MIN
   #written: Written | null = null
   #isStopped = false
@@ -79,37 +86,37 @@ export class CutTaker {
   /** The brokers that have not ended the present step, and what each waits for. */
   #pending = new Map<BrokerId, string>()
   #checksCopies = false
-  /** Makes the next cut use no pack of an earlier one. */
+  /** Makes the next snapshot use no pack of an earlier one. */
   #wantsFull = false
   #packsCheckedMs = Number.NEGATIVE_INFINITY
 
-  constructor(o: BackupParts, own: Participant, requests: CutRequests) {
+  constructor(o: BackupParts, own: Participant, requests: SnapshotRequests) {
     this.#o = o
     this.#own = own
     this.#requests = requests
   }
 
   /** The last one that this broker has taken in the present store. */
-  get current(): CurrentCut | null {
+  get current(): CurrentSnapshot | null {
     const last = this.#written
     return last !== null && last.claim === this.#o.tiering.access.claim?.name
       ? { name: last.name, currentMs: last.currentMs }
       : null
   }
 
-  /** What the cut that is under way waits for. */
+  /** What the snapshot that is under way waits for. */
   get waitsFor(): string {
     const waits = [...this.#pending].map(([id, what]) => `${what} on broker ${id}`)
     return waits.join(', ') || `the requests of broker ${this.#o.nodeId} to the object store and the controller`
   }
 
-  /** Null unless a slow cut is under way. */
+  /** Null unless a slow snapshot is under way. */
   get delay(): string | null {
     return this.#isSlow ? `the snapshot is waiting for ${this.waitsFor}` : null
   }
 
-  /** For the next cut. */
-  want(mode: CutMode): void {
+  /** For the next snapshot. */
+  want(mode: SnapshotMode): void {
     if (mode === 'checked') this.#packsCheckedMs = Number.NEGATIVE_INFINITY
     this.#wantsFull ||= mode === 'full'
     this.#checksCopies ||= mode === 'full'
@@ -136,7 +143,7 @@ export class CutTaker {
   }
 
   async #attemptRepeatedly(): Promise<void> {
-    // Each attempt of a former first broker would make the participants abandon the cut of the present one.
+    // Each attempt of a former first broker would make the participants abandon the snapshot of the present one.
     for (let attempt = 1; isFirstBroker(this.#o); attempt++) {
       try {
         return await this.#attempt(attempt === 1 ? PREPARATIONS : 1)
@@ -154,24 +161,24 @@ export class CutTaker {
     const store = await tiering.access.openForWriting()
     const claim = tiering.access.claim!
     // From this commit on, leaders leave the deletion of objects to the history.
-    if (lastCutNumber(metadata.image) === 0) await this.#commitNumber(1)
-    const number = lastCutNumber(metadata.image) + 1
+    if (lastSnapshotNumber(metadata.image) === 0) await this.#commitNumber(1)
+    const number = lastSnapshotNumber(metadata.image) + 1
     await this.#checkPacks(store)
     const isFull = this.#wantsFull
     await this.#checkPartitions(({ leader }) => (leader === NO_LEADER ? 'has no leader' : null))
     const brokers = [...metadata.image.brokers.values()].filter(each => !each.fenced).map(each => each.brokerId)
     const cutId = random.uuid()
-    const kept = keptTopics(metadata.image)
+    const softDeleted = softDeletedTopics(metadata.image)
     const staged = [...metadata.image.topicsByName.keys()].filter(isStagedName)
     let hasEnded = false
     const check = (): void => {
       if (hasEnded || this.#isStopped || !isFirstBroker(this.#o)) throw notNow('the snapshot was abandoned')
     }
-    const askAll = <Result>(step: CutStep) => {
+    const askAll = <Result>(step: SnapshotStep) => {
       check()
       return Promise.all(this.#askEach(brokers, cutId, step, check) as Promise<Result>[])
     }
-    let whole: CurrentCut | null = null
+    let whole: CurrentSnapshot | null = null
     try {
       if (this.#checksCopies) {
         await askAll({ kind: 'check-copies' })
@@ -185,7 +192,7 @@ export class CutTaker {
       const leaderships = await this.#noteEnds(askAll)
       const cluster = await this.#confirmedCluster(leaderships, brokers)
       // Its groups may have been read without their positions in it.
-      const undeleted = kept.find(each => metadata.image.topicsById.has(each.topicId))
+      const undeleted = softDeleted.find(each => metadata.image.topicsById.has(each.topicId))
       if (undeleted) throw notNow(`topic ${undeleted.name} was undeleted meanwhile`)
       const renamed = staged.find(name => !metadata.image.topicsByName.has(name))
       if (renamed) throw notNow(`topic ${renamed} was renamed meanwhile`)
@@ -202,7 +209,7 @@ export class CutTaker {
     }
   }
 
-  #askEach(brokers: readonly BrokerId[], cutId: string, step: CutStep, check: () => void): Promise<unknown>[] {
+  #askEach(brokers: readonly BrokerId[], cutId: string, step: SnapshotStep, check: () => void): Promise<unknown>[] {
     const pending = new Map(brokers.map(id => [id, WAITS_FOR[step.kind]]))
     this.#pending = pending
     return brokers.map(id => {
@@ -214,7 +221,7 @@ export class CutTaker {
     })
   }
 
-  async #ask(id: BrokerId, cutId: string, step: CutStep, job: Job): Promise<unknown> {
+  async #ask(id: BrokerId, cutId: string, step: SnapshotStep, job: Job): Promise<unknown> {
     const { clock, nodeId } = this.#o
     if (id !== nodeId) return await this.#requests.ask(id, { ...step, cutId }, job)
     // Commits wait for this step, so the requests to the others leave before this broker begins its part.
@@ -228,7 +235,7 @@ export class CutTaker {
     const { clock, metadata } = this.#o
     const nowMs = clock.monotonicMs()
     if (nowMs - this.#packsCheckedMs < PACKS_CHECK_MS) return
-    const last = lastOwnCut(metadata.image)
+    const last = lastOwnSnapshot(metadata.image)
     if (last !== undefined && !(await isWhole(store, last))) this.#wantsFull = true
     this.#packsCheckedMs = nowMs
   }
@@ -265,7 +272,7 @@ export class CutTaker {
     return cluster
   }
 
-  /** Visits the partitions that a cut needs. */
+  /** Visits the partitions that a snapshot needs. */
   async #checkPartitions(
     faultOf: (partition: Partition, resource: string, kind: Kind | null) => string | null
   ): Promise<void> {
@@ -299,13 +306,13 @@ export class CutTaker {
     const previous = !isFull && last?.claim === claim.name && last.name.number === number - 1 ? last : undefined
     const packs = new PackWriter(store, packsFolder(claim), () => packName(number, newObjectId(random)))
     const sections = new Sections(packs, previous?.sections)
-    const document: CutDocument = {
+    const document: SnapshotDocument = {
       cluster: await sections.add(cluster),
       partitions: saved.flatMap(each => each.partitions),
       groups: saved.flatMap(each => each.groups)
     }
     const json = JSON.stringify(document)
-    // Old cuts expire only behind newer ones, so an idle cluster writes one from time to time.
+    // Old snapshots expire only behind newer ones, so an idle cluster writes one from time to time.
     if (previous?.json === json && Math.abs(takenMs - previous.name.takenMs) < historyStepMs(config)) {
       this.#written = { ...previous, currentMs: takenMs }
       return
@@ -314,13 +321,13 @@ export class CutTaker {
     const name = { generation: claim.generation, writer: claim.writer, number, takenMs }
     await this.#commitNumber(number, name)
     await tiering.access.markProgress()
-    await store.put(cutKey(name), encodeDocument(CUT, document))
+    await store.put(snapshotKey(name), encodeDocument(SNAPSHOT, document))
     this.#written = { name, currentMs: takenMs, claim: claim.name, json, sections: sections.extents }
   }
 
-  async #commitNumber(sequence: number, cut?: CutName): Promise<void> {
+  async #commitNumber(sequence: number, snapshot?: SnapshotName): Promise<void> {
     const { tiering, nodeId } = this.#o
-    const entry = { resource: OF_CLUSTER, name: HISTORY, value: JSON.stringify({ sequence, nodeId, cut }) }
+    const entry = { resource: OF_CLUSTER, name: HISTORY, value: JSON.stringify({ sequence, nodeId, cut: snapshot }) }
     if (!(await tiering.state.commit({ ...entry, expectedSequence: sequence - 1, leaderEpoch: -1 })))
       throw notNow('another broker has taken a snapshot meanwhile')
   }

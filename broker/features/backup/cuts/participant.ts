@@ -1,5 +1,5 @@
-// This broker's part in a cut (steps.ts): the partitions that it leads, and the groups and transactions that it coordinates.
-// It takes part in one cut at a time.
+// This broker's part in a snapshot (steps.ts): the partitions that it leads, and the groups and transactions that it coordinates.
+// It takes part in one snapshot at a time.
 import {
   CONSUMER_OFFSETS,
   INTERNAL_TOPICS,
@@ -27,17 +27,17 @@ import { PartitionEnd, type Tail } from './partition-end.ts'
 import { Rests } from './rests.ts'
 import { Sections } from './sections.ts'
 import {
-  type CutStep,
   type Leaderships,
   notNow,
   type Prepared,
   type Released,
   type SavedSections,
+  type SnapshotStep,
   WAITS_FOR
 } from './steps.ts'
 import { whileProgressing } from './waits.ts'
 
-/** After this time without its `save`, a cut keeps no log from being compacted. */
+/** After this time without its `save`, a snapshot keeps no log from being compacted. */
 const ABANDONED_MS = 60_000
 /** Lets a request to the store or the controller time out first, because its failure says more. */
 const TIMEOUT_MARGIN_MS = 15_000
@@ -57,7 +57,7 @@ interface Taking {
   written?: Omit<Written, 'number'>
 }
 
-/** What this broker has written for a cut. */
+/** What this broker has written for a snapshot. */
 interface Written {
   readonly claim: string
   readonly number: number
@@ -66,7 +66,7 @@ interface Written {
 }
 
 export class Participant {
-  /** Of the newest whole cut in which this broker took part; -1 if there was none. */
+  /** Of the newest whole snapshot in which this broker took part; -1 if there was none. */
   takenMs: TimestampMs = -1
   readonly #o: BackupParts
   readonly #copyLargeTails: (onProgress: () => void) => Promise<void>
@@ -80,7 +80,7 @@ export class Participant {
     this.#offsets = new GroupOffsetsReader(o)
   }
 
-  async take(cutId: string, step: CutStep, job: Job): Promise<StepResult> {
+  async take(cutId: string, step: SnapshotStep, job: Job): Promise<StepResult> {
     if (step.kind === 'end') {
       if (this.#taking?.id !== cutId) return null
       if (step.whole !== null && this.#taking.written) {
@@ -96,13 +96,13 @@ export class Participant {
       clock,
       limitMs: requestMs + TIMEOUT_MARGIN_MS,
       waitsFor: WAITS_FOR[step.kind],
-      // All uploads of segments share one queue, so the progress of any brings those of the cut nearer.
+      // All uploads of segments share one queue, so the progress of any brings those of the snapshot nearer.
       activity: () => (this.#taking?.id === cutId && this.#taking.isUploading ? tiering.copyLimit.activity : 0)
     }
     return await whileProgressing(limit, job, limited => this.#takeStep(cutId, step, limited))
   }
 
-  async #takeStep(cutId: string, step: CutStep, job: Job): Promise<StepResult> {
+  async #takeStep(cutId: string, step: SnapshotStep, job: Job): Promise<StepResult> {
     if (step.kind === 'check-copies') {
       await giveUpDamagedCopies(this.#o, job)
       return null
@@ -111,27 +111,28 @@ export class Participant {
       this.end()
       this.#taking = { id: cutId, leaderships: {}, coverages: new Map(), ends: [], groupPartitions: [], groups: [] }
     }
-    const cut = this.#current(cutId)
-    if (step.kind === 'save') return await this.#save(cut, step, job).finally(() => releaseLogs(cut))
+    const snapshot = this.#current(cutId)
+    if (step.kind === 'save') return await this.#save(snapshot, step, job).finally(() => releaseLogs(snapshot))
     if (step.kind === 'release') {
-      const hasHeld = cut.hold?.isHolding === true
-      cut.hold?.release()
-      return { hasHeld, leaderships: cut.leaderships }
+      const hasHeld = snapshot.hold?.isHolding === true
+      snapshot.hold?.release()
+      return { hasHeld, leaderships: snapshot.leaderships }
     }
-    if (step.kind === 'prepare') return await this.#prepare(cut, job)
-    if (step.kind === 'hold') await this.#hold(cut, step.limitMs)
-    else if (step.kind === 'offsets') cut.groups = cut.groups.concat(await this.#readGroups(cut, 'consumer', job))
-    else await this.#noteEnds(cut)
+    if (step.kind === 'prepare') return await this.#prepare(snapshot, job)
+    if (step.kind === 'hold') await this.#hold(snapshot, step.limitMs)
+    else if (step.kind === 'offsets')
+      snapshot.groups = snapshot.groups.concat(await this.#readGroups(snapshot, 'consumer', job))
+    else await this.#noteEnds(snapshot)
     return null
   }
 
   end(): void {
-    const cut = this.#taking
-    if (cut === null) return
+    const snapshot = this.#taking
+    if (snapshot === null) return
     this.#taking = null
-    cut.hold?.release()
-    cut.limit?.cancel()
-    releaseLogs(cut)
+    snapshot.hold?.release()
+    snapshot.limit?.cancel()
+    releaseLogs(snapshot)
   }
 
   #current(cutId: string): Taking {
@@ -140,47 +141,47 @@ export class Participant {
   }
 
   /** Also does the work of later steps that does not depend on the hold, so that the hold is short. */
-  async #prepare(cut: Taking, job: Job): Promise<Prepared> {
+  async #prepare(snapshot: Taking, job: Job): Promise<Prepared> {
     const { tiering, clock } = this.#o
     await tiering.access.openForWriting()
     const tiered: Partition[] = []
-    await inSlices(clock, this.#ledOfUsers(cut), ([partition, { kind, gap }]) => {
+    await inSlices(clock, this.#ledOfUsers(snapshot), ([partition, { kind, gap }]) => {
       if (kind === 'tiered' && gap === null) tiered.push(partition)
     })
     const beganMs = clock.monotonicMs()
-    cut.isUploading = true
+    snapshot.isUploading = true
     await Promise.all([
       this.#copyLargeTails(() => job.reached(WAITS_FOR.prepare)),
       tiering.uploads.uploadTails(tiered, TAIL_BYTES)
     ])
-    cut.isUploading = false
+    snapshot.isUploading = false
     const uploadMs = clock.monotonicMs() - beganMs
     job.reached(WAITS_FOR.hold)
     // The uploads may have taken long, and nothing that was noted before them counts.
-    cut.leaderships = {}
-    await this.#whenMarkersWritten(cut)
-    cut.groupPartitions = this.#ledOfInternal(cut, CONSUMER_OFFSETS)
-    await this.#readGroups(cut, 'consumer', job)
+    snapshot.leaderships = {}
+    await this.#whenMarkersWritten(snapshot)
+    snapshot.groupPartitions = this.#ledOfInternal(snapshot, CONSUMER_OFFSETS)
+    await this.#readGroups(snapshot, 'consumer', job)
     // No transaction moves a share group, so any moment before the ends will do.
-    cut.groups = await this.#readGroups(cut, 'share', job)
+    snapshot.groups = await this.#readGroups(snapshot, 'share', job)
     return { uploadMs }
   }
 
-  async #hold(cut: Taking, limitMs: number): Promise<void> {
-    cut.hold ??= this.#o.transactions.holdCommits(limitMs)
-    cut.limit ??= this.#o.clock.after(ABANDONED_MS, () => this.end())
-    await this.#whenMarkersWritten(cut)
+  async #hold(snapshot: Taking, limitMs: number): Promise<void> {
+    snapshot.hold ??= this.#o.transactions.holdCommits(limitMs)
+    snapshot.limit ??= this.#o.clock.after(ABANDONED_MS, () => this.end())
+    await this.#whenMarkersWritten(snapshot)
   }
 
-  async #whenMarkersWritten(cut: Taking): Promise<void> {
-    const indexes = this.#ledOfInternal(cut, TRANSACTION_STATE).map(each => each.topicPartition.partition)
+  async #whenMarkersWritten(snapshot: Taking): Promise<void> {
+    const indexes = this.#ledOfInternal(snapshot, TRANSACTION_STATE).map(each => each.topicPartition.partition)
     if (!(await this.#o.transactions.whenCommitsEnded(indexes)))
       throw notNow('a committed transaction lacks markers, or its coordinator is loading')
   }
 
-  async #readGroups(cut: Taking, kind: 'consumer' | 'share', job: Job): Promise<SavedGroup[]> {
+  async #readGroups(snapshot: Taking, kind: 'consumer' | 'share', job: Job): Promise<SavedGroup[]> {
     const all: (readonly SavedGroup[])[] = []
-    for (const partition of cut.groupPartitions) {
+    for (const partition of snapshot.groupPartitions) {
       job.reached(`the groups of ${partition}`)
       const groups = await this.#offsets.read(partition, kind)
       if (groups === null) throw notNow(`the groups of ${partition} are being loaded`)
@@ -189,30 +190,34 @@ export class Participant {
     return all.flat()
   }
 
-  async #noteEnds(cut: Taking): Promise<void> {
-    await inSlices(this.#o.clock, this.#ledOfUsers(cut), ([partition, coverage]) => {
-      this.#current(cut.id).ends.push(new PartitionEnd(this.#o, partition, coverage))
+  async #noteEnds(snapshot: Taking): Promise<void> {
+    await inSlices(this.#o.clock, this.#ledOfUsers(snapshot), ([partition, coverage]) => {
+      this.#current(snapshot.id).ends.push(new PartitionEnd(this.#o, partition, coverage))
     })
   }
 
-  async #save(cut: Taking, { number, claim, isFull }: CutStep & { kind: 'save' }, job: Job): Promise<SavedSections> {
+  async #save(
+    snapshot: Taking,
+    { number, claim, isFull }: SnapshotStep & { kind: 'save' },
+    job: Job
+  ): Promise<SavedSections> {
     const { tiering, random, clock } = this.#o
     const reached = (waitsFor: string): void => {
       job.reached(waitsFor)
-      this.#current(cut.id)
+      this.#current(snapshot.id)
     }
-    cut.limit?.cancel()
+    snapshot.limit?.cancel()
     const store = await tiering.access.openForWriting()
     const series = tiering.access.claim
     if (series?.name !== claim) throw notNow('the object store has changed')
-    // A pack that one cut does not name may be deleted, so no later cut can name it.
+    // A pack that one snapshot does not name may be deleted, so no later snapshot can name it.
     const last = this.#written
     const previous = !isFull && last?.claim === claim && last.number === number - 1 ? last : undefined
     const packs = new PackWriter(store, packsFolder(series), () => packName(number, newObjectId(random)))
     const tails = new WeakMap<Partition, Tail>()
     const partitions: SavedPartition[] = []
     const rests = new Rests(clock)
-    for (const end of cut.ends) {
+    for (const end of snapshot.ends) {
       const check = (): void => reached(`the latest records of ${end.partition}`)
       check()
       const [saved, tail] = await end.save(packs, previous?.tails.get(end.partition), check)
@@ -225,11 +230,11 @@ export class Participant {
     const sections = new Sections(packs, previous?.sections)
     const saved = {
       partitions: await sections.addAll(partitions, rests),
-      groups: await sections.addAll(cut.groups, rests)
+      groups: await sections.addAll(snapshot.groups, rests)
     }
     await packs.flush()
     reached('the controller')
-    const withGroups = [...cut.groupPartitions, ...this.#ledShareStates()]
+    const withGroups = [...snapshot.groupPartitions, ...this.#ledShareStates()]
       .filter(each => each.highWatermark > 0)
       .map(each => ({ ...partitionIdOf(each), leaderEpoch: each.leaderEpoch }))
     await Promise.all(
@@ -238,7 +243,7 @@ export class Participant {
         reached('the controller')
       })
     )
-    cut.written = { claim, tails, sections: sections.extents }
+    snapshot.written = { claim, tails, sections: sections.extents }
     return saved
   }
 
@@ -251,7 +256,7 @@ export class Participant {
     await tiering.state.commit({ ...entry, expectedSequence: 0, leaderEpoch: saved.leaderEpoch })
   }
 
-  /** The groups' coordinators have read them, so the cut does not depend on these leaderships. */
+  /** The groups' coordinators have read them, so the snapshot does not depend on these leaderships. */
   #ledShareStates(): Partition[] {
     const { metadata, partitions } = this.#o
     const topic = metadata.image.topicsByName.get(SHARE_GROUP_STATE)
@@ -259,27 +264,27 @@ export class Participant {
     return here.filter(each => each.isLeader)
   }
 
-  #ledOfInternal(cut: Taking, name: string): Partition[] {
+  #ledOfInternal(snapshot: Taking, name: string): Partition[] {
     const topic = this.#o.metadata.image.topicsByName.get(name)
-    return topic === undefined ? [] : [...this.#led(cut, topic, null)]
+    return topic === undefined ? [] : [...this.#led(snapshot, topic, null)]
   }
 
-  *#ledOfUsers(cut: Taking): Generator<[Partition, Coverage]> {
+  *#ledOfUsers(snapshot: Taking): Generator<[Partition, Coverage]> {
     for (const topic of [...this.#o.metadata.image.topicsById.values()]) {
       if (INTERNAL_TOPICS.has(topic.name)) continue
-      const coverage = cut.coverages.get(topic.topicId) ?? coverageOf(this.#o, topic.name)
-      cut.coverages.set(topic.topicId, coverage)
-      for (const partition of this.#led(cut, topic, coverage.kind)) yield [partition, coverage]
+      const coverage = snapshot.coverages.get(topic.topicId) ?? coverageOf(this.#o, topic.name)
+      snapshot.coverages.set(topic.topicId, coverage)
+      for (const partition of this.#led(snapshot, topic, coverage.kind)) yield [partition, coverage]
     }
   }
 
-  /** Notes each leadership, and throws if this broker cannot speak for a partition that the cut needs. */
-  *#led(cut: Taking, topic: Topic, kind: Coverage['kind']): Generator<Partition> {
+  /** Notes each leadership, and throws if this broker cannot speak for a partition that the snapshot needs. */
+  *#led(snapshot: Taking, topic: Topic, kind: Coverage['kind']): Generator<Partition> {
     const { nodeId, partitions } = this.#o
     const { topicId, name } = topic
     for (const [index, { leader, leaderEpoch }] of topic.partitions.entries()) {
       if (leader !== nodeId) continue
-      cut.leaderships[resourceOf({ topicId, partition: index })] ??= [leaderEpoch, kind]
+      snapshot.leaderships[resourceOf({ topicId, partition: index })] ??= [leaderEpoch, kind]
       const partition = partitions.get(topicId, index)
       const isNeeded = kind !== null || INTERNAL_TOPICS.has(name)
       if (partition?.isLeader && partition.leaderEpoch === leaderEpoch && !partition.log.isOffline) yield partition

@@ -1,4 +1,4 @@
-// One partition in one cut: what its leader notes while commits are held back, and the tail that it then writes.
+// One partition in one snapshot: what its leader notes while commits are held back, and the tail that it then writes.
 import { hasSegments } from '../../../../protocol/cluster/remote-log.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { batchesOf, checkBatch, maxTimestamp, NO_TIMESTAMP } from '../../../../protocol/records/batch.ts'
@@ -18,7 +18,7 @@ import { type KeptPiece, PIECE_BYTES, planTail, type TailPlan } from './tail-pla
 
 const COMMIT_MS = 10_000
 
-/** What the next cut of the same leadership can build on. */
+/** What the next snapshot of the same leadership can build on. */
 export interface Tail {
   readonly leaderEpoch: LeaderEpoch
   readonly pieces: readonly KeptPiece[]
@@ -28,7 +28,7 @@ export interface Tail {
 
 export class PartitionEnd {
   readonly partition: Partition
-  /** Lets the cleaner go on. It could otherwise remove a value because of a newer one that lies after the cut. */
+  /** Lets the cleaner go on. It could otherwise remove a value because of a newer one that lies after the snapshot. */
   readonly release: () => void
   readonly #o: BackupParts
   readonly #coverage: Coverage

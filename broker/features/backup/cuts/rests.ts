@@ -1,5 +1,5 @@
-// Spreads the work of a cut that nobody waits for. A request with acks=all needs several turns of the event loop on several
-// brokers, and all brokers work on a cut at once. With a slice in every turn, the request would wait for all those slices.
+// Spreads the work of a snapshot that nobody waits for. A request with acks=all needs several turns of the event loop on several
+// brokers, and all brokers work on a snapshot at once. With a slice in every turn, the request would wait for all those slices.
 import { pause } from '../../../../storage/files/pause.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 

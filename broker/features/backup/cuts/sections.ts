@@ -1,4 +1,4 @@
-// Writes the sections of a cut, except those that the previous cut has with the same content.
+// Writes the sections of a snapshot, except those that the previous snapshot has with the same content.
 import { createHash } from 'node:crypto'
 import type { PackExtent, PackWriter } from '../../../../storage/remote/packs.ts'
 import { encodeSection } from '../stored/cuts.ts'

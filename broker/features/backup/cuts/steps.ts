@@ -1,15 +1,15 @@
-// What the broker that takes a cut asks of every broker. A step begins only when all brokers have ended the one before.
+// What the broker that takes a snapshot asks of every broker. A step begins only when all brokers have ended the one before.
 import { MoldauError } from '../../../../protocol/failure.ts'
 import type { LeaderEpoch } from '../../../../protocol/types.ts'
-import type { CutDocument } from '../stored/cuts.ts'
+import type { SnapshotDocument } from '../stored/cuts.ts'
 import type { Kind } from '../stored/folders.ts'
-import type { CurrentCut } from '../stored/sign-of-life.ts'
+import type { CurrentSnapshot } from '../stored/sign-of-life.ts'
 
-/** `checked`: first makes sure that the store has the packs of the last cut. `full`: uses none of them, and replaces
+/** `checked`: first makes sure that the store has the packs of the last snapshot. `full`: uses none of them, and replaces
  *  damaged copies. */
-export type CutMode = 'quick' | 'checked' | 'full'
+export type SnapshotMode = 'quick' | 'checked' | 'full'
 
-export type CutStep =
+export type SnapshotStep =
   | { readonly kind: 'check-copies' }
   /** Uploads large tails as segments. Fails if a hold would be in vain. */
   | { readonly kind: 'prepare' }
@@ -18,16 +18,18 @@ export type CutStep =
   | { readonly kind: 'offsets' }
   | { readonly kind: 'ends' }
   | { readonly kind: 'release' }
-  /** `isFull`: without any pack of an earlier cut. */
+  /** `isFull`: without any pack of an earlier snapshot. */
   | { readonly kind: 'save'; readonly number: number; readonly claim: string; readonly isFull: boolean }
-  /** `whole` is the cut that has what the brokers have saved; null after a failure. */
-  | { readonly kind: 'end'; readonly whole: CurrentCut | null }
+  /** `whole` is the snapshot that has what the brokers have saved; null after a failure. */
+  | { readonly kind: 'end'; readonly whole: CurrentSnapshot | null }
 
-/** `take` goes to the first broker, and asks it for a whole cut. */
-export type CutRequest = (CutStep & { readonly cutId: string }) | { readonly kind: 'take'; readonly mode: CutMode }
+/** `take` goes to the first broker, and asks it for a whole snapshot. */
+export type SnapshotRequest =
+  | (SnapshotStep & { readonly cutId: string })
+  | { readonly kind: 'take'; readonly mode: SnapshotMode }
 
 /** What each request waits for, in messages. */
-export const WAITS_FOR: Readonly<Record<CutRequest['kind'], string>> = {
+export const WAITS_FOR: Readonly<Record<SnapshotRequest['kind'], string>> = {
   take: 'the snapshot',
   'check-copies': 'the check of the uploaded segments',
   prepare: 'the upload of segments',
@@ -53,7 +55,7 @@ export interface Released {
   readonly leaderships: Leaderships
 }
 
-export type SavedSections = Omit<CutDocument, 'cluster'>
+export type SavedSections = Omit<SnapshotDocument, 'cluster'>
 
 export function notNow(why: string): MoldauError {
   return new MoldauError('ERR_REQUEST_FAILED', why)

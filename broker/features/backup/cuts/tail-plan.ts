@@ -1,5 +1,5 @@
-// Decides which pieces of a tail the next cut takes over, and from where it reads the log. Small pieces are joined by
-// writing their records again, as the digits of a counter carry. So a day of cuts leaves a dozen pieces, and no record is
+// Decides which pieces of a tail the next snapshot takes over, and from where it reads the log. Small pieces are joined by
+// writing their records again, as the digits of a counter carry. So a day of snapshots leaves a dozen pieces, and no record is
 // written more than four times.
 import assert from 'node:assert/strict'
 import type { Offset } from '../../../../protocol/types.ts'

@@ -1,4 +1,4 @@
-// Observes the waits of a cut. A step may upload any amount of data, so its deadline applies to the time without progress.
+// Observes the waits of a snapshot. A step may upload any amount of data, so its deadline applies to the time without progress.
 import { MoldauError } from '../../../../protocol/failure.ts'
 import type { Clock, Timer } from '../../../runtime/clock.ts'
 import type { Job } from '../jobs.ts'

@@ -1,10 +1,10 @@
-// Deletes the objects of topics whose deletion is recorded, once no cut has them and they cannot be undeleted. The live broker
+// Deletes the objects of topics whose deletion is recorded, once no snapshot has them and they cannot be undeleted. The live broker
 // with the lowest id does that. The record is removed last, after moldau.remote.sweep.interval.ms, so it shows that work is
 // left if the broker dies (KAFKA-15313), or if the store makes a write late.
 
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { Uuid } from '../../../../protocol/types.ts'
-import { isKept } from '../../../../replication/metadata/kept-topics.ts'
+import { isSoftDeleted } from '../../../../replication/metadata/kept-topics.ts'
 import {
   DELETION,
   deletionResource,
@@ -14,7 +14,7 @@ import {
 } from '../../../../replication/metadata/store-deletions.ts'
 import {
   isRestoring,
-  lastCutNumber,
+  lastSnapshotNumber,
   partitionsAmong,
   resourceOf,
   STORE_RESOURCE,
@@ -27,7 +27,7 @@ import { mayHaveRecordsOf, packWithout } from '../../../../storage/remote/packs.
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import { deleteFromStore } from '../../tiering/deletion.ts'
 import type { BackupParts } from '../parts.ts'
-import { cutOfPack, listSeries, PURGED_FOLDER, packsFolder } from '../stored/cuts.ts'
+import { listSeries, PURGED_FOLDER, packsFolder, snapshotOfPack } from '../stored/cuts.ts'
 import { entriesIn, ROOTS } from '../stored/folders.ts'
 import type { History } from './history.ts'
 
@@ -86,7 +86,9 @@ export class DeletedTopics {
     const due = new Map([...finished, ...late, ...erased.filter(each => sweepsOf(each) < FIRST_SWEEPS)])
     if (due.size === 0) return
     const store = await tiering.access.openForWriting()
-    const purged = [...due].filter(([, each]) => each.isPurged && lastCutNumber(metadata.image) > 0).map(([id]) => id)
+    const purged = [...due]
+      .filter(([, each]) => each.isPurged && lastSnapshotNumber(metadata.image) > 0)
+      .map(([id]) => id)
     if (purged.length > 0) await tiering.access.confirmOwner()
     for (const topicId of purged) await store.put(PURGED_FOLDER + topicId, [PURGED_TEXT])
     for (const topicId of due.keys()) await this.#emptyFolders(store, topicId)
@@ -115,10 +117,10 @@ export class DeletedTopics {
   async #advance(topicId: Uuid, deletion: StoreDeletion): Promise<void> {
     const { metadata, clock } = this.#o
     if (deletion.erasedMs !== undefined) return
-    // The cut that is being taken may have the topic too.
-    const { lastCut = lastCutNumber(metadata.image) + 1, notBeforeMs = 0, isPurged } = deletion
+    // The snapshot that is being taken may have the topic too.
+    const { lastCut = lastSnapshotNumber(metadata.image) + 1, notBeforeMs = 0, isPurged } = deletion
     const isNeeded =
-      isKept(metadata.image, topicId) || expiryMs(clock) < notBeforeMs || this.#history.reachesBackTo(lastCut)
+      isSoftDeleted(metadata.image, topicId) || expiryMs(clock) < notBeforeMs || this.#history.reachesBackTo(lastCut)
     if (isPurged || !isNeeded)
       await changeDeletion(this.#o, topicId, deletion, { lastCut, erasedMs: Math.floor(latestMs(clock)) })
     else if (deletion.lastCut === undefined) await changeDeletion(this.#o, topicId, deletion, { lastCut })
@@ -170,7 +172,7 @@ export class DeletedTopics {
     const { packs } = this.#progress
     for (const folder of (await listSeries(store)).map(packsFolder)) {
       const left = (await entriesIn(store, folder)).filter(
-        ({ name }) => cutOfPack(name) !== null && !packs.has(folder + name)
+        ({ name }) => snapshotOfPack(name) !== null && !packs.has(folder + name)
       )
       await severalAtOnce(PACKS_AT_ONCE, left, async ({ name, sizeInBytes }) => {
         try {

@@ -1,9 +1,9 @@
-// Deletes the cuts that have left the history, and the objects that only they needed. What the oldest kept cut does not name
-// although it was written before that cut, no later cut names either. The live broker with the lowest id does this.
+// Deletes the snapshots that have left the history, and the objects that only they needed. What the oldest kept snapshot does not name
+// although it was written before that snapshot, no later snapshot names either. The live broker with the lowest id does this.
 import { rangesOf } from '../../../../protocol/cluster/remote-log.ts'
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../../protocol/types.ts'
-import { HISTORY, lastCutNumber, OF_CLUSTER } from '../../../../replication/metadata/store-state.ts'
+import { HISTORY, lastSnapshotNumber, OF_CLUSTER } from '../../../../replication/metadata/store-state.ts'
 import { severalAtOnce } from '../../../../storage/files/limiter.ts'
 import { expiryMs, latestMs } from '../../../../storage/files/storage-clock.ts'
 import { garbageIn, namesIn } from '../../../../storage/remote/garbage.ts'
@@ -12,17 +12,17 @@ import type { BrokerConfig } from '../../../config/config.ts'
 import { deleteFromStore } from '../../tiering/deletion.ts'
 import type { BackupParts } from '../parts.ts'
 import {
-  type Cut,
-  type CutName,
-  cutKey,
-  cutOfPack,
-  extentsOfCut,
-  listCuts,
+  type BackupSnapshot,
+  extentsOfSnapshot,
   listSeries,
+  listSnapshots,
   packsFolder,
-  readCut,
+  readSnapshot,
   type Series,
-  savedEntry
+  type SnapshotName,
+  savedEntry,
+  snapshotKey,
+  snapshotOfPack
 } from '../stored/cuts.ts'
 import { folderOf, KINDS } from '../stored/folders.ts'
 
@@ -38,11 +38,11 @@ export function historyStepMs(config: BrokerConfig): number {
   return Math.min(STEP_MS_MAX, config.get(HISTORY_MS) / STEPS)
 }
 
-/** The last of the cuts, oldest first, that shows the state at `limitMs`; undefined if the history is still shorter. It is
+/** The last of the snapshots, oldest first, that shows the state at `limitMs`; undefined if the history is still shorter. It is
  *  never the newest, so one is left if that is damaged. */
-export function oldestToKeep(cuts: readonly CutName[], limitMs: TimestampMs): CutName | undefined {
-  const firstYoung = cuts.findIndex((each, at) => each.takenMs > limitMs || at === cuts.length - 1)
-  return cuts[firstYoung - 1]
+export function oldestToKeep(snapshots: readonly SnapshotName[], limitMs: TimestampMs): SnapshotName | undefined {
+  const firstYoung = snapshots.findIndex((each, at) => each.takenMs > limitMs || at === snapshots.length - 1)
+  return snapshots[firstYoung - 1]
 }
 
 async function seriesBefore(store: ObjectStore, { generation }: Series): Promise<Series[]> {
@@ -51,7 +51,7 @@ async function seriesBefore(store: ObjectStore, { generation }: Series): Promise
 
 export class History {
   readonly #o: BackupParts
-  /** No cut with a lower number is left, and none of an earlier generation. */
+  /** No snapshot with a lower number is left, and none of an earlier generation. */
   #oldest: { readonly claim: string; readonly number: number } | null = null
   /** For each folder: the beginning of the entry by which it was last swept. */
   #swept = new Map<string, string>()
@@ -62,10 +62,10 @@ export class History {
     this.#o = o
   }
 
-  /** Whether the store may have this cut or an earlier one. */
+  /** Whether the store may have this snapshot or an earlier one. */
   reachesBackTo(number: number): boolean {
     const { metadata, tiering } = this.#o
-    const last = lastCutNumber(metadata.image)
+    const last = lastSnapshotNumber(metadata.image)
     if (last === 0) return false
     const oldest = this.#oldest
     return (
@@ -75,17 +75,17 @@ export class History {
 
   async shorten(): Promise<void> {
     const { metadata, tiering, clock, config } = this.#o
-    const last = lastCutNumber(metadata.image)
+    const last = lastSnapshotNumber(metadata.image)
     if (last === 0) this.#oldest = null
     if (last === 0 || clock.monotonicMs() - this.#shortenedMs < historyStepMs(config)) return
     const store = await tiering.access.openForWriting()
     const claim = tiering.access.claim!
     const limitMs = expiryMs(clock) - config.get(HISTORY_MS)
-    const cuts = await listCuts(store, claim)
+    const snapshots = await listSnapshots(store, claim)
     const isOff = config.get('moldau.remote.backup.interval.ms') < 0
-    // A cut with a time in the future was taken by a wrong clock. It expires with the cuts after it.
+    // A snapshot with a time in the future was taken by a wrong clock. It expires with the snapshots after it.
     const oldest = oldestToKeep(
-      cuts.filter(each => each.takenMs <= latestMs(clock)),
+      snapshots.filter(each => each.takenMs <= latestMs(clock)),
       limitMs
     )
     if (isOff && (await this.#haveAllExpired(store, claim, limitMs - historyStepMs(config)))) {
@@ -98,36 +98,36 @@ export class History {
         leaderEpoch: -1
       })
     } else if (oldest !== undefined) {
-      const cut = await readCut(store, oldest)
+      const snapshot = await readSnapshot(store, oldest)
       for (const series of await seriesBefore(store, claim)) await this.#deleteSeries(store, series)
-      await this.#delete(store, cuts.filter(each => each.number < oldest.number).map(cutKey))
+      await this.#delete(store, snapshots.filter(each => each.number < oldest.number).map(snapshotKey))
       this.#oldest = { claim: claim.name, number: oldest.number }
-      const named = new Set(Array.from(extentsOfCut(cut), each => each.pack))
+      const named = new Set(Array.from(extentsOfSnapshot(snapshot), each => each.pack))
       await this.#deletePacks(store, claim, (name, number) => number <= oldest.number && !named.has(name))
-      await this.#sweepFolders(store, cut)
+      await this.#sweepFolders(store, snapshot)
     }
     this.#shortenedMs = clock.monotonicMs()
   }
 
   async #haveAllExpired(store: ObjectStore, own: Series, limitMs: TimestampMs): Promise<boolean> {
-    const all = await Promise.all([...(await seriesBefore(store, own)), own].map(each => listCuts(store, each)))
+    const all = await Promise.all([...(await seriesBefore(store, own)), own].map(each => listSnapshots(store, each)))
     return all.flat().every(each => each.takenMs <= limitMs)
   }
 
   async #deleteSeries(store: ObjectStore, series: Series): Promise<void> {
-    await this.#delete(store, (await listCuts(store, series)).map(cutKey))
+    await this.#delete(store, (await listSnapshots(store, series)).map(snapshotKey))
     await this.#deletePacks(store, series, () => true)
   }
 
   async #deletePacks(
     store: ObjectStore,
     series: Series,
-    isGarbage: (name: string, cut: number) => boolean
+    isGarbage: (name: string, snapshot: number) => boolean
   ): Promise<void> {
     const folder = packsFolder(series)
     const names = (await namesIn(store, folder)).objects.filter(name => {
-      const cut = cutOfPack(name)
-      return cut !== null && isGarbage(name, cut)
+      const snapshot = snapshotOfPack(name)
+      return snapshot !== null && isGarbage(name, snapshot)
     })
     await this.#delete(
       store,
@@ -136,7 +136,7 @@ export class History {
   }
 
   /** Lists a folder if its entry has dropped objects, and otherwise once in the history's length, for failed uploads. */
-  async #sweepFolders(store: ObjectStore, cut: Cut): Promise<void> {
+  async #sweepFolders(store: ObjectStore, snapshot: BackupSnapshot): Promise<void> {
     const { clock, config, metadata } = this.#o
     if (
       clock.monotonicMs() - this.#sweptAllMs >=
@@ -147,7 +147,7 @@ export class History {
     }
     const swept = new Map<string, string>()
     let keys: string[] = []
-    const partitions = [...cut.partitions.values()].filter(each => metadata.image.topicsById.has(each.topicId))
+    const partitions = [...snapshot.partitions.values()].filter(each => metadata.image.topicsById.has(each.topicId))
     await severalAtOnce(FOLDERS_AT_ONCE, partitions, async saved => {
       for (const kind of KINDS.filter(each => saved.entries[each] !== null)) {
         const folder = folderOf(kind, saved)

@@ -1,4 +1,4 @@
-// Finds the cut that a restore goes back to.
+// Finds the snapshot that a restore goes back to.
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../../protocol/types.ts'
 import type { MetadataImage } from '../../../../replication/metadata/image.ts'
@@ -6,30 +6,32 @@ import { HISTORY, OF_CLUSTER, restoreOf, storeEntry } from '../../../../replicat
 import type { PackExtent } from '../../../../storage/remote/packs.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import {
-  type Cut,
-  type CutName,
-  cutKey,
-  extentsOfCut,
-  listCuts,
+  type BackupSnapshot,
+  extentsOfSnapshot,
   listSeries,
+  listSnapshots,
   packsFolder,
-  readCut,
-  type Series
+  readSnapshot,
+  type Series,
+  type SnapshotName,
+  snapshotKey
 } from '../stored/cuts.ts'
 import { entriesIn } from '../stored/folders.ts'
 
-export interface ChosenCut extends Cut {
+export interface ChosenSnapshot extends BackupSnapshot {
   /** The sizes of the packs that the store has, by their names. */
   readonly packs: ReadonlyMap<string, number | null>
 }
 
-/** The cuts of the wanted series up to `atMs`, the newest first. Throws if `atMs` lies before all of them. */
-export async function cutsUpTo(
+/** The snapshots of the wanted series up to `atMs`, the newest first. Throws if `atMs` lies before all of them. */
+export async function snapshotsUpTo(
   store: ObjectStore,
   atMs: TimestampMs | undefined,
   isWanted: (series: Series) => boolean
-): Promise<CutName[]> {
-  const all = (await Promise.all((await listSeries(store)).filter(isWanted).map(each => listCuts(store, each)))).flat()
+): Promise<SnapshotName[]> {
+  const all = (
+    await Promise.all((await listSeries(store)).filter(isWanted).map(each => listSnapshots(store, each)))
+  ).flat()
   const found = all.filter(each => atMs === undefined || each.takenMs <= atMs).reverse()
   if (atMs === undefined || found.length > 0) return found
   const reach = all[0] ? `its history begins at ${new Date(all[0].takenMs).toISOString()}` : 'it has no history'
@@ -37,65 +39,65 @@ export async function cutsUpTo(
 }
 
 /** Its document may not have been written. */
-export function lastOwnCut(image: MetadataImage): CutName | undefined {
-  return JSON.parse(storeEntry(image, OF_CLUSTER, HISTORY) ?? '{}').cut
+export function lastOwnSnapshot(image: MetadataImage): SnapshotName | undefined {
+  return JSON.parse(storeEntry(image, OF_CLUSTER, HISTORY) ?? '{}').snapshot
 }
 
-/** This cluster's cuts in the series of its last one, oldest first. */
-export async function ownCuts(store: ObjectStore, image: MetadataImage): Promise<CutName[]> {
-  const last = lastOwnCut(image)
+/** This cluster's snapshots in the series of its last one, oldest first. */
+export async function ownSnapshots(store: ObjectStore, image: MetadataImage): Promise<SnapshotName[]> {
+  const last = lastOwnSnapshot(image)
   if (last === undefined) return []
-  return (await listCuts(store, last)).filter(each => leadsUpTo(each, last))
+  return (await listSnapshots(store, last)).filter(each => leadsUpTo(each, last))
 }
 
-/** Later cuts in the series of the cluster's last one are of a clone, or of a time that old disks lack. */
-export function leadsUpTo(cut: CutName, last: CutName): boolean {
-  if (cut.generation !== last.generation || cut.writer !== last.writer) return false
-  return cut.number < last.number || cutKey(cut) === cutKey(last)
+/** Later snapshots in the series of the cluster's last one are of a clone, or of a time that old disks lack. */
+export function leadsUpTo(snapshot: SnapshotName, last: SnapshotName): boolean {
+  if (snapshot.generation !== last.generation || snapshot.writer !== last.writer) return false
+  return snapshot.number < last.number || snapshotKey(snapshot) === snapshotKey(last)
 }
 
-/** The key of the cut that the running restore has chosen. Null if it has none; undefined before its choice. */
-export function cutOfRestore(image: MetadataImage): string | null | undefined {
+/** The key of the snapshot that the running restore has chosen. Null if it has none; undefined before its choice. */
+export function snapshotOfRestore(image: MetadataImage): string | null | undefined {
   return restoreOf(image)?.cut
 }
 
-export async function openCut(store: ObjectStore, name: CutName): Promise<ChosenCut> {
-  const cut = await readCut(store, name).catch(error => {
+export async function openSnapshot(store: ObjectStore, name: SnapshotName): Promise<ChosenSnapshot> {
+  const snapshot = await readSnapshot(store, name).catch(error => {
     // Bytes may also be damaged on their way.
     if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
-    return readCut(store, name)
+    return readSnapshot(store, name)
   })
-  return { ...cut, packs: await packsOf(store, name) }
+  return { ...snapshot, packs: await packsOf(store, name) }
 }
 
-export async function packsOf(store: ObjectStore, series: Series): Promise<ChosenCut['packs']> {
+export async function packsOf(store: ObjectStore, series: Series): Promise<ChosenSnapshot['packs']> {
   return new Map((await entriesIn(store, packsFolder(series))).map(each => [each.name, each.sizeInBytes]))
 }
 
 /** `damages` says why the first of the names could not be read. */
 export async function firstReadable(
   store: ObjectStore,
-  names: readonly CutName[]
-): Promise<{ cut: ChosenCut | null; damages: string[] }> {
+  names: readonly SnapshotName[]
+): Promise<{ snapshot: ChosenSnapshot | null; damages: string[] }> {
   const damages: string[] = []
   for (const name of names) {
     try {
-      return { cut: await openCut(store, name), damages }
+      return { snapshot: await openSnapshot(store, name), damages }
     } catch (error) {
       if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
       if (damages.length === 0) damages.push(error.message)
     }
   }
-  return { cut: null, damages }
+  return { snapshot: null, damages }
 }
 
-/** Whether the cut can be read, and all its packs exist with their sizes. */
-export async function isWhole(store: ObjectStore, name: CutName): Promise<boolean> {
-  const { cut } = await firstReadable(store, [name])
-  return cut !== null && [...extentsOfCut(cut)].every(each => hasExtent(cut, each))
+/** Whether the snapshot can be read, and all its packs exist with their sizes. */
+export async function isWhole(store: ObjectStore, name: SnapshotName): Promise<boolean> {
+  const { snapshot } = await firstReadable(store, [name])
+  return snapshot !== null && [...extentsOfSnapshot(snapshot)].every(each => hasExtent(snapshot, each))
 }
 
-export function hasExtent({ packs }: Pick<ChosenCut, 'packs'>, { pack, position, length }: PackExtent): boolean {
+export function hasExtent({ packs }: Pick<ChosenSnapshot, 'packs'>, { pack, position, length }: PackExtent): boolean {
   return (packs.get(pack) ?? 0) >= position + length
 }
 

@@ -5,7 +5,7 @@ import type { MetadataImage } from '../../../../replication/metadata/image.ts'
 import { severalAtOnce } from '../../../../storage/files/limiter.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import { CLUSTER, isWrittenBy, type SavedCluster } from '../stored/cluster.ts'
-import type { Cut } from '../stored/cuts.ts'
+import type { BackupSnapshot } from '../stored/cuts.ts'
 import { offsetsTopicIdOf, type SavedGroup } from '../stored/groups.ts'
 import { ALIVE, type SignOfLife } from '../stored/sign-of-life.ts'
 import { listVersions, readCurrent, readNewest, type Version, type Versions } from '../stored/versions.ts'
@@ -44,21 +44,21 @@ export async function readDocuments(store: ObjectStore, image: MetadataImage): P
   return { cluster: found.content, version: found.version, versions, signOfLife, damages }
 }
 
-/** Shortly after a restore, a group is in two series. The later document counts, and only one that is later than the cut. */
+/** Shortly after a restore, a group is in two series. The later document counts, and only one that is later than the snapshot. */
 export async function readGroups(
   store: ObjectStore,
   versions: Versions,
-  cut: Cut | null
+  snapshot: BackupSnapshot | null
 ): Promise<{ groups: SavedGroup[]; damages: string[] }> {
   const series = [...versions].filter(
-    ([name, [newest]]) => offsetsTopicIdOf(name) !== null && newest!.takenMs > (cut?.name.takenMs ?? -1)
+    ([name, [newest]]) => offsetsTopicIdOf(name) !== null && newest!.takenMs > (snapshot?.name.takenMs ?? -1)
   )
   const read = await severalAtOnce(DOCUMENTS_AT_ONCE, series, ([name]) =>
     readCurrent<SavedGroup[]>(store, versions, name)
   )
   const found = read.flatMap(each => each.found ?? []).sort((a, b) => a.version.takenMs - b.version.takenMs)
   const groups = new Map(
-    [...(cut?.groups ?? []), ...found.flatMap(each => each.content)].map(group => [group.groupId, group])
+    [...(snapshot?.groups ?? []), ...found.flatMap(each => each.content)].map(group => [group.groupId, group])
   )
   return {
     groups: [...groups.values()].sort((a, b) => (a.groupId < b.groupId ? -1 : 1)),

@@ -1,4 +1,4 @@
-// Finds what a store has of one partition: the segments and the tail that a cut names, or the segments of a listing.
+// Finds what a store has of one partition: the segments and the tail that a snapshot names, or the segments of a listing.
 import {
   NO_REMOTE_LOG,
   type RemoteList,
@@ -16,7 +16,7 @@ import { type SavedPartition, savedEntry } from '../stored/cuts.ts'
 import { folderOf, type Kind } from '../stored/folders.ts'
 import { objectsIn } from '../stored/objects.ts'
 import { type Chain, chainOf, NO_BOUNDS, wholeSegments } from './chain.ts'
-import { type ChosenCut, hasExtent } from './chosen-cut.ts'
+import { type ChosenSnapshot, hasExtent } from './chosen-cut.ts'
 import { type FoundTail, newestOf, packedPiece } from './tails.ts'
 
 /** What seems lost may have been replaced by a running cluster, or damaged on its way. */
@@ -47,8 +47,8 @@ export interface PartitionSearch {
   readonly id: PartitionId
   /** False if the store has no folder for it. */
   readonly isListed: boolean
-  readonly cut: ChosenCut | null
-  /** Null for the cut alone. Otherwise uploads after it count, except those from `epochLimit` on, which are another cluster's. */
+  readonly snapshot: ChosenSnapshot | null
+  /** Null for the snapshot alone. Otherwise uploads after it count, except those from `epochLimit` on, which are another cluster's. */
   readonly later: { readonly bounds: Bounds; readonly epochLimit: LeaderEpoch } | null
 }
 
@@ -65,15 +65,15 @@ export async function findPartition({
   kind,
   id,
   isListed,
-  cut,
+  snapshot,
   later
 }: PartitionSearch): Promise<FoundPartition> {
   const folder = folderOf(kind, id)
-  const inCut = cut?.partitions.get(resourceOf(id))
-  const saved = inCut?.kind === kind ? inCut : undefined
+  const inSnapshot = snapshot?.partitions.get(resourceOf(id))
+  const saved = inSnapshot?.kind === kind ? inSnapshot : undefined
   const entry = saved ? savedEntry(saved, kind) : NO_REMOTE_LOG
-  const ofCut: Bounds = saved ? [entry.sequence, saved.startOffset, saved.tailOffset] : NO_BOUNDS
-  const bounds = later !== null && later.bounds[0] > entry.sequence ? later.bounds : ofCut
+  const ofSnapshot: Bounds = saved ? [entry.sequence, saved.startOffset, saved.tailOffset] : NO_BOUNDS
+  const bounds = later !== null && later.bounds[0] > entry.sequence ? later.bounds : ofSnapshot
   const isNamed = await namedBy(store, folder, entry)
   const isLater = (each: RemoteSegment): boolean =>
     later !== null && each.sequence > entry.sequence && each.uploaderEpoch < later.epochLimit
@@ -83,21 +83,21 @@ export async function findPartition({
     const indexOf = (last: RemoteSegment) => lastIndex(store, folder, last, kind)
     const isKnown = (each: RemoteSegment): boolean =>
       isNamed(each) || (each.sequence <= bounds[0] && each.endOffset === bounds[2])
-    const ordered = cut ? await withAbandonedLast(whole, cut, isKnown, indexOf) : whole
+    const ordered = snapshot ? await withAbandonedLast(whole, snapshot, isKnown, indexOf) : whole
     const chain = await readableChain(ordered, usable => chainOf(usable, bounds), indexOf)
     if (chain.lost.length > 0 && attempt < ATTEMPTS) continue
     const sequence = objects.reduce((max, each) => Math.max(max, each.sequence), bounds[0])
     const uploaderEpoch = Math.max(whole[0]?.uploaderEpoch ?? 0, saved?.leaderEpoch ?? 0)
     const found = { ...chain, sequence, uploaderEpoch, tail: null }
-    return cut && saved ? withTail(found, cut, saved) : found
+    return snapshot && saved ? withTail(found, snapshot, saved) : found
   }
 }
 
 /** After `moldau store claim`, a folder may have uploads of a clone, or of a time that old disks lack. They are older than
- *  the cut, which does not name them. So is an upload that was under way, and a later segment may need that one. */
+ *  the snapshot, which does not name them. So is an upload that was under way, and a later segment may need that one. */
 async function withAbandonedLast(
   whole: readonly RemoteSegment[],
-  { name }: ChosenCut,
+  { name }: ChosenSnapshot,
   isKnown: (segment: RemoteSegment) => boolean,
   indexOf: (segment: RemoteSegment) => Promise<SegmentIndex | null>
 ): Promise<readonly RemoteSegment[]> {
@@ -132,18 +132,21 @@ async function namedBy(
     unread.some(list => sequence <= list.sequence && list.baseOffset <= baseOffset && endOffset <= list.endOffset)
 }
 
-function withTail(found: FoundPartition, cut: ChosenCut, saved: SavedPartition): FoundPartition {
+function withTail(found: FoundPartition, snapshot: ChosenSnapshot, saved: SavedPartition): FoundPartition {
   const from = found.endOffset
   const wanted = saved.tail.filter(each => each.endOffset > from)
   if (wanted.length === 0 || (found.newest?.lastEpoch ?? -1) > saved.leaderEpoch) return found
   if (from < saved.tailOffset)
     return { ...found, lost: [...found.lost.filter(([, upto]) => upto <= from), [from, saved.endOffset]] }
-  const missing = wanted.findIndex(each => !hasExtent(cut, each))
+  const missing = wanted.findIndex(each => !hasExtent(snapshot, each))
   const pieces = missing < 0 ? wanted : wanted.slice(0, missing)
   return {
     ...found,
     lost: missing < 0 ? found.lost : [...found.lost, [pieces.at(-1)?.endOffset ?? from, saved.endOffset]],
-    tail: pieces.length === 0 ? null : { cut: cut.name, from, pieces: pieces.map(each => packedPiece(cut.name, each)) }
+    tail:
+      pieces.length === 0
+        ? null
+        : { snapshot: snapshot.name, from, pieces: pieces.map(each => packedPiece(snapshot.name, each)) }
   }
 }
 

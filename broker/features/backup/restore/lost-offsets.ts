@@ -1,4 +1,4 @@
-// Gives a lost partition of __consumer_offsets or __share_group_state the positions that a cut has of its groups. Without
+// Gives a lost partition of __consumer_offsets or __share_group_state the positions that a snapshot has of its groups. Without
 // them, most consumers would go on at the end of each partition and skip records, and a queue would deliver nothing.
 import { CONSUMER_OFFSETS, SHARE_GROUP_STATE } from '../../../../protocol/constants.ts'
 import { MoldauError } from '../../../../protocol/failure.ts'

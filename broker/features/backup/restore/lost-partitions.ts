@@ -1,5 +1,5 @@
 // A leader whose log is empty although the partition was backed up has lost its disk. Before it leads, it adds the tail of
-// the newest cut to the partition's entry. The log is then filled from that entry like a restored one, also after a crash.
+// the newest snapshot to the partition's entry. The log is then filled from that entry like a restored one, also after a crash.
 import { hasSegments, NO_REMOTE_LOG } from '../../../../protocol/cluster/remote-log.ts'
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import type { Offset } from '../../../../protocol/types.ts'
@@ -13,17 +13,17 @@ import type { Attempt, Preparation } from '../../../partitions/preparations.ts'
 import { partitionIdOf } from '../../tiering/segment-writer.ts'
 import { BACKUP_ENABLE, BACKUP_INTERVAL, coverageOf } from '../coverage.ts'
 import type { BackupParts } from '../parts.ts'
-import { type Cut, HAS_TAIL, savedEntry } from '../stored/cuts.ts'
+import { type BackupSnapshot, HAS_TAIL, savedEntry } from '../stored/cuts.ts'
 import { commitEntry } from '../stored/entry-commit.ts'
 import { type Copy, entryOf, folderOf, type Kind } from '../stored/folders.ts'
 import { objectsIn } from '../stored/objects.ts'
-import { firstReadable, ownCuts } from './chosen-cut.ts'
+import { firstReadable, ownSnapshots } from './chosen-cut.ts'
 import { appendOffsets, holdsPositions } from './lost-offsets.ts'
 import { newestOf, packedPiece, writeTail } from './tails.ts'
 
 const PARTITIONS_AT_ONCE = 8
 /** To go further back would lose too much without anybody's consent. */
-const CUTS_TRIED = 3
+const SNAPSHOTS_TRIED = 3
 
 export class LostPartitions implements Preparation {
   readonly comesFirst = true
@@ -31,7 +31,7 @@ export class LostPartitions implements Preparation {
   readonly #limiter = new Limiter(PARTITIONS_AT_ONCE)
   readonly #prepared = new WeakMap<Partition, Attempt>()
   /** The partitions of a disk share one reading. */
-  #reading: Promise<Cut | null> | null = null
+  #reading: Promise<BackupSnapshot | null> | null = null
 
   constructor(o: BackupParts) {
     this.#o = o
@@ -71,46 +71,57 @@ export class LostPartitions implements Preparation {
     const { tiering, logger } = this.#o
     const { partition, leaderEpoch } = attempt
     const store = await tiering.access.openForWriting()
-    this.#reading ??= this.#newestCut(store).finally(() => (this.#reading = null))
-    const cut = await this.#reading
+    this.#reading ??= this.#newestSnapshot(store).finally(() => (this.#reading = null))
+    const snapshot = await this.#reading
     const { topic } = partition.topicPartition
-    if (holdsPositions(topic)) await appendOffsets(this.#o, attempt, cut?.groups ?? [])
+    if (holdsPositions(topic)) await appendOffsets(this.#o, attempt, snapshot?.groups ?? [])
     const { kind } = coverageOf(this.#o, topic)
-    const end = kind === null ? partition.logEndOffset : await this.#completeEntry(store, attempt, kind, cut)
+    const end = kind === null ? partition.logEndOffset : await this.#completeEntry(store, attempt, kind, snapshot)
     if (end > 0) logger.warn({ ...partition.topicPartition, leaderEpoch, end }, 'lost-partition-taken-from-store')
     this.#prepared.set(partition, attempt)
   }
 
   /** Returns the entry's end. */
-  async #completeEntry(store: ObjectStore, attempt: Attempt, kind: Kind, cut: Cut | null): Promise<Offset> {
+  async #completeEntry(
+    store: ObjectStore,
+    attempt: Attempt,
+    kind: Kind,
+    snapshot: BackupSnapshot | null
+  ): Promise<Offset> {
     const { tiering, metadata } = this.#o
     const entry = entryOf(metadata.image, kind, partitionIdOf(attempt.partition))
-    const next = await this.#limiter.run(() => this.#nextEntry(store, attempt, kind, entry, cut))
+    const next = await this.#limiter.run(() => this.#nextEntry(store, attempt, kind, entry, snapshot))
     if (next !== entry) await commitEntry(tiering.state, attempt, kind, entry, next)
     return next.endOffset
   }
 
-  async #newestCut(store: ObjectStore): Promise<Cut | null> {
+  async #newestSnapshot(store: ObjectStore): Promise<BackupSnapshot | null> {
     const { metadata, logger, tiering } = this.#o
     await tiering.state.catchUp()
-    const names = await ownCuts(store, metadata.image)
+    const names = await ownSnapshots(store, metadata.image)
     const {
-      cut,
+      snapshot,
       damages: [reason]
-    } = await firstReadable(store, names.slice(-CUTS_TRIED).reverse())
-    if (reason === undefined) return cut
-    if (cut === null) throw new MoldauError('ERR_REMOTE_CORRUPT', reason)
+    } = await firstReadable(store, names.slice(-SNAPSHOTS_TRIED).reverse())
+    if (reason === undefined) return snapshot
+    if (snapshot === null) throw new MoldauError('ERR_REMOTE_CORRUPT', reason)
     logger.error({ reason }, 'restore-skipped-records')
-    return cut
+    return snapshot
   }
 
-  async #nextEntry(store: ObjectStore, attempt: Attempt, kind: Kind, entry: Copy, cut: Cut | null): Promise<Copy> {
+  async #nextEntry(
+    store: ObjectStore,
+    attempt: Attempt,
+    kind: Kind,
+    entry: Copy,
+    snapshot: BackupSnapshot | null
+  ): Promise<Copy> {
     const claim = this.#o.tiering.access.claim!.name
     const folder = folderOf(kind, partitionIdOf(attempt.partition))
     const isHere =
       kind === 'tiered' || !hasSegments(entry) || entry.claim === claim || (await isInStore(store, folder, entry))
     const usable = isHere ? entry : { ...NO_REMOTE_LOG, sequence: entry.sequence }
-    const next = (cut && (await this.#withTail(store, attempt, kind, usable, cut))) ?? usable
+    const next = (snapshot && (await this.#withTail(store, attempt, kind, usable, snapshot))) ?? usable
     if (kind === 'tiered') return next
     const last = next.segments.at(-1)
     const index = last && (await readIndex(store, folder, last))
@@ -122,16 +133,16 @@ export class LostPartitions implements Preparation {
     }
   }
 
-  /** Null if the cut adds nothing. The entry may be newer than the cut. */
+  /** Null if the snapshot adds nothing. The entry may be newer than the snapshot. */
   async #withTail(
     store: ObjectStore,
     { partition, leaderEpoch }: Attempt,
     kind: Kind,
     entry: Copy,
-    cut: Cut
+    snapshot: BackupSnapshot
   ): Promise<Copy | null> {
     const id = partitionIdOf(partition)
-    const saved = cut.partitions.get(resourceOf(id))
+    const saved = snapshot.partitions.get(resourceOf(id))
     if (saved?.kind !== kind || entry.lastEpoch > saved.leaderEpoch) return null
     const { startOffset, tailOffset, tail } = saved
     const isUnused = tailOffset === startOffset && savedEntry(saved, kind).sequence === entry.sequence
@@ -147,7 +158,11 @@ export class LostPartitions implements Preparation {
       of: { ...id, ...partition.topicPartition },
       last: base.segments.at(-1)
     }
-    const found = { cut: cut.name, from: base.endOffset, pieces: tail.map(each => packedPiece(cut.name, each)) }
+    const found = {
+      snapshot: snapshot.name,
+      from: base.endOffset,
+      pieces: tail.map(each => packedPiece(snapshot.name, each))
+    }
     const index = await writeTail(this.#o, found, { ...target, sequence, leaderEpoch, acceptsLosses: false })
     if (index === null) return base === entry ? null : { ...base, sequence }
     const grown = await withSegments({ store, folder, random: this.#o.random }, base, [index.segment], newestOf(index))

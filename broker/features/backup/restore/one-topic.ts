@@ -12,9 +12,9 @@ import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
 import type { TopicRestoreOptions, TopicRestoreReport } from '../reports.ts'
 import type { SavedCluster } from '../stored/cluster.ts'
-import { purgedTopicIds, readCutDocument, readSection, type SavedPartition } from '../stored/cuts.ts'
-import { type ChosenCut, cutsUpTo, isInHistory, openCut } from './chosen-cut.ts'
-import { cutsAfter, groupsOfTopic, lastCertainOffsets, withLaterRecords } from './later-cuts.ts'
+import { purgedTopicIds, readSection, readSnapshotDocument, type SavedPartition } from '../stored/cuts.ts'
+import { type ChosenSnapshot, isInHistory, openSnapshot, snapshotsUpTo } from './chosen-cut.ts'
+import { groupsOfTopic, lastCertainOffsets, snapshotsAfter, withLaterRecords } from './later-cuts.ts'
 import { LOSS_REFUSAL, planRestore } from './plan.ts'
 import { type FoundTopic, findTopics } from './source.ts'
 import { createTopic, refuse } from './steps.ts'
@@ -35,14 +35,15 @@ export async function restoreTopic(
     throw new MoldauError('ERR_CONFIG', 'this cluster has no object store; see moldau.remote.store')
   await tiering.state.catchUp()
   const store = await tiering.access.openForWriting()
-  const { cut, cluster, damage, earlierMs, ...source } = await chosenSource(o, store, options, job)
+  const { snapshot, cluster, damage, earlierMs, ...source } = await chosenSource(o, store, options, job)
   const { image } = metadata
   const originalId = source.found.topicId
   const follows = options.takesLater !== undefined && image.topicsByName.get(finalName(name))?.topicId === originalId
-  const later = follows ? await cutsAfter({ store, image, job }, cut.name, originalId) : []
+  const later = follows ? await snapshotsAfter({ store, image, job }, snapshot.name, originalId) : []
   const joined = options.takesLater === 'records' ? later : []
   const { found, gaps } = await withLaterRecords(store, source.found, joined)
-  const last = joined.at(-1)?.partitions ?? [...cut.partitions.values()].filter(each => each.topicId === originalId)
+  const last =
+    joined.at(-1)?.partitions ?? [...snapshot.partitions.values()].filter(each => each.topicId === originalId)
   const topicId = random.uuid()
   const target = {
     image: metadata.image,
@@ -50,7 +51,7 @@ export async function restoreTopic(
     nowMs: expiryMs(dataClock),
     keepsExpired
   }
-  const saved = lastCertainOffsets(found, groupsOfTopic(cut.groups, originalId), later).map(group => ({
+  const saved = lastCertainOffsets(found, groupsOfTopic(snapshot.groups, originalId), later).map(group => ({
     ...group,
     topics: group.topics.map(each => ({ ...each, topicId }))
   }))
@@ -67,7 +68,7 @@ export async function restoreTopic(
     ...(losses.length > 0 && !acceptsLosses ? [LOSS_REFUSAL] : [])
   ]
   const report = {
-    cutMs: cut.name.takenMs,
+    cutMs: snapshot.name.takenMs,
     topic: coverage,
     originalId,
     gaps,
@@ -100,16 +101,16 @@ function undecidedIn(saved: SavedPartition | undefined): PartitionRange[] {
 }
 
 interface Source {
-  readonly cut: ChosenCut
+  readonly snapshot: ChosenSnapshot
   /** Has only this topic. */
   readonly cluster: SavedCluster
   readonly found: FoundTopic
-  /** Why a later cut cannot be read, or null. */
+  /** Why a later snapshot cannot be read, or null. */
   readonly damage: string | null
 }
 
 /** Running clients create a deleted topic again. Unless a time is given, such a topic is passed over if it was never
- *  written to. `earlierMs` is the time of the last cut with an earlier topic of the name. */
+ *  written to. `earlierMs` is the time of the last snapshot with an earlier topic of the name. */
 async function chosenSource(
   o: BackupParts,
   store: ObjectStore,
@@ -124,7 +125,7 @@ async function chosenSource(
     const mayHaveEarlier = options.atMs === undefined && deleted.some(([topicId]) => !passed.has(topicId))
     const earlier = mayHaveEarlier ? await sourceOf(o, store, options, job, passed).catch(noneIfAbsent) : null
     const isUnused = source.found.partitions.every(each => each.endOffset === 0 && !each.tail?.pieces.length)
-    if (earlier === null || !isUnused) return { ...source, earlierMs: earlier?.cut.name.takenMs ?? null }
+    if (earlier === null || !isUnused) return { ...source, earlierMs: earlier?.snapshot.name.takenMs ?? null }
     source = earlier
   }
 }
@@ -141,36 +142,36 @@ async function sourceOf(
   job: Job,
   passed: ReadonlySet<Uuid>
 ): Promise<Source> {
-  const { cut, damage } = await cutWith(o, store, options, job, passed)
-  const topics = cut.cluster.topics.filter(each => each.name === options.topic)
-  const cluster = { ...cut.cluster, topics, resources: [] }
-  const [found] = await findTopics({ store, cluster, cut, job, laterUploads: null })
+  const { snapshot, damage } = await snapshotWith(o, store, options, job, passed)
+  const topics = snapshot.cluster.topics.filter(each => each.name === options.topic)
+  const cluster = { ...snapshot.cluster, topics, resources: [] }
+  const [found] = await findTopics({ store, cluster, snapshot, job, laterUploads: null })
   if (found === undefined) throw new MoldauError('ERR_REQUEST_FAILED', `topic ${options.topic} was purged`)
-  return { cut, cluster, found, damage }
+  return { snapshot, cluster, found, damage }
 }
 
-/** The newest readable cut up to the wanted time that has a topic of the name, other than those in `passed`. */
-async function cutWith(
+/** The newest readable snapshot up to the wanted time that has a topic of the name, other than those in `passed`. */
+async function snapshotWith(
   o: BackupParts,
   store: ObjectStore,
   { topic, atMs }: TopicRestoreOptions,
   job: Job,
   passed: ReadonlySet<Uuid>
-): Promise<Pick<Source, 'cut' | 'damage'>> {
+): Promise<Pick<Source, 'snapshot' | 'damage'>> {
   const own = o.tiering.access.claim!
   const purged = await purgedTopicIds(store)
   const isPurged = (topicId: string): boolean =>
     purged.has(topicId) || storeDeletionOf(o.metadata.image, topicId)?.isPurged === true
   const searched = new Set<string>()
   let damage: string | null = null
-  for (const name of await cutsUpTo(store, atMs, each => isInHistory(each, own))) {
+  for (const name of await snapshotsUpTo(store, atMs, each => isInHistory(each, own))) {
     job.reached(`looking for ${topic} in the snapshot of ${new Date(name.takenMs).toISOString()}`)
     try {
-      const { cluster } = await readCutDocument(store, name)
+      const { cluster } = await readSnapshotDocument(store, name)
       if (searched.has(cluster.pack)) continue
       const { topics } = await readSection<SavedCluster>(store, name, cluster)
       if (topics.some(each => each.name === topic && !isPurged(each.topicId) && !passed.has(each.topicId)))
-        return { cut: await openCut(store, name), damage }
+        return { snapshot: await openSnapshot(store, name), damage }
       searched.add(cluster.pack)
     } catch (error) {
       if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error

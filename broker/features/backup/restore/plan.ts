@@ -25,7 +25,7 @@ export interface Target {
   readonly broker: BrokerTexts
   readonly nowMs: TimestampMs
   readonly keepsExpired: boolean
-  /** For an earlier cut: above the leader epochs that the cluster has had since. */
+  /** For an earlier snapshot: above the leader epochs that the cluster has had since. */
   readonly firstEpoch?: number
 }
 
@@ -190,7 +190,7 @@ function coverageOf(
   const ofTail = tail?.pieces.map(({ length, maxTimestamp }) => ({
     baseOffset: tail.from,
     sizeInBytes: length,
-    maxTimestamp: maxTimestamp < 0 ? tail.cut.takenMs : maxTimestamp
+    maxTimestamp: maxTimestamp < 0 ? tail.snapshot.takenMs : maxTimestamp
   }))
   const ranges = [...segments, ...(ofTail ?? [])]
   const kept = ranges.find(each => each.maxTimestamp >= limitMs)
@@ -200,7 +200,7 @@ function coverageOf(
     endOffset,
     sizeInBytes: ranges.reduce((sum, each) => sum + each.sizeInBytes, 0),
     newestRecordMs: ranges.length === 0 ? null : ranges.reduce((max, each) => Math.max(max, each.maxTimestamp), 0),
-    uploadedMs: tail?.cut.takenMs ?? (newest && Math.floor(newest.uploadedMs)),
+    uploadedMs: tail?.snapshot.takenMs ?? (newest && Math.floor(newest.uploadedMs)),
     expiredOffset: Math.max(startOffset, kept?.baseOffset ?? endOffset)
   }
 }

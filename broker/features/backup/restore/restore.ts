@@ -14,8 +14,8 @@ import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
 import { type FinishedRestore, lateAfterMs, type RestoreOptions, type RestoreReport } from '../reports.ts'
 import { isWrittenBy, type SavedResource, type SavedTopic } from '../stored/cluster.ts'
-import { cutKey } from '../stored/cuts.ts'
-import { cutOfRestore } from './chosen-cut.ts'
+import { snapshotKey } from '../stored/cuts.ts'
+import { snapshotOfRestore } from './chosen-cut.ts'
 import { readGroups } from './documents.ts'
 import { EPOCH_MARGIN, firstEpochAfter, LOSS_REFUSAL, type Plan, type PlannedTopic, planRestore } from './plan.ts'
 import { readSavedState, type SavedState } from './saved-state.ts'
@@ -123,7 +123,7 @@ class Restore {
     const from = this.#source.url
     if (restoreOf(metadata.image)?.from !== from) refuse([`no restore from ${from} is in progress`])
     const { cluster, newest } = await this.#read()
-    // The objects of the old cluster's other topics go when no cut has them any more.
+    // The objects of the old cluster's other topics go when no snapshot has them any more.
     const left = [
       ...newest.deletedTopicIds.map(topicId => ({ topicId, name: newest.deletedNames?.[topicId] ?? '' })),
       ...newest.topics
@@ -150,10 +150,10 @@ class Restore {
     return { from, state: 'finished', finishedMs }
   }
 
-  /** The cut can be chosen anew until the first topic exists. */
+  /** The snapshot can be chosen anew until the first topic exists. */
   #read(mayChoose = false): Promise<SavedState> {
     const { image } = this.#o.metadata
-    const chosen = mayChoose && !hasTopicsOfUsers(image) ? undefined : cutOfRestore(image)
+    const chosen = mayChoose && !hasTopicsOfUsers(image) ? undefined : snapshotOfRestore(image)
     return readSavedState(this.#source, image, this.#options, chosen)
   }
 
@@ -162,7 +162,7 @@ class Restore {
     const saved = await this.#read(true)
     refuse([...(await this.#refusals(saved)), ...saved.refusals])
     if (saved.damages.length > 0 && !this.#options.acceptsLosses) refuse([`${saved.damages[0]}; ${LOSS_REFUSAL}`])
-    const { newest: cluster, version, cut } = saved
+    const { newest: cluster, version, snapshot } = saved
     const restore = {
       from: this.#source.url,
       generation: version.epoch + 1,
@@ -171,7 +171,7 @@ class Restore {
         PRODUCER_ID_MARGIN,
       firstLeaderEpoch: firstEpochAfter(cluster),
       acceptsLosses: this.#options.acceptsLosses,
-      cut: cut && cutKey(cut.name)
+      cut: snapshot && snapshotKey(snapshot.name)
     }
     refuse(await this.#take({ kind: 'begin', restore }))
     await tiering.state.catchUp()
@@ -203,17 +203,17 @@ class Restore {
 
   async #plan(saved: SavedState): Promise<{ plan: Plan; report: RestoreReport }> {
     const { metadata, config, dataClock } = this.#o
-    const { cluster, version, cut, cutMs } = saved
+    const { cluster, version, snapshot, cutMs } = saved
     const store = this.#source
     const running = restoreOf(metadata.image)
     const epochLimit = ({ topicId, name, leaderEpoch }: SavedTopic): number => {
       // A take-over that was undone may have left uploads.
-      if (cut !== null && name !== '') return leaderEpoch + EPOCH_MARGIN / 2
+      if (snapshot !== null && name !== '') return leaderEpoch + EPOCH_MARGIN / 2
       return running && metadata.image.topicsById.has(topicId) ? running.firstLeaderEpoch : Number.POSITIVE_INFINITY
     }
     const laterUploads = cutMs === null ? { takenMs: version.takenMs, epochLimit } : null
-    const { groups, damages } = await readGroups(store, cutMs === null ? saved.versions : new Map(), cut)
-    const found = await findTopics({ store, cluster, cut, job: this.#job, laterUploads })
+    const { groups, damages } = await readGroups(store, cutMs === null ? saved.versions : new Map(), snapshot)
+    const found = await findTopics({ store, cluster, snapshot, job: this.#job, laterUploads })
     const { keepsExpired, acceptsLosses } = this.#options
     const target = {
       image: metadata.image,

@@ -1,4 +1,4 @@
-// Decides which state of a cluster a restore goes back to: a cut, or without one the last upload of each partition.
+// Decides which state of a cluster a restore goes back to: a snapshot, or without one the last upload of each partition.
 import { listed } from '../../../../protocol/listing.ts'
 import type { TimestampMs } from '../../../../protocol/types.ts'
 import type { MetadataImage } from '../../../../replication/metadata/image.ts'
@@ -7,11 +7,11 @@ import type { ObjectStore } from '../../../../storage/store/store.ts'
 import { ownerOf } from '../../tiering/access/claims.ts'
 import type { RestoreOptions } from '../reports.ts'
 import type { SavedCluster } from '../stored/cluster.ts'
-import { type CutName, cutKey, listSeries, type Series } from '../stored/cuts.ts'
-import { type ChosenCut, cutsUpTo, firstReadable, openCut } from './chosen-cut.ts'
+import { listSeries, type Series, type SnapshotName, snapshotKey } from '../stored/cuts.ts'
+import { type ChosenSnapshot, firstReadable, openSnapshot, snapshotsUpTo } from './chosen-cut.ts'
 import { type Documents, readDocuments } from './documents.ts'
 
-/** If the cluster has outlived its newest cut by this much, the user has to choose. */
+/** If the cluster has outlived its newest snapshot by this much, the user has to choose. */
 const OUTDATED_INTERVALS = 10
 const OUTDATED_MS_MIN = 600_000
 const NAMES_SHOWN = 10
@@ -19,14 +19,14 @@ const NAMES_SHOWN = 10
 export interface SavedState extends Documents {
   /** The last metadata of the cluster, whereas `cluster` is what comes back. */
   readonly newest: SavedCluster
-  readonly cut: ChosenCut | null
-  /** Null unless exactly the cut comes back. */
+  readonly snapshot: ChosenSnapshot | null
+  /** Null unless exactly the snapshot comes back. */
   readonly cutMs: TimestampMs | null
   readonly notes: readonly string[]
   readonly refusals: readonly string[]
 }
 
-/** `chosen` is the cut of a restore that has begun. */
+/** `chosen` is the snapshot of a restore that has begun. */
 export async function readSavedState(
   store: ObjectStore,
   image: MetadataImage,
@@ -40,15 +40,17 @@ export async function readSavedState(
   const generation = (await listSeries(store)).find(each => each.writer === newest.writer)?.generation
   const isWanted = (each: Series): boolean =>
     each.writer === newest.writer || (each.writer !== writer && each.generation !== generation)
-  const names = await cutsUpTo(store, chosen === undefined ? atMs : undefined, isWanted)
-  const { cut, damages } =
-    chosen === undefined ? await firstReadable(store, names) : { cut: await reopen(store, names, chosen), damages: [] }
+  const names = await snapshotsUpTo(store, chosen === undefined ? atMs : undefined, isWanted)
+  const { snapshot, damages } =
+    chosen === undefined
+      ? await firstReadable(store, names)
+      : { snapshot: await reopen(store, names, chosen), damages: [] }
   const known = signOfLife.cut && !isWanted(signOfLife.cut.name) ? undefined : signOfLife.cut
   const isNewest = atMs === undefined && chosen === undefined
   if (isNewest && known && !names.some(each => each.writer === known.name.writer && each.number >= known.name.number))
-    damages.push(new MissingObject(store, cutKey(known.name)).message)
-  const state = { ...documents, newest, cut, damages: [...documents.damages, ...damages] }
-  if (cut === null || takesAllRecords) {
+    damages.push(new MissingObject(store, snapshotKey(known.name)).message)
+  const state = { ...documents, newest, snapshot, damages: [...documents.damages, ...damages] }
+  if (snapshot === null || takesAllRecords) {
     const notes = [
       "each partition is restored up to its last upload, so a transaction may be incomplete, and a group's offsets may be ahead of its output"
     ]
@@ -60,11 +62,16 @@ export async function readSavedState(
     }
   }
   const cutMs =
-    atMs === undefined && known && cutKey(known.name) === cutKey(cut.name) ? known.currentMs : cut.name.takenMs
-  // A right that was taken away after the cut does not come back.
-  const { users, acls, quotas } = atMs === undefined && version.takenMs > cut.name.takenMs ? newest : cut.cluster
-  const inCut = new Set(cut.cluster.topics.map(each => each.topicId))
-  const later = newest.topics.filter(each => version.takenMs > cutMs && !inCut.has(each.topicId)).map(each => each.name)
+    atMs === undefined && known && snapshotKey(known.name) === snapshotKey(snapshot.name)
+      ? known.currentMs
+      : snapshot.name.takenMs
+  // A permission that was taken away after the snapshot does not come back.
+  const { users, acls, quotas } =
+    atMs === undefined && version.takenMs > snapshot.name.takenMs ? newest : snapshot.cluster
+  const inSnapshot = new Set(snapshot.cluster.topics.map(each => each.topicId))
+  const later = newest.topics
+    .filter(each => version.takenMs > cutMs && !inSnapshot.has(each.topicId))
+    .map(each => each.name)
   const lateMs = signOfLife.takenMs - cutMs
   const isOutdated =
     isNewest &&
@@ -73,7 +80,7 @@ export async function readSavedState(
   const choice = 'add --at now for that snapshot, or --all-records for all that was uploaded'
   return {
     ...state,
-    cluster: { ...cut.cluster, users, acls, quotas },
+    cluster: { ...snapshot.cluster, users, acls, quotas },
     cutMs,
     notes: later.length === 0 ? [] : [`${listed(later, NAMES_SHOWN)}: created after the snapshot, and not restored`],
     refusals: isOutdated
@@ -82,9 +89,13 @@ export async function readSavedState(
   }
 }
 
-async function reopen(store: ObjectStore, names: readonly CutName[], key: string | null): Promise<ChosenCut | null> {
+async function reopen(
+  store: ObjectStore,
+  names: readonly SnapshotName[],
+  key: string | null
+): Promise<ChosenSnapshot | null> {
   if (key === null) return null
-  const name = names.find(each => cutKey(each) === key)
+  const name = names.find(each => snapshotKey(each) === key)
   if (name === undefined) throw new MissingObject(store, key)
-  return await openCut(store, name)
+  return await openSnapshot(store, name)
 }

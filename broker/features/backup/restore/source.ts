@@ -8,7 +8,7 @@ import type { SavedCluster, SavedTopic } from '../stored/cluster.ts'
 import { purgedTopicIds } from '../stored/cuts.ts'
 import { KINDS, type Kind, partitionsIn, topicIdsIn } from '../stored/folders.ts'
 import { NO_BOUNDS } from './chain.ts'
-import type { ChosenCut } from './chosen-cut.ts'
+import type { ChosenSnapshot } from './chosen-cut.ts'
 import { type FoundPartition, findPartition, NOTHING } from './found-partition.ts'
 
 const TOPICS_AT_ONCE = 4
@@ -26,9 +26,9 @@ export interface FoundTopic extends SavedTopic {
 export interface Search {
   readonly store: ObjectStore
   readonly cluster: SavedCluster
-  readonly cut: ChosenCut | null
+  readonly snapshot: ChosenSnapshot | null
   readonly job: Job
-  /** Null for the cut alone. */
+  /** Null for the snapshot alone. */
   readonly laterUploads: {
     /** When `cluster` was saved. */
     readonly takenMs: TimestampMs
@@ -120,7 +120,7 @@ async function findPartitions(
   kind: Kind,
   isListed: boolean
 ): Promise<FoundPartition[]> {
-  const { store, job, cut, laterUploads } = search
+  const { store, job, snapshot, laterUploads } = search
   const { topicId } = topic
   const listed = new Set(isListed ? await partitionsIn(store, kind, topicId) : [])
   const count = [...(laterUploads ? listed : [])].reduce((max, each) => Math.max(max, each + 1), topic.partitionCount)
@@ -131,6 +131,13 @@ async function findPartitions(
       bounds: topic.bounds[kind][partition] ?? NO_BOUNDS,
       epochLimit: laterUploads.epochLimit(topic)
     }
-    return await findPartition({ store, kind, id: { topicId, partition }, isListed: listed.has(partition), cut, later })
+    return await findPartition({
+      store,
+      kind,
+      id: { topicId, partition },
+      isListed: listed.has(partition),
+      snapshot,
+      later
+    })
   })
 }

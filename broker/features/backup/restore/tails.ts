@@ -1,4 +1,4 @@
-// Turns the tail that a cut has of a partition into the last segment of its entry.
+// Turns the tail that a snapshot has of a partition into the last segment of its entry.
 import type { RemoteSegment } from '../../../../protocol/cluster/remote-log.ts'
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { LeaderEpoch, Offset } from '../../../../protocol/types.ts'
@@ -9,10 +9,10 @@ import { type TailSegmentOptions, writeTailSegment } from '../../../../storage/r
 import { UploadedProducers } from '../../../../storage/remote/uploaded-producers.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import type { BackupParts } from '../parts.ts'
-import { type CutName, type Piece, packsFolder } from '../stored/cuts.ts'
+import { type Piece, packsFolder, type SnapshotName } from '../stored/cuts.ts'
 
 export interface FoundTail {
-  readonly cut: CutName
+  readonly snapshot: SnapshotName
   /** Where the segments end, or the log begins. */
   readonly from: Offset
   readonly pieces: readonly TailPiece[]
@@ -24,8 +24,8 @@ export interface TailPiece extends Pick<Piece, 'endOffset' | 'length' | 'maxTime
   read(source: ObjectStore): Promise<Buffer>
 }
 
-export function packedPiece(cut: CutName, piece: Piece): TailPiece {
-  return { ...piece, read: source => readPacked(source, packsFolder(cut), piece) }
+export function packedPiece(snapshot: SnapshotName, piece: Piece): TailPiece {
+  return { ...piece, read: source => readPacked(source, packsFolder(snapshot), piece) }
 }
 
 export interface TailTarget extends Pick<TailSegmentOptions, 'store' | 'folder' | 'of'> {
@@ -42,7 +42,7 @@ export interface TailTarget extends Pick<TailSegmentOptions, 'store' | 'folder' 
 /** Null if the tail has no batch. */
 export async function writeTail(
   o: BackupParts,
-  { cut, from, pieces }: FoundTail,
+  { snapshot, from, pieces }: FoundTail,
   target: TailTarget
 ): Promise<SegmentIndex | null> {
   const { store, folder, of, source, last, sequence, leaderEpoch, acceptsLosses } = target
@@ -67,7 +67,7 @@ export async function writeTail(
     pieces: pieces
       .filter(each => each.endOffset > from)
       .map(each => ({ ...each, read: () => each.read(source).catch(unlessLost) })),
-    takenMs: cut.takenMs
+    takenMs: snapshot.takenMs
   })
 }
 

@@ -11,7 +11,7 @@ import { deleteFromStore } from '../../tiering/deletion.ts'
 import type { BackupParts } from '../parts.ts'
 import { CLUSTER, isWrittenBy, type SavedCluster, savedCluster } from '../stored/cluster.ts'
 import { offsetsTopicIdOf } from '../stored/groups.ts'
-import { ALIVE, type CurrentCut, type SignOfLife } from '../stored/sign-of-life.ts'
+import { ALIVE, type CurrentSnapshot, type SignOfLife } from '../stored/sign-of-life.ts'
 import {
   type Draft,
   draftOf,
@@ -30,13 +30,13 @@ const OLD_OFFSETS_INTERVALS = 10
 export class ClusterBackup {
   readonly #o: BackupParts
   readonly #checks: SweepTimes
-  readonly #currentCut: () => CurrentCut | null
+  readonly #currentSnapshot: () => CurrentSnapshot | null
   /** The digests of the listed documents that are known not to be another cluster's. */
   #own = new Set<string>()
   #last: { readonly metadataEnd: Offset; readonly draft: Draft } | null = null
 
-  constructor(o: BackupParts, currentCut: () => CurrentCut | null) {
-    this.#currentCut = currentCut
+  constructor(o: BackupParts, currentSnapshot: () => CurrentSnapshot | null) {
+    this.#currentSnapshot = currentSnapshot
     this.#o = o
     this.#checks = new SweepTimes(o)
   }
@@ -62,8 +62,11 @@ export class ClusterBackup {
     const obsolete = [...versions.values()].flatMap(each => each.slice(VERSIONS_KEPT).map(versionKey))
     if (isNew(draft)) obsolete.push(...(await writeVersion(store, draft, stamp, versions)))
     this.#own.add(draft.digest)
-    const cut = this.#currentCut()
-    const sign: SignOfLife = { intervalMs: config.get('moldau.remote.backup.interval.ms'), ...(cut && { cut }) }
+    const snapshot = this.#currentSnapshot()
+    const sign: SignOfLife = {
+      intervalMs: config.get('moldau.remote.backup.interval.ms'),
+      ...(snapshot && { cut: snapshot })
+    }
     obsolete.push(...(await writeVersion(store, draftOf(ALIVE, sign), stamp, versions)))
     if (oldOffsets.length > 0) obsolete.push(...this.#oldOffsets(versions))
     await deleteFromStore(store, [...new Set(obsolete)], { kind: 'obsolete', access: tiering.access })

@@ -82,7 +82,7 @@ export function nextStep(copy: Copy, log: LogFacts, nowMs: TimestampMs): CopySte
   return hasAllTombstones(copy, log, nowMs) ? 'append' : 'append-if-complete'
 }
 
-/** Leaves the records after the copy to the cuts. */
+/** Leaves the records after the copy to the snapshots. */
 export function stepWithSmallTail(copy: Copy, log: LogFacts, nowMs: TimestampMs): CopyStep {
   const step = nextStep(copy, log, nowMs)
   if (step === 'append') return log.startOffset > copy.startOffset ? 'trim' : 'none'

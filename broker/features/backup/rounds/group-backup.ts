@@ -1,4 +1,4 @@
-// Backs up the offsets of this broker's groups while no cuts are taken. Members are not saved: they join again.
+// Backs up the offsets of this broker's groups while no snapshots are taken. Members are not saved: they join again.
 
 import assert from 'node:assert/strict'
 import { CONSUMER_OFFSETS } from '../../../../protocol/constants.ts'

@@ -1,11 +1,11 @@
-// Copies the partitions that this broker leads and that are not tiered, as segments. While cuts are taken, they have the
+// Copies the partitions that this broker leads and that are not tiered, as segments. While snapshots are taken, they have the
 // newest records, and a partition gets a segment only when its tail is large or old.
 
 import assert from 'node:assert/strict'
 import { NO_REMOTE_LOG } from '../../../../protocol/cluster/remote-log.ts'
 import { isBug, MoldauError } from '../../../../protocol/failure.ts'
 import type { Offset } from '../../../../protocol/types.ts'
-import { isRestoring, lastCutNumber } from '../../../../replication/metadata/store-state.ts'
+import { isRestoring, lastSnapshotNumber } from '../../../../replication/metadata/store-state.ts'
 import { holdCompaction, isComplete } from '../../../../storage/cleaner/holds.ts'
 import { Limiter, severalAtOnce } from '../../../../storage/files/limiter.ts'
 import { LocalPart } from '../../../../storage/remote/local-part.ts'
@@ -33,7 +33,7 @@ const RESUMED_MS = 600_000
 interface Led {
   readonly writer: SegmentWriter
   readonly local: LocalPart
-  /** The writer takes one step at a time, and both a round and a cut use it. */
+  /** The writer takes one step at a time, and both a round and a snapshot use it. */
   readonly lock: Limiter
   /** When the copy was first found to lack records. */
   pendingSinceMs: number | null
@@ -46,14 +46,14 @@ interface Led {
 
 export class PartitionCopies {
   readonly #o: BackupParts
-  readonly #hasRecentCut: () => boolean
+  readonly #hasRecentSnapshot: () => boolean
   readonly #sweeps: SweepTimes
   readonly #led = new Map<Partition, Led>()
   #isStopped = false
 
-  constructor(o: BackupParts, hasRecentCut: () => boolean) {
+  constructor(o: BackupParts, hasRecentSnapshot: () => boolean) {
     this.#o = o
-    this.#hasRecentCut = hasRecentCut
+    this.#hasRecentSnapshot = hasRecentSnapshot
     this.#sweeps = new SweepTimes(o)
   }
 
@@ -70,7 +70,7 @@ export class PartitionCopies {
       ? await this.#copyAll(async led => !this.#isDue(led) && (await this.#hasSmallTail(led)))
       : []
     await this.#suspectGarbage().catch(error => failures.push(error))
-    const untidy = [...this.#led.values()].filter(each => each.isUntidy && lastCutNumber(metadata.image) === 0)
+    const untidy = [...this.#led.values()].filter(each => each.isUntidy && lastSnapshotNumber(metadata.image) === 0)
     const sweepFailures = await failuresOf(untidy, led =>
       led.lock.run(async () => {
         const store = await tiering.access.openForWriting()
@@ -80,9 +80,9 @@ export class PartitionCopies {
     if (failures.length + sweepFailures.length > 0) throw failures[0] ?? sweepFailures[0]
   }
 
-  /** Copies only what does not belong in the packs of a cut. A cut must not wait for a round: while cuts are late, a round
+  /** Copies only what does not belong in the packs of a snapshot. A snapshot must not wait for a round: while snapshots are late, a round
    *  uploads every partition that has new records, which would keep them late. */
-  async copyForCut(onProgress: () => void): Promise<void> {
+  async copyForSnapshot(onProgress: () => void): Promise<void> {
     if (!this.#isEnabled) throw new MoldauError('ERR_REQUEST_FAILED', 'the backup has stopped')
     this.#forgetEnded()
     const failures = await this.#copyAll(led => {
@@ -92,7 +92,7 @@ export class PartitionCopies {
     if (failures.length > 0) throw failures[0]
   }
 
-  /** `leavesTail` tells whether the records that a copy lacks are left to the cuts. Returns the failures. */
+  /** `leavesTail` tells whether the records that a copy lacks are left to the snapshots. Returns the failures. */
   async #copyAll(leavesTail: (led: Led) => Promise<boolean>): Promise<unknown[]> {
     const { clock, partitions, tiering } = this.#o
     const behind: Led[] = []
@@ -105,7 +105,7 @@ export class PartitionCopies {
       const { partition } = led.writer
       if (this.#stepOf(partition, this.#copyOf(partition), isLeft) === 'none') return
       await led.lock.run(async () => {
-        // A restore without a cut takes every whole segment that it finds, committed or not.
+        // A restore without a snapshot takes every whole segment that it finds, committed or not.
         confirmed ??= tiering.access.confirmOwner()
         await confirmed
         const store = await tiering.access.openForWriting()
@@ -170,7 +170,7 @@ export class PartitionCopies {
     const { clock, config } = this.#o
     const ageMs = config.isGiven(UPLOAD_AGE) && config.get(UPLOAD_AGE) > 0 ? config.get(UPLOAD_AGE) : TAIL_AGE_MS
     led.pendingSinceMs ??= clock.monotonicMs()
-    return !this.#hasRecentCut() || clock.monotonicMs() - led.pendingSinceMs >= ageMs
+    return !this.#hasRecentSnapshot() || clock.monotonicMs() - led.pendingSinceMs >= ageMs
   }
 
   async #hasSmallTail(led: Led): Promise<boolean> {
@@ -273,14 +273,14 @@ export class PartitionCopies {
     )
     const grown = step === 'trim' ? copy : await withUpload(copy, copy.endOffset)
     if (startOffset === grown.startOffset) return grown
-    const cut = listAround(grown, startOffset)
-    return { ...withStart(grown, startOffset, cut ? await readList(store, folder, cut) : []), sequence }
+    const list = listAround(grown, startOffset)
+    return { ...withStart(grown, startOffset, list ? await readList(store, folder, list) : []), sequence }
   }
 
   /** From time to time, notes all folders of this broker for a sweep. */
   async #suspectGarbage(): Promise<void> {
     const { tiering, metadata, partitions } = this.#o
-    if (!this.#sweeps.isDue || lastCutNumber(metadata.image) > 0) return
+    if (!this.#sweeps.isDue || lastSnapshotNumber(metadata.image) > 0) return
     for (const topicId of await topicIdsIn(await tiering.access.openForWriting(), 'compacted')) {
       for (const index of metadata.image.topicsById.get(topicId)?.partitions.keys() ?? []) {
         const { partition } = partitions.locate(null, topicId, index)

@@ -105,7 +105,7 @@ export async function savedCluster(o: Pick<BackupParts, 'metadata' | 'config' | 
   }
 }
 
-/** For a cut, which has the entries themselves. */
+/** For a snapshot, which has the entries themselves. */
 export function withoutBounds(cluster: SavedCluster): SavedCluster {
   return { ...cluster, topics: cluster.topics.map(each => ({ ...each, bounds: { tiered: [], compacted: [] } })) }
 }

@@ -1,4 +1,4 @@
-// The cuts in `cuts/GENERATION-WRITER/`. A cut is a state of the whole cluster in which each transaction is whole or absent.
+// The snapshots in `cuts/GENERATION-WRITER/`. A snapshot is a state of the whole cluster in which each transaction is whole or absent.
 // Its document is written last. It names sections in packs, which have the metadata, the partitions and the groups.
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { NO_REMOTE_LOG, parseRemoteLog } from '../../../../protocol/cluster/remote-log.ts'
@@ -7,34 +7,35 @@ import { type PartitionId, resourceOf } from '../../../../replication/metadata/s
 import { severalAtOnce } from '../../../../storage/files/limiter.ts'
 import { readDocument } from '../../../../storage/remote/documents.ts'
 import { namesIn } from '../../../../storage/remote/garbage.ts'
-import { CUTS_FOLDER } from '../../../../storage/remote/keys.ts'
+import { SNAPSHOTS_FOLDER } from '../../../../storage/remote/keys.ts'
 import { type PackExtent, readPacked } from '../../../../storage/remote/packs.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import type { SavedCluster } from './cluster.ts'
 import type { Copy, Kind } from './folders.ts'
 import type { SavedGroup } from './groups.ts'
 
-export const CUT = 'cut'
-/** Has an object for each purged topic that a cut may still name. */
+/** Keys, documents and JSON fields have this word for a snapshot. They are released formats. */
+export const SNAPSHOT = 'cut'
+/** Has an object for each purged topic that a snapshot may still name. */
 export const PURGED_FOLDER = 'purged/'
-/** The name of the entry that says that cuts have had a tail of this partition. */
+/** The name of the entry that says that snapshots have had a tail of this partition. */
 export const HAS_TAIL = 'tail'
 const SECTIONS_AT_ONCE = 8
 
-/** Whose cuts they are. A restore and `moldau store claim` each begin a new series. */
+/** Whose snapshots they are. A restore and `moldau store claim` each begin a new series. */
 export interface Series {
   readonly generation: number
   readonly writer: string
 }
 
-export interface CutName extends Series {
+export interface SnapshotName extends Series {
   /** Grows within the series. */
   readonly number: number
-  /** The cut has everything that was acknowledged before this time. */
+  /** The snapshot has everything that was acknowledged before this time. */
   readonly takenMs: TimestampMs
 }
 
-export interface CutDocument {
+export interface SnapshotDocument {
   readonly cluster: PackExtent
   readonly partitions: readonly PackExtent[]
   readonly groups: readonly PackExtent[]
@@ -48,7 +49,7 @@ export interface Piece extends PackExtent {
 
 export interface SavedPartition extends PartitionId {
   readonly leaderEpoch: LeaderEpoch
-  /** The entries as the metadata had them. Their objects stay as long as the cut does. */
+  /** The entries as the metadata had them. Their objects stay as long as the snapshot does. */
   readonly entries: Readonly<Record<Kind, string | null>>
   /** The entry of this kind has the records from `startOffset` to `tailOffset`. */
   readonly kind: Kind | null
@@ -61,9 +62,9 @@ export interface SavedPartition extends PartitionId {
   readonly tail: readonly Piece[]
 }
 
-export interface Cut {
-  readonly name: CutName
-  readonly document: CutDocument
+export interface BackupSnapshot {
+  readonly name: SnapshotName
+  readonly document: SnapshotDocument
   readonly cluster: SavedCluster
   /** By `resourceOf`. A partition that is missing had no records. */
   readonly partitions: ReadonlyMap<string, SavedPartition>
@@ -71,23 +72,23 @@ export interface Cut {
 }
 
 export function seriesFolder({ generation, writer }: Series): string {
-  return `${CUTS_FOLDER}${generation}-${writer}/`
+  return `${SNAPSHOTS_FOLDER}${generation}-${writer}/`
 }
 
 export function packsFolder(series: Series): string {
   return `${seriesFolder(series)}packs/`
 }
 
-export function cutKey(name: CutName): string {
+export function snapshotKey(name: SnapshotName): string {
   return `${seriesFolder(name)}${name.number}-${name.takenMs}.cut`
 }
 
-export function packName(cut: number, id: string): string {
-  return `${cut}-${id}.pack`
+export function packName(snapshot: number, id: string): string {
+  return `${snapshot}-${id}.pack`
 }
 
-/** The number of the cut for which a pack was written; null for a name that moldau does not write. */
-export function cutOfPack(name: string): number | null {
+/** The number of the snapshot for which a pack was written; null for a name that moldau does not write. */
+export function snapshotOfPack(name: string): number | null {
   return /^\d+-[0-9a-f]{16}\.pack$/.test(name) ? Number.parseInt(name, 10) : null
 }
 
@@ -98,7 +99,7 @@ export function savedEntry({ entries }: Pick<SavedPartition, 'entries'>, kind: K
 
 /** Oldest first. */
 export async function listSeries(store: ObjectStore): Promise<Series[]> {
-  const found = (await namesIn(store, CUTS_FOLDER)).folders.sort().flatMap(name => {
+  const found = (await namesIn(store, SNAPSHOTS_FOLDER)).folders.sort().flatMap(name => {
     const [, generation, writer] = /^(\d+)-([\w-]+)$/.exec(name) ?? []
     return writer === undefined ? [] : { generation: Number(generation), writer }
   })
@@ -106,7 +107,7 @@ export async function listSeries(store: ObjectStore): Promise<Series[]> {
 }
 
 /** Oldest first. */
-export async function listCuts(store: ObjectStore, { generation, writer }: Series): Promise<CutName[]> {
+export async function listSnapshots(store: ObjectStore, { generation, writer }: Series): Promise<SnapshotName[]> {
   const found = (await namesIn(store, seriesFolder({ generation, writer }))).objects.flatMap(name => {
     const [, number, takenMs] = /^(\d+)-(\d+)\.cut$/.exec(name) ?? []
     return number === undefined ? [] : { generation, writer, number: Number(number), takenMs: Number(takenMs) }
@@ -126,13 +127,13 @@ export async function readSection<T>(store: ObjectStore, series: Series, extent:
   return JSON.parse(gunzipSync(await readPacked(store, packsFolder(series), extent)).toString())
 }
 
-export function readCutDocument(store: ObjectStore, name: CutName): Promise<CutDocument> {
-  return readDocument<CutDocument>(store, cutKey(name), CUT)
+export function readSnapshotDocument(store: ObjectStore, name: SnapshotName): Promise<SnapshotDocument> {
+  return readDocument<SnapshotDocument>(store, snapshotKey(name), SNAPSHOT)
 }
 
 /** Throws ERR_REMOTE_CORRUPT if a part is missing or damaged. The tails are not read. */
-export async function readCut(store: ObjectStore, name: CutName): Promise<Cut> {
-  const document = await readCutDocument(store, name)
+export async function readSnapshot(store: ObjectStore, name: SnapshotName): Promise<BackupSnapshot> {
+  const document = await readSnapshotDocument(store, name)
   const readAll = async <T>(extents: readonly PackExtent[]): Promise<T[]> =>
     (await severalAtOnce(SECTIONS_AT_ONCE, extents, each => readSection<T[]>(store, name, each))).flat()
   const partitions = await readAll<SavedPartition>(document.partitions)
@@ -145,7 +146,7 @@ export async function readCut(store: ObjectStore, name: CutName): Promise<Cut> {
   }
 }
 
-export function* extentsOfCut({ document, partitions }: Cut): Generator<PackExtent> {
+export function* extentsOfSnapshot({ document, partitions }: BackupSnapshot): Generator<PackExtent> {
   yield* [document.cluster, ...document.partitions, ...document.groups]
   for (const { tail } of partitions.values()) yield* tail
 }

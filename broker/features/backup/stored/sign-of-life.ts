@@ -1,18 +1,18 @@
-// The document that shows until when a cluster ran, and which cut was its newest.
+// The document that shows until when a cluster ran, and which snapshot was its newest.
 import type { TimestampMs } from '../../../../protocol/types.ts'
-import type { CutName } from './cuts.ts'
+import type { SnapshotName } from './cuts.ts'
 
 export const ALIVE = 'alive'
 
 /** Written in every round. The cluster's document was current at its time. */
 export interface SignOfLife {
   readonly intervalMs: number
-  /** The newest cut, if its broker has taken one. */
-  readonly cut?: CurrentCut
+  /** The newest snapshot, if its broker has taken one. */
+  readonly cut?: CurrentSnapshot
 }
 
-export interface CurrentCut {
-  readonly name: CutName
+export interface CurrentSnapshot {
+  readonly name: SnapshotName
   /** The cluster still had this state then. */
   readonly currentMs: TimestampMs
 }

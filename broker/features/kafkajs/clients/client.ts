@@ -131,7 +131,7 @@ export class Client {
     throw new MoldauError('ERR_CLOSED', `a request that broker ${stamp.brokerId} has forwarded arrived too late`)
   }
 
-  /** Has a broker, which may be this one, handle a request with the rights of this client. Resolves with null if no
+  /** Has a broker, which may be this one, handle a request with the permissions of this client. Resolves with null if no
    *  response arrives. The request may have had its effect anyway. */
   async ask<A extends Api>(
     brokerId: BrokerId,
@@ -206,7 +206,7 @@ export class Client {
       address: () => addressOfBroker(brokerId, this.broker),
       timeoutMs: () => RESPONSE_MS,
       checksIdle: true,
-      // A link must not connect again by itself, because the new connection would have this broker's rights.
+      // A link must not connect again by itself, because the new connection would have this broker's permissions.
       onDown: () => this.closeLink(brokerId)
     })
     this.#links.set(brokerId, link)

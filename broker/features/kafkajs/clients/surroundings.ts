@@ -20,7 +20,7 @@ import type { Authorizer } from '../../../security/acls/authorizer.ts'
 
 export type Answer<A extends Api> = ResponseDraft<A> | Promise<ResponseDraft<A>> | Later<ResponseDraft<A>>
 
-/** Handles the request as for any other client, including the check of its rights. */
+/** Handles the request as for any other client, including the check of its permissions. */
 export type Handle<A extends Api> = (request: RequestOf<A>) => Answer<A>
 
 export interface Surroundings {

@@ -65,7 +65,7 @@ export class PartitionCopy {
   readonly #uncommitted: { readonly endOffset: Offset; readonly bytes: number }[] = []
   #uncommittedBytes = 0
   #problem: string | null = null
-  /** Whether the problem is a missing right, which will not pass soon. */
+  /** Whether the problem is a missing permission, which will not pass soon. */
   #isDenied = false
   #failures = 0
   #retryMs = 0

@@ -1,5 +1,5 @@
 // Follows the source's ACLs for the mirrored topics, for groups and for transactional ids, with each DENY that limits
-// one of them. Those of the cluster would give rights on this one, and are left out. The id of a copied ACL is a hash
+// one of them. Those of the cluster would give permissions on this one, and are left out. The id of a copied ACL is a hash
 // of the ACL and of the mirror's id, so the mirror recognizes its own ones, and removes no other.
 import { createHash } from 'node:crypto'
 import { type Acl, AclOperation, AclPattern, AclPermission, AclResource, WILDCARD } from '../../../../protocol/acls.ts'
@@ -48,7 +48,7 @@ export async function followAcls(context: MirrorContext, planned: readonly strin
     promoted: promotedTopicsOf(image, mirror.name).map(each => each.name)
   }
   const { added: missing, removed } = aclChanges(mirror.id, found, topics, [...image.acls.values()])
-  // A right that was just taken away here must not return from its copy at the source.
+  // A permission that was just taken away here must not return from its copy at the source.
   const added = isMutual
     ? missing.filter(coversAny(topics.mirrored)).filter(each => isDeny(each) || !isOfSeveral(each))
     : missing
@@ -59,7 +59,7 @@ export async function followAcls(context: MirrorContext, planned: readonly strin
     for (const some of creationSteps(removes))
       refusals.push(...(await change(parts, mirror, { kind: 'acls', added: [], removed: some.map(each => each.id) })))
   }
-  // Rights are widened only when all that limits them is in place. An ALLOW that replaces another one comes first.
+  // Permissions are widened only when all that limits them is in place. An ALLOW that replaces another one comes first.
   await apply(added.filter(isDeny), [])
   await apply(
     refusals.length > 0 ? [] : added.filter(each => !isDeny(each)),
@@ -101,7 +101,7 @@ export function aclChanges(
       .toString('base64url')
   const coversMirrored = coversAny(mirrored)
   const coversPromoted = coversAny(promoted)
-  // Its producers lose their rights at the source, and need them here.
+  // Its producers lose their permissions at the source, and need them here.
   const isFrozen = (acl: Acl): boolean => coversPromoted(acl) && !coversMirrored(acl)
   const isNeeded = (acl: Acl): boolean => isOfClients(acl) || coversMirrored(acl) || isOfAllTopics(acl)
   const allows = [...found.filter(isNeeded), ...present.filter(acl => acl.id === idOf(acl))].filter(acl => !isDeny(acl))

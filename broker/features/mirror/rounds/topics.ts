@@ -50,7 +50,7 @@ export class TopicCopies {
       answered(metadata.topics.reduce((sum, each) => sum + each.partitions.length, 0))
     } else {
       await source.metadata([])
-      // A right that was taken away does not wait for the next list of topics.
+      // A permission that was taken away does not wait for the next list of topics.
       if ((await followAcls(context, [])).obstacles.length > 0) this.pace.hurry()
     }
     return { ...this.#findings, readMs: this.#listedMs }

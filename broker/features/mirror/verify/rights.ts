@@ -7,10 +7,10 @@ import { someOf } from '../reports.ts'
 import { coversAny, isDeny, isOfClients, NO_AUTHORIZER, readAcls } from '../rounds/acls.ts'
 import type { Compared } from './settings.ts'
 
-export async function compareRights(context: MirrorContext, topics: readonly string[]): Promise<Compared> {
+export async function comparePermissions(context: MirrorContext, topics: readonly string[]): Promise<Compared> {
   const { config, metadata } = context.parts
   const there = await readAcls(await context.source())
-  // Everybody has all rights there.
+  // Everybody has all permissions there.
   if (there === NO_AUTHORIZER) return { differences: [], unchecked: [] }
   if (typeof there === 'string')
     return {

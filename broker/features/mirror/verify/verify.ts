@@ -1,5 +1,5 @@
 // This broker's share of `moldau mirror verify`: the partitions that it leads, the groups that it coordinates and, on the
-// live broker with the lowest id, settings and rights. Being behind is no difference.
+// live broker with the lowest id, settings and permissions. Being behind is no difference.
 import { ignoreFailure, MoldauError } from '../../../../protocol/failure.ts'
 import { severalAtOnce } from '../../../../storage/files/limiter.ts'
 import { isFirstBroker } from '../../../controller/first-broker.ts'
@@ -10,7 +10,7 @@ import type { Difference, MirrorRequest, Verified } from '../reports.ts'
 import type { RunningMirror } from '../running.ts'
 import { groupDifferences } from './groups.ts'
 import { compareRecords } from './records.ts'
-import { compareRights } from './rights.ts'
+import { comparePermissions } from './rights.ts'
 import { compareSettings } from './settings.ts'
 import { sidesOf } from './sides.ts'
 
@@ -38,7 +38,7 @@ export async function verifyMirror(
   for (const [kind, compare] of hasSettings
     ? ([
         ['settings', compareSettings],
-        ['rights', compareRights]
+        ['rights', comparePermissions]
       ] as const)
     : []) {
     const found = await compare(

@@ -12,22 +12,22 @@ export interface Need {
   readonly name: string
 }
 
-/** The rights of a caller on topics and on the cluster. */
-export class Rights {
+/** The permissions of a caller on topics and on the cluster. */
+export class Permissions {
   /** The right whose lack has ended the request, for the broker's log. */
   denied: Need | null = null
   readonly principal: string
   readonly allows: (need: Need) => boolean
   readonly hasTopic: (name: string) => boolean
 
-  constructor(principal: string, allows: Rights['allows'], hasTopic: Rights['hasTopic']) {
+  constructor(principal: string, allows: Permissions['allows'], hasTopic: Permissions['hasTopic']) {
     this.principal = principal
     this.allows = allows
     this.hasTopic = hasTopic
   }
 
-  static all(): Rights {
-    return new Rights(
+  static all(): Permissions {
+    return new Permissions(
       '',
       () => true,
       () => false
@@ -38,13 +38,13 @@ export class Rights {
 /** The names of the records in the schema that a request offers. They count while the subject has no version. */
 type OfferedNames = () => readonly string[]
 
-/** The rights of a caller on the subjects of one state. */
-export class SubjectRights {
-  readonly #caller: Rights
+/** The permissions of a caller on the subjects of one state. */
+export class SubjectPermissions {
+  readonly #caller: Permissions
   readonly #state: RegistryState
   readonly #parser: Parser
 
-  constructor(caller: Rights, state: RegistryState, parser: Parser) {
+  constructor(caller: Permissions, state: RegistryState, parser: Parser) {
     this.#caller = caller
     this.#state = state
     this.#parser = parser
@@ -76,12 +76,12 @@ export class SubjectRights {
   ): RegistryError {
     const need = this.#needOf(operation, scope, offered)
     this.#caller.denied = need
-    const right = operation.toLowerCase().replace(/(?:^|_)(.)/g, (_, first: string) => first.toUpperCase())
+    const permission = operation.toLowerCase().replace(/(?:^|_)(.)/g, (_, first: string) => first.toUpperCase())
     const named = need.kind === 'CLUSTER' ? 'the cluster' : `topic ${need.name}`
-    return forbidden(missingPermissionText(this.#caller.principal, `${right} on ${resource ?? named}`))
+    return forbidden(missingPermissionText(this.#caller.principal, `${permission} on ${resource ?? named}`))
   }
 
-  /** A schema cannot be used without its references, so the right to read it extends to them. */
+  /** A schema cannot be used without its references, so the permission to read it extends to them. */
   mayRead(version: Version): boolean {
     return this.#reaches('DESCRIBE', version)
   }

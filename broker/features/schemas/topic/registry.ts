@@ -8,7 +8,7 @@ import type { Level } from '../registry/config.ts'
 import { RegistryError, timedOut } from '../registry/errors.ts'
 import type { Reading } from '../registry/reading.ts'
 import { Request } from '../registry/request.ts'
-import type { Rights } from '../registry/rights.ts'
+import type { Permissions } from '../registry/rights.ts'
 import { type Route, routeOf } from '../registry/routes/routes.ts'
 import type { Decision } from '../registry/routes/situation.ts'
 import { Brokers, type BrokersOptions } from './brokers.ts'
@@ -48,7 +48,7 @@ type OnWrite = (changes: Decision['changes']) => void
 interface Task {
   readonly request: Request
   readonly route: Route
-  readonly rights: Rights
+  readonly permissions: Permissions
   readonly beganMs: number
   readonly turns: Turns
   readonly onWrite: OnWrite | undefined
@@ -74,13 +74,13 @@ export class Registry {
   }
 
   /** Rejects only with a bug. */
-  async answer(given: RegistryRequest, rights: Rights, onWrite?: OnWrite): Promise<RegistryResponse> {
+  async answer(given: RegistryRequest, permissions: Permissions, onWrite?: OnWrite): Promise<RegistryResponse> {
     try {
       const request = new Request(given)
       const body = await this.#run({
         request,
         route: routeOf(request),
-        rights,
+        permissions,
         onWrite,
         turns: new Turns(this.#o.clock),
         beganMs: this.#o.clock.monotonicMs()
@@ -180,11 +180,11 @@ export class Registry {
     return this.#work.finish(() => this.#decideNow(task, reading), task.beganMs + REQUEST_MS)
   }
 
-  #decideNow({ request, route, rights, turns }: Task, reading: Reading): Decision {
+  #decideNow({ request, route, permissions, turns }: Task, reading: Reading): Decision {
     const { clock, defaultLevel, clusterId } = this.#o
     const { parser, comparisons } = this.#work
     const ids = { idFloor: this.#idRange.floorOf(reading), failoverMs: this.#o.failoverMs?.() ?? -1 }
     const known = { state: reading.state, parser, comparisons, defaultLevel, clusterId, ...ids }
-    return route.decide({ ...known, nowMs: clock.nowMs(), request, checkTime: turns.begin() }, rights)
+    return route.decide({ ...known, nowMs: clock.nowMs(), request, checkTime: turns.begin() }, permissions)
   }
 }

@@ -12,7 +12,7 @@ import type { Initialization, Persister, SharePartitionKey } from './persister.t
 export interface PersisterOptions {
   readonly clock: Clock
   readonly logger: Logger
-  /** Whether this broker's metadata contains the partition. For a summary, that of a kept topic counts. */
+  /** Whether this broker's metadata contains the partition. For a summary, that of a soft-deleted topic counts. */
   readonly exists: (key: SharePartitionKey, operation?: Operation) => boolean
   /** Resolves with null if no coordinator responds. */
   readonly attempt: (key: SharePartitionKey, operation: Operation) => Promise<OperationResult | null>

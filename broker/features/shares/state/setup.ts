@@ -1,7 +1,7 @@
 // Creates the share coordinator and the persister of this broker, and gives the coordinator the logs of the
 // `__share_group_state` partitions that the broker leads or follows.
 import { SHARE_GROUP_STATE } from '../../../../protocol/constants.ts'
-import { isKept } from '../../../../replication/metadata/kept-topics.ts'
+import { isSoftDeleted } from '../../../../replication/metadata/kept-topics.ts'
 import type { MetadataCache } from '../../../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../../../config/config.ts'
 import type { ControllerChannel } from '../../../controller/controller-channel.ts'
@@ -56,7 +56,7 @@ export function setUpShareState(o: ShareStateOptions): ShareStateServices {
   const commitTimeoutMs = config.get('share.coordinator.write.timeout.ms')
   const exists = ({ topicId, partition }: SharePartitionKey, operation?: Operation): boolean =>
     metadata.image.topicsById.get(topicId)?.partitions[partition] !== undefined ||
-    (operation?.kind === 'summary' && isKept(metadata.image, topicId))
+    (operation?.kind === 'summary' && isSoftDeleted(metadata.image, topicId))
   const coordinator: ShareCoordinator = new ShareCoordinator({
     clock: o.dataClock,
     awakeMs: o.awakeMs,
@@ -71,7 +71,7 @@ export function setUpShareState(o: ShareStateOptions): ShareStateServices {
     },
     numPartitions: () => metadata.image.topicsByName.get(SHARE_GROUP_STATE)?.partitions.length ?? 0,
     exists,
-    isKept: topicId => isKept(metadata.image, topicId),
+    isSoftDeleted: topicId => isSoftDeleted(metadata.image, topicId),
     deleteRecordsBefore: (topicId, index, offset) => partitions.get(topicId, index)?.deleteRecordsBefore(offset),
     onLoaded: () => persister.retryNow()
   })

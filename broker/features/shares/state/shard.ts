@@ -24,10 +24,10 @@ export interface ShareStateParts extends Omit<ShardParts, keyof ShardPlace> {
   readonly limit: MemoryLimit
   /** The number of partitions of __share_group_state; 0 while the topic does not exist. */
   readonly numPartitions: () => number
-  /** Whether this broker's metadata contains the partition. For a summary, that of a kept topic counts. */
+  /** Whether this broker's metadata contains the partition. For a summary, that of a soft-deleted topic counts. */
   readonly exists: (key: SharePartitionKey, operation?: Operation) => boolean
   /** Whether the topic is deleted, and can still be undeleted. */
-  readonly isKept: (topicId: Uuid) => boolean
+  readonly isSoftDeleted: (topicId: Uuid) => boolean
   /** Moves the log start offset of a partition of __share_group_state. */
   readonly deleteRecordsBefore: (topicId: Uuid, index: number, offset: Offset) => void
   /** Called when a shard begins to accept requests. */
@@ -83,13 +83,13 @@ export class ShareStateShard extends Shard<Change> {
    *  because its old snapshot record prevents the deletion of all later records. */
   async expire(): Promise<void> {
     const { leadership, log } = this
-    const { clock, settings, exists, isKept, index, deleteRecordsBefore } = this.#parts
+    const { clock, settings, exists, isSoftDeleted, index, deleteRecordsBefore } = this.#parts
     const hasOnlySnapshots = log.logEndOffset - this.#states.oldestNeededOffset <= this.#states.size()
     await this.#changeEach(state => {
       if (Math.abs(clock.nowMs() - state.snapshot.writtenMs) < settings.coldSnapshotMs) return null
       // Write a tombstone if the topic no longer exists. That happens if the topic was deleted while this partition had
       // no active coordinator.
-      if (!exists(state.key) && !isKept(state.key.topicId)) return { key: state.key, next: null }
+      if (!exists(state.key) && !isSoftDeleted(state.key.topicId)) return { key: state.key, next: null }
       return hasOnlySnapshots ? null : snapshotOf(state, this.#facts())
     })
     const { response: isCommitted } = await this.write(() => ({ records: [], response: true }))

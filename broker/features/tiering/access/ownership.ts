@@ -5,7 +5,7 @@
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { tieredTopics } from '../../../../replication/controller/object-store/tiering-checks.ts'
 import type { MetadataCache } from '../../../../replication/metadata/metadata-cache.ts'
-import { HISTORY, isRestoring, lastCutNumber, OF_CLUSTER } from '../../../../replication/metadata/store-state.ts'
+import { HISTORY, isRestoring, lastSnapshotNumber, OF_CLUSTER } from '../../../../replication/metadata/store-state.ts'
 import { pause } from '../../../../storage/files/pause.ts'
 import { namesIn } from '../../../../storage/remote/garbage.ts'
 import { newObjectId } from '../../../../storage/remote/keys.ts'
@@ -99,13 +99,13 @@ export class Ownership {
     })
   }
 
-  /** Without a history, this cluster's leaders would delete objects that the cuts of the former owner need. */
+  /** Without a history, this cluster's leaders would delete objects that the backup snapshots of the former owner need. */
   async #beginHistory(): Promise<void> {
     const { metadata, state } = this.#o
-    if (lastCutNumber(metadata.image) > 0) return
+    if (lastSnapshotNumber(metadata.image) > 0) return
     const entry = { resource: OF_CLUSTER, name: HISTORY, value: JSON.stringify({ sequence: 1 }) }
     await state.commit({ ...entry, expectedSequence: 0, leaderEpoch: -1 })
-    if (lastCutNumber(metadata.image) === 0)
+    if (lastSnapshotNumber(metadata.image) === 0)
       throw new MoldauError(
         'ERR_REQUEST_FAILED',
         'the controller has rejected the start of the backup history; try again'

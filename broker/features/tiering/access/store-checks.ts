@@ -9,9 +9,9 @@ import { damaged, MissingObject } from '../../../../storage/remote/documents.ts'
 import { namesIn } from '../../../../storage/remote/garbage.ts'
 import {
   BACKUP_FOLDER,
-  CUTS_FOLDER,
   dataKeys,
   partitionFolder,
+  SNAPSHOTS_FOLDER,
   TOPICS_FOLDER
 } from '../../../../storage/remote/keys.ts'
 import { readIndex, sizeOfObject } from '../../../../storage/remote/segment-index.ts'
@@ -24,7 +24,7 @@ const PROBE_TEXT = Buffer.from('moldau writes, reads and deletes this object to 
 const PARTITIONS_AT_ONCE = 16
 const INDEXES_AT_ONCE = 64
 
-/** Writes, reads, lists and deletes an object, which needs every right that tiering needs. Also deletes what earlier
+/** Writes, reads, lists and deletes an object, which needs every permission that tiering needs. Also deletes what earlier
  *  probes have left, except those for which `isInUse` holds. */
 export async function probe(store: ObjectStore, name: string, isInUse: (name: string) => boolean): Promise<void> {
   const wrong = (what: string) => new MoldauError('ERR_REMOTE_STORE', `${store.url} ${what} that was just written`)
@@ -38,7 +38,7 @@ export async function probe(store: ObjectStore, name: string, isInUse: (name: st
 }
 
 export async function hasClusterData(store: ObjectStore): Promise<boolean> {
-  for (const folder of [TOPICS_FOLDER, BACKUP_FOLDER, CUTS_FOLDER])
+  for (const folder of [TOPICS_FOLDER, BACKUP_FOLDER, SNAPSHOTS_FOLDER])
     for await (const page of store.list(folder)) if (page.length > 0) return true
   return false
 }

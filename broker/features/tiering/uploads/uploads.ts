@@ -67,7 +67,7 @@ export class Uploads {
     await Promise.all(large.map(each => this.#uploadsOf(each)?.uploadTail(bytes)))
   }
 
-  /** Cuts mark it too, but uploads go on without them. */
+  /** Backup snapshots mark it too, but uploads go on without them. */
   async #markProgress(): Promise<void> {
     if (!this.#hasProgress || !isFirstBroker(this.#o)) return
     this.#hasProgress = false

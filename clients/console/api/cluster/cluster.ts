@@ -1,4 +1,4 @@
-// The cluster as one caller sees it: connections with the rights of that caller, and all data that was read through
+// The cluster as one caller sees it: connections with the permissions of that caller, and all data that was read through
 // these connections. On a broker without security, all pages share a single instance.
 
 import { isDeepStrictEqual } from 'node:util'
@@ -309,7 +309,7 @@ export class ClusterAccess {
     const reader = await this.reader()
     const found = await this.nodes.get()
     const [checked, disks] = await Promise.all([runChecks(reader, found, CHECKS), this.disks.get()])
-    // The page says once what the caller's rights hide, and a controller that is late once needs no attention.
+    // The page says once what the caller's permissions hide, and a controller that is late once needs no attention.
     const shown = checked.filter(each => !each.isDenied && !(each.isUnchecked && each.check === 'voters'))
     return [...shown, ...named('disks', diskFindings(disks, found))]
   }

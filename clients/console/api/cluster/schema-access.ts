@@ -1,4 +1,4 @@
-// The schema registry as one caller of the console sees it: the broker's own, with the caller's rights, or the one that
+// The schema registry as one caller of the console sees it: the broker's own, with the caller's permissions, or the one that
 // moldau.console.schema.registry.url names.
 
 import type { CallRegistry, RegistryRequest } from '../../../../broker/features/schemas/registry/calls.ts'
@@ -30,16 +30,16 @@ export class SchemaAccess {
     }
     this.decoder = new RecordDecoder(new RegistryClient(call))
     this.client = new RegistryClient(async request => {
-      if (outside !== null) checkRight(caller, request)
+      if (outside !== null) checkPermission(caller, request)
       return await call(request)
     })
   }
 }
 
-/** An outside registry sees only the console's login, and cannot apply the rights of the caller. */
-function checkRight(caller: Caller, { method, url }: RegistryRequest): void {
+/** An outside registry sees only the console's login, and cannot apply the permissions of the caller. */
+function checkPermission(caller: Caller, { method, url }: RegistryRequest): void {
   const onlyReads = method === 'GET' || (method === 'POST' && /^\/(compatibility\/|subjects\/[^/]*$)/.test(url))
   if (onlyReads ? caller.mayDescribeCluster : caller.mayAlterCluster) return
-  const right = onlyReads ? 'Describe' : 'Alter'
-  throw new Refusal(403, `with a schema registry outside of the broker, this needs ${right} on the cluster`)
+  const permission = onlyReads ? 'Describe' : 'Alter'
+  throw new Refusal(403, `with a schema registry outside of the broker, this needs ${permission} on the cluster`)
 }

@@ -71,7 +71,7 @@ class Feed {
     const seen = isKnown ? Number(number) : 0
     // If the feed's last read is stale, a new view makes the feed read again. Otherwise the view would count all
     // records since the stale read as new arrivals. A known view does so a little later, so that a caller who has lost
-    // the right to read gets no stored records.
+    // the permission to read gets no stored records.
     const isStale = performance.now() - this.#readMs > (isKnown ? 2 : 1) * INTERVAL_MS
     if (isStale || (this.#ticks.at(-1)?.number ?? 0) <= seen) {
       this.#reading ??= this.#read(remote).finally(() => {

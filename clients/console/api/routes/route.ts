@@ -14,7 +14,7 @@ export interface Definition<P extends TObject, Q extends TObject, B extends TSch
   readonly url: string
   /** For the OpenAPI document. */
   readonly summary: string
-  /** The rights that the route needs, as shown in the OpenAPI document and in the error for a denied request. A
+  /** The permissions that the route needs, as shown in the OpenAPI document and in the error for a denied request. A
    *  placeholder such as `{topic}` is replaced with that field of the path or the body. */
   readonly needs: string
   readonly params?: P

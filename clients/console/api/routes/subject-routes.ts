@@ -18,7 +18,14 @@ import {
 } from '../../contract/schemas.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
 import { checkDraft, registerDraft } from '../schemas/drafts.ts'
-import { compatibilityOf, rowsOf, setLevel, subjectNames, topicOfRights, versionView } from '../schemas/subjects.ts'
+import {
+  compatibilityOf,
+  rowsOf,
+  setLevel,
+  subjectNames,
+  topicOfPermissions,
+  versionView
+} from '../schemas/subjects.ts'
 import { subjectsOfTopic, topicsOfSubject } from '../schemas/usage.ts'
 import { Done, type Route, route } from './route.ts'
 
@@ -65,7 +72,7 @@ export const subjectRoutes: readonly Route[] = [
         versions: [...(await versionsNamed(client, subject))],
         compatibility: await compatibilityOf(client, subject),
         mode: await client.modeInForce(subject),
-        rightsOf: cluster.options.outsideRegistry === null ? await topicOfRights(cluster, subject) : null
+        rightsOf: cluster.options.outsideRegistry === null ? await topicOfPermissions(cluster, subject) : null
       }
     }
   }),

@@ -25,7 +25,7 @@ export async function checkDraft(client: RegistryClient, subject: string, draft:
 }
 
 export async function registerDraft(client: RegistryClient, subject: string, draft: SchemaDraft): Promise<Registered> {
-  // The registry refuses a caller without rights here, before the schema costs any time.
+  // The registry refuses a caller without permissions here, before the schema costs any time.
   await unlessMissing(client.versions(subject))
   const { body } = await parsed(client, subject, draft).catch(asBadInput)
   const known = await client.find(subject, body)

@@ -43,8 +43,8 @@ export function topicNamedBy(subject: string): string | null {
   return parts !== null && /^(key$|value$|[A-Z]|.*\.)/.test(parts.suffix) ? parts.topic : null
 }
 
-/** The topic whose rights decide which buttons the page offers. The registry itself also looks at the schema. */
-export async function topicOfRights(cluster: ClusterAccess, subject: string): Promise<string> {
+/** The topic whose permissions decide which buttons the page offers. The registry itself also looks at the schema. */
+export async function topicOfPermissions(cluster: ClusterAccess, subject: string): Promise<string> {
   const topics = await cluster.topics.get()
   return topicOf(subject, { hasTopic: name => topics.some(each => each.name === name), hasRecord: () => null })
 }

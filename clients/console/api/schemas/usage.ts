@@ -48,7 +48,7 @@ export async function topicsOfSubject(cluster: ClusterAccess, subject: string): 
   return { topics: [...found.values()], unread: others.length - read.length }
 }
 
-/** Empty if the records cannot be read, for lack of a right or of a leader. */
+/** Empty if the records cannot be read, for lack of a permission or of a leader. */
 async function subjectsInRecords(cluster: ClusterAccess, topic: string): Promise<Set<string>> {
   try {
     const { records } = await findRecords(await cluster.remote(), cluster.schemas.decoder, topic, {

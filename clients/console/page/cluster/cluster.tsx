@@ -4,7 +4,7 @@ import type { BrokerList, BrokerRow } from '../../contract/cluster.ts'
 import { ListStatus } from '../components/forms.tsx'
 import { type Column, Empty, Table, Title } from '../components/ui.tsx'
 import { useData } from '../state/api.ts'
-import { useRights } from '../state/rights.ts'
+import { usePermissions } from '../state/rights.ts'
 import { linkTo, type Place } from '../state/router.ts'
 import { bytes, count, duration, NONE } from '../text/format.ts'
 import { BrokerPage, BrokerState } from './broker.tsx'
@@ -22,7 +22,7 @@ const TABS = [
 export function ClusterPage({ place, bootstrap }: { place: Place; bootstrap: string }) {
   const [, path = 'brokers', id, part = 'disks'] = place.path
   const [isBalancing, setBalancing] = useState(false)
-  const may = useRights()
+  const may = usePermissions()
   if (path === 'brokers' && id !== undefined) {
     return <BrokerPage key={id} id={id} part={part} may={may} bootstrap={bootstrap} />
   }

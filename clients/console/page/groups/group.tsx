@@ -9,7 +9,7 @@ import { Settings } from '../components/settings.tsx'
 import { type Column, Dialog, Empty, Loading, Problem, Table, Terminal, Title, useAction } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
 import { OutageContext } from '../state/outage.ts'
-import { type May, useRights } from '../state/rights.ts'
+import { type May, usePermissions } from '../state/rights.ts'
 import { goTo, linkTo } from '../state/router.ts'
 import { capital, count, duration, short, shortIds, time } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
@@ -22,7 +22,7 @@ import { RedriveDialog, type Selection } from './redrive.tsx'
 import { SeekDialog } from './seek.tsx'
 
 const REFRESH_MS = 3000
-/** The rights on further topics of a group are not asked for, to keep the URL short. */
+/** The permissions on further topics of a group are not asked for, to keep the URL short. */
 const TOPICS_ASKED = 20
 
 type Action = 'seek' | 'delete' | 'retries' | 'pause' | { readonly redrive: Selection }
@@ -38,7 +38,10 @@ export function GroupPage({ group, bootstrap }: { group: string; bootstrap: stri
   const [dialog, setDialog] = useState<Action | null>(null)
   const outage = useContext(OutageContext)
   const deadLetterTopic = data?.deadLetters?.topic
-  const may = useRights([...topicsOf(data), ...(deadLetterTopic ? [deadLetterTopic] : [])], [group, `${group}.redrive`])
+  const may = usePermissions(
+    [...topicsOf(data), ...(deadLetterTopic ? [deadLetterTopic] : [])],
+    [group, `${group}.redrive`]
+  )
   const close = (): void => {
     setDialog(null)
     reload()

@@ -7,7 +7,7 @@ import type { Level, Subject, TopicsOfSubject } from '../../contract/schemas.ts'
 import { ActionDialog, Choice, ListStatus, useFields } from '../components/forms.tsx'
 import { inputOf, Title } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
-import { useRights } from '../state/rights.ts'
+import { usePermissions } from '../state/rights.ts'
 import { goTo, linkTo, type Place } from '../state/router.ts'
 import { count, NONE, plural } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
@@ -28,7 +28,7 @@ interface SubjectProps {
 export function SubjectPage({ subject, place, bootstrap }: SubjectProps) {
   const { data, error, reload } = useData<Subject>(pathOf('subject', subject), REFRESH_MS)
   const [isChanging, setChanging] = useState(false)
-  const may = useRights(data?.rightsOf ? [data.rightsOf] : [])
+  const may = usePermissions(data?.rightsOf ? [data.rightsOf] : [])
   const mayChange =
     data !== null && (data.rightsOf === null ? may.cluster('ALTER') : may.topic(data.rightsOf, 'ALTER_CONFIGS'))
   const mayRegister =

@@ -5,7 +5,7 @@ import type { SubjectList, SubjectRow, SubjectsOfTopic } from '../../contract/sc
 import { ListStatus } from '../components/forms.tsx'
 import { type Column, Empty, inputOf, NoneYet, Table, Terminal, Title } from '../components/ui.tsx'
 import { queryText, useData, useList } from '../state/api.ts'
-import { type May, useRights } from '../state/rights.ts'
+import { type May, usePermissions } from '../state/rights.ts'
 import { goTo, linkTo, type Place } from '../state/router.ts'
 import { capital, count, plural } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
@@ -36,7 +36,7 @@ export function SubjectsPage({ place, bootstrap }: { place: Place; bootstrap: st
   const search = place.query.get('search') ?? ''
   const limit = Math.min(LISTED_MAX, Number(place.query.get('shown')) || PAGE)
   const list = useList<SubjectList>(`subjects${queryText({ search, limit })}`, REFRESH_MS)
-  const may = useRights()
+  const may = usePermissions()
   const mayRegister = list.data?.isOutside ? may.cluster('ALTER') : may.someTopic('WRITE')
   const show = (changes: Record<string, string>): void => goTo(linkTo(['schemas'], { search, ...changes }))
   return (

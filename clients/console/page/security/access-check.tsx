@@ -5,7 +5,7 @@ import type { AccessAnswer } from '../../contract/security.ts'
 import { Choice } from '../components/forms.tsx'
 import { Empty, Loading, Problem, Terminal, useAction } from '../components/ui.tsx'
 import { get, queryText } from '../state/api.ts'
-import { useRights } from '../state/rights.ts'
+import { usePermissions } from '../state/rights.ts'
 import { capital } from '../text/format.ts'
 import { aclCommand, NO_SUBJECT, operationText, SubjectFields } from './acl-fields.tsx'
 
@@ -14,7 +14,7 @@ export function AccessCheck({ bootstrap }: { bootstrap: string }) {
   const [chosen, setChosen] = useState('WRITE')
   const [answer, setAnswer] = useState<(AccessAnswer & { path: string }) | null>(null)
   const { isBusy, error, run } = useAction()
-  const may = useRights()
+  const may = usePermissions()
   if (!may.isKnown) return <Loading />
   if (!may.cluster('DESCRIBE')) return <Empty title="You need Describe on the cluster to check permissions." />
   const offered = OPERATIONS_OF[subject.resourceType]

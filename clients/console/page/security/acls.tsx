@@ -6,7 +6,7 @@ import type { Acl, AclList } from '../../contract/security.ts'
 import { ActionDialog, ListStatus } from '../components/forms.tsx'
 import { type Column, Empty, inputOf, Table } from '../components/ui.tsx'
 import { queryText, request, useList } from '../state/api.ts'
-import { useRights } from '../state/rights.ts'
+import { usePermissions } from '../state/rights.ts'
 import { goTo, linkTo, type Place } from '../state/router.ts'
 import { capital, plural } from '../text/format.ts'
 import { flag } from '../text/terminal.ts'
@@ -47,7 +47,7 @@ export function Acls({ place, bootstrap }: { place: Place; bootstrap: string }) 
   const search = place.query.get('search') ?? ''
   const { data, error, reload } = useList<AclList>(`acls${queryText({ search })}`, REFRESH_MS)
   const [dialog, setDialog] = useState<Acl['permission'] | Acl | null>(null)
-  const mayAlter = useRights().cluster('ALTER')
+  const mayAlter = usePermissions().cluster('ALTER')
   const status = <ListStatus data={data} error={error} />
   if (data === null) return status
   const onClose = (): void => {

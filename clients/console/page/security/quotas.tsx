@@ -5,7 +5,7 @@ import type { Quota, QuotaList } from '../../contract/security.ts'
 import { ActionDialog, Choice, ListStatus, TextField, useFields } from '../components/forms.tsx'
 import { type Column, Empty, Table } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
-import { useRights } from '../state/rights.ts'
+import { usePermissions } from '../state/rights.ts'
 import { bytes } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
 
@@ -33,7 +33,7 @@ const isInBytes = (limit: string): boolean => limit.endsWith('_byte_rate')
 export function Quotas({ bootstrap }: { bootstrap: string }) {
   const { data, error, reload } = useData<QuotaList>('quotas', REFRESH_MS)
   const [dialog, setDialog] = useState<{ quota?: Quota } | null>(null)
-  const mayChange = useRights().cluster('ALTER_CONFIGS')
+  const mayChange = usePermissions().cluster('ALTER_CONFIGS')
   const status = <ListStatus data={data} error={error} />
   if (data === null) return status
   const close = (): void => {

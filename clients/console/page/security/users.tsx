@@ -6,7 +6,7 @@ import type { NewPassword, User, UserList } from '../../contract/security.ts'
 import { ActionDialog, ListStatus, TextField } from '../components/forms.tsx'
 import { type Column, CopyButton, Dialog, Empty, inputOf, Table } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
-import { useRights } from '../state/rights.ts'
+import { usePermissions } from '../state/rights.ts'
 import { linkTo } from '../state/router.ts'
 import { useLoginPostponed } from '../state/session.ts'
 import { commandLine, flag } from '../text/terminal.ts'
@@ -22,7 +22,7 @@ interface DialogProps {
 
 export function Users({ bootstrap }: { bootstrap: string }) {
   const { data, error, reload } = useData<UserList>('users', REFRESH_MS)
-  const mayAlter = useRights().cluster('ALTER')
+  const mayAlter = usePermissions().cluster('ALTER')
   const [search, setSearch] = useState('')
   const [dialog, setDialog] = useState<{ view: typeof Delete; user: string } | null>(null)
   const close = (): void => {

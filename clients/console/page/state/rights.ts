@@ -1,13 +1,13 @@
-// What the user may do. A page shows a button only if the user has the rights for its action.
+// What the user may do. A page shows a button only if the user has the permissions for its action.
 import { useContext } from 'preact/hooks'
 import type { Operation } from '../../../../protocol/acls.ts'
-import type { Rights } from '../../contract/security.ts'
+import type { Permissions } from '../../contract/security.ts'
 import { useList } from './api.ts'
 import { CallerContext } from './session.ts'
 
 const REFRESH_MS = 15_000
 
-/** Each function returns false until the rights are known. */
+/** Each function returns false until the permissions are known. */
 export interface May {
   readonly isKnown: boolean
   cluster(operation: Operation): boolean
@@ -19,11 +19,11 @@ export interface May {
 const always = (): boolean => true
 const EVERYTHING: May = { isKnown: true, cluster: always, someTopic: always, topic: always, group: always }
 
-export function useRights(topics: readonly string[] = [], groups: readonly string[] = []): May {
+export function usePermissions(topics: readonly string[] = [], groups: readonly string[] = []): May {
   const query = new URLSearchParams([...topics.map(each => ['topic', each]), ...groups.map(each => ['group', each])])
-  const { data } = useList<Rights>(`rights?${query}`, REFRESH_MS)
+  const { data } = useList<Permissions>(`rights?${query}`, REFRESH_MS)
   if (useContext(CallerContext) === null) return EVERYTHING
-  const among = (list: Rights['topics'] | undefined) => (name: string, operation: Operation) =>
+  const among = (list: Permissions['topics'] | undefined) => (name: string, operation: Operation) =>
     list?.some(each => each.name === name && each.operations.includes(operation)) ?? false
   return {
     isKnown: data !== null,

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks'
 import type { DeletedTopic, DeletedTopicList, Undeleted } from '../../contract/deleted-topics.ts'
 import { type Column, Dialog, Field, inputOf, Problem, Table, Terminal, useAction } from '../components/ui.tsx'
 import { request, useList } from '../state/api.ts'
-import { useRights } from '../state/rights.ts'
+import { usePermissions } from '../state/rights.ts'
 import { goTo, linkTo } from '../state/router.ts'
 import { bytes, count, time } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
@@ -43,7 +43,7 @@ export function DeletedTopics({ search, bootstrap }: { search: string; bootstrap
 
 function List({ found, onChoose }: { found: DeletedTopic[]; onChoose: (topic: DeletedTopic) => void }) {
   const shown = found.slice(0, SHOWN_MAX)
-  const may = useRights([...new Set(shown.map(each => each.topic))])
+  const may = usePermissions([...new Set(shown.map(each => each.topic))])
   const mayCreate = may.cluster('CREATE') || may.someTopic('CREATE')
   const action: Column<DeletedTopic> = {
     name: 'Action',

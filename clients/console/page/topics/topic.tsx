@@ -10,7 +10,7 @@ import { Produce } from '../records/produce.tsx'
 import { ReplayDialog } from '../records/replay.tsx'
 import { TopicSubjects } from '../schemas/subjects.tsx'
 import { request, useData } from '../state/api.ts'
-import { type May, useRights } from '../state/rights.ts'
+import { type May, usePermissions } from '../state/rights.ts'
 import { goTo, linkTo, type Place } from '../state/router.ts'
 import { bytes, capital, count, duration, perSecond, plural, short, time } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
@@ -29,7 +29,7 @@ interface TopicProps {
 export function TopicPage({ topic, place, bootstrap }: TopicProps) {
   const { data, error, reload } = useData<Topic>(`topics/${encodeURIComponent(topic)}`, REFRESH_MS)
   const [dialog, setDialog] = useState<'produce' | 'replay' | 'delete' | null>(null)
-  const may = useRights([topic])
+  const may = usePermissions([topic])
   const mayRead = may.topic(topic, 'READ')
   const mayWrite = may.topic(topic, 'WRITE') && data?.mirror === undefined && !data?.isInternal
   const tab = place.path[2] ?? 'records'

@@ -5,7 +5,7 @@ import type { TopicList, TopicRow } from '../../contract/contract.ts'
 import { type Column, Empty, inputOf, Loading, NoneYet, Problem, Table, Title } from '../components/ui.tsx'
 import { queryText, useList } from '../state/api.ts'
 import { OutageContext } from '../state/outage.ts'
-import { useRights } from '../state/rights.ts'
+import { usePermissions } from '../state/rights.ts'
 import { goTo, linkTo, type Place } from '../state/router.ts'
 import { bytes, count, perSecond, plural, short } from '../text/format.ts'
 import { CreateTopic } from './create-topic.tsx'
@@ -69,7 +69,7 @@ export function State({ topic }: { topic: Pick<TopicRow, 'withoutLeader' | 'outO
 
 export function TopicsPage({ place, bootstrap }: { place: Place; bootstrap: string }) {
   const [isCreating, setCreating] = useState(false)
-  const may = useRights()
+  const may = usePermissions()
   const search = place.query.get('search') ?? ''
   const sort = place.query.get('sort') ?? 'name'
   const internal = place.query.has('internal')

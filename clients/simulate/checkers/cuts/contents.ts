@@ -1,9 +1,9 @@
-// What consumers with read_committed would find after the restore of a cut, in the first partition of each topic.
+// What consumers with read_committed would find after the restore of a snapshot, in the first partition of each topic.
 import { readMarker } from '../../../../protocol/cluster/marker.ts'
 import { isControl, isTransactional, producerId } from '../../../../protocol/records/batch.ts'
 import { decodeRecords, type LogRecord } from '../../../../protocol/records/records.ts'
 import type { Offset } from '../../../../protocol/types.ts'
-import type { StoredCut } from './stored-cut.ts'
+import type { StoredSnapshot } from './stored-cut.ts'
 
 export interface TextRecord {
   readonly offset: Offset
@@ -22,19 +22,19 @@ export function tableOf(records: readonly Omit<TextRecord, 'offset'>[]): string[
 }
 
 export class Contents {
-  readonly cut: StoredCut
+  readonly snapshot: StoredSnapshot
   readonly #records = new Map<string, TextRecord[]>()
 
-  constructor(cut: StoredCut) {
-    this.cut = cut
-    for (const [name, log] of cut.logs) {
+  constructor(snapshot: StoredSnapshot) {
+    this.snapshot = snapshot
+    for (const [name, log] of snapshot.logs) {
       const records = committedIn(log.batches()).filter(each => each.offset >= log.startOffset)
       this.#records.set(name, records)
     }
   }
 
   startOf(topic: string): Offset {
-    return this.cut.logs.get(`${topic}-0`)?.startOffset ?? 0
+    return this.snapshot.logs.get(`${topic}-0`)?.startOffset ?? 0
   }
 
   recordsOf(topic: string): readonly TextRecord[] {
@@ -43,7 +43,7 @@ export class Contents {
 
   /** For a group that reads one partition. */
   offsetOf(groupId: string): Offset {
-    return this.cut.groups.find(each => each.groupId === groupId)?.topics[0]?.offsets[0]?.[1] ?? 0
+    return this.snapshot.groups.find(each => each.groupId === groupId)?.topics[0]?.offsets[0]?.[1] ?? 0
   }
 }
 

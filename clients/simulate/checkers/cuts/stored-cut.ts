@@ -1,14 +1,14 @@
-// Reads a cut directly from the objects of the store, without faults and without the code of a restore.
+// Reads a snapshot directly from the objects of the store, without faults and without the code of a restore.
 import { gunzipSync } from 'node:zlib'
 import type { SavedCluster } from '../../../../broker/features/backup/stored/cluster.ts'
 import {
-  type CutDocument,
-  type CutName,
-  cutKey,
   PURGED_FOLDER,
   packsFolder,
   type SavedPartition,
-  savedEntry
+  type SnapshotDocument,
+  type SnapshotName,
+  savedEntry,
+  snapshotKey
 } from '../../../../broker/features/backup/stored/cuts.ts'
 import { folderOf } from '../../../../broker/features/backup/stored/folders.ts'
 import type { SavedGroup } from '../../../../broker/features/backup/stored/groups.ts'
@@ -24,8 +24,8 @@ export interface StoredLog {
   batches(): Buffer[]
 }
 
-export class StoredCut {
-  readonly name: CutName
+export class StoredSnapshot {
+  readonly name: SnapshotName
   readonly key: string
   /** The keys of all objects that its restore reads. */
   readonly needs = new Set<string>()
@@ -34,12 +34,12 @@ export class StoredCut {
   readonly groups: readonly SavedGroup[]
   readonly #objects: ReadonlyMap<string, Buffer>
 
-  constructor(objects: ReadonlyMap<string, Buffer>, name: CutName) {
+  constructor(objects: ReadonlyMap<string, Buffer>, name: SnapshotName) {
     this.#objects = objects
     this.name = name
-    this.key = cutKey(name)
+    this.key = snapshotKey(name)
     const bytes = this.#bytes(this.key)
-    const document: CutDocument = JSON.parse(bytes.toString('utf8', bytes.indexOf('\n')))
+    const document: SnapshotDocument = JSON.parse(bytes.toString('utf8', bytes.indexOf('\n')))
     const { topics } = this.#section<SavedCluster>(document.cluster)
     this.groups = document.groups.flatMap(each => this.#section<SavedGroup[]>(each))
     for (const saved of document.partitions.flatMap(each => this.#section<SavedPartition[]>(each))) {

@@ -27,7 +27,7 @@ export interface SegmentView {
 export type ReadAt = (path: string, buffer: Buffer, position: number) => number
 
 /** Called with batches that a running process has truncated. */
-export type OnCut = (rows: readonly Row[]) => void
+export type OnTruncation = (rows: readonly Row[]) => void
 
 /** Where a batch is on the disk. */
 export interface Place {
@@ -156,7 +156,7 @@ export class Mirror {
   }
 
   /** Reads new batches, and removes truncated ones. */
-  update(log: LogView, readAt: ReadAt, onCut: OnCut): void {
+  update(log: LogView, readAt: ReadAt, onTruncation: OnTruncation): void {
     const isFirst = this.isOld
     if (isFirst) this.#forget()
     this.#start = log.localStartOffset ?? log.logStartOffset
@@ -165,7 +165,7 @@ export class Mirror {
     const upto = Math.min(log.writtenEndOffset, log.logEndOffset)
     if (upto > end || log.logEndOffset < end) {
       const gone = this.#goneOf(log, readAt)
-      if (gone.length > 0) onCut(gone)
+      if (gone.length > 0) onTruncation(gone)
       if (!isFirst) this.#earlierEnd = Math.min(this.#earlierEnd, this.end)
       this.#read(log, upto, readAt)
     }

@@ -26,7 +26,7 @@ export function checkPrefix(ledger: Ledger, mirror: Mirror, highWatermark: Offse
 /** Checks the batches that a running process has truncated from its log. A committed batch must not be truncated. The
  *  only exception: if the leader's log begins after the end of the follower's log, the follower removes its whole
  *  log. */
-export function checkCut(ledger: Ledger, mirror: Mirror, gone: readonly Row[]): void {
+export function checkTruncation(ledger: Ledger, mirror: Mirror, gone: readonly Row[]): void {
   if (mirror.rows.length === 0) return
   for (const row of gone) {
     demand(

@@ -88,7 +88,7 @@ export class TieredPartition {
     this.#highest.uploaderEpoch = Math.max(this.#highest.uploaderEpoch, uploaderEpoch)
   }
 
-  /** A broker with an empty log adds the tail of a cut before it leads. That has the committed batches of one earlier
+  /** A broker with an empty log adds the tail of a backup snapshot before it leads. That has the committed batches of one earlier
    *  leader, and then only markers. Returns the log with which the broker is going to begin. */
   #refilled(name: string, segment: RemoteSegment): LeaderLog {
     const { baseOffset, endOffset, uploaderEpoch } = segment

@@ -4,14 +4,14 @@ import type { Uuid } from '../../../../protocol/types.ts'
 import { partitionFolder, TOPICS_FOLDER } from '../../../../storage/remote/keys.ts'
 import type { MemoryStore } from '../../../../storage/store/memory-store.ts'
 import type { SimNode } from '../../world/node.ts'
-import { KeptCuts } from '../cuts/kept-cuts.ts'
+import { RetainedSnapshots } from '../cuts/kept-cuts.ts'
 import { TieredPartition } from './tiered-partition.ts'
 
 /** Retention by time and a healthy store are given this long to catch up. */
 const SLACK_MS = 10_000
 
 export class Tiers {
-  readonly cuts: KeptCuts
+  readonly snapshots: RetainedSnapshots
   readonly #bucket: MemoryStore
   readonly #nodes: readonly SimNode[]
   /** By the folder in the store. */
@@ -20,7 +20,7 @@ export class Tiers {
 
   constructor(bucket: MemoryStore, nodes: readonly SimNode[]) {
     this.#bucket = bucket
-    this.cuts = new KeptCuts(bucket.objects)
+    this.snapshots = new RetainedSnapshots(bucket.objects)
     this.#nodes = nodes
   }
 
@@ -92,8 +92,8 @@ export class Tiers {
     }
     const garbage = this.#bucket.keys(TOPICS_FOLDER).find(key => !named.has(key))
     if (garbage !== undefined) return `no remote log names ${garbage}`
-    const pack = this.cuts.sparePack
-    if (pack !== undefined) return `no cut needs ${pack}`
+    const pack = this.snapshots.sparePack
+    if (pack !== undefined) return `no snapshot needs ${pack}`
     return this.#bucket.lateWrites > 0 ? 'a write is still under way' : null
   }
 }

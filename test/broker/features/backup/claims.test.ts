@@ -23,7 +23,7 @@ function claim({ world, services }: TieredCluster): Promise<boolean> {
   return world.until(services.tiering.access.claimAgain(false), LIMIT_MS)
 }
 
-test("a new owner that takes no cuts keeps the former one's objects for the history", async t => {
+test("a new owner that takes no snapshots keeps the former one's objects for the history", async t => {
   const cluster = await start(t)
   const { objects } = cluster.store
   const keys = [`cuts/2-rival/2-${cluster.nowMs}.cut`, `${cluster.folder}1-${'f'.repeat(16)}.list`]
@@ -93,15 +93,15 @@ test('the objects of an unknown topic stay without a recorded deletion', async t
   t.ok(store.objects.has(key))
 })
 
-test('a cut with a time in the future expires with the later ones', async t => {
+test('a snapshot with a time in the future expires with the later ones', async t => {
   const cluster = await start(t, ROUND_MS)
   const yearMs = 365 * 86_400_000
-  const hasFutureCut = () => cluster.store.keys().some(key => Number(/(\d+)\.cut$/.exec(key)?.[1]) > cluster.nowMs)
+  const hasFutureSnapshot = () => cluster.store.keys().some(key => Number(/(\d+)\.cut$/.exec(key)?.[1]) > cluster.nowMs)
   cluster.world.node(1).jumpClock(yearMs)
-  await cluster.until('a cut', hasFutureCut)
+  await cluster.until('a cut', hasFutureSnapshot)
   cluster.world.node(1).jumpClock(-yearMs)
   await cluster.world.run(2 * HISTORY_MS)
-  t.notOk(hasFutureCut())
+  t.notOk(hasFutureSnapshot())
 })
 
 test('a failed upload that no other follows leaves the store with the history', async t => {

@@ -1,4 +1,4 @@
-// moldau restore and moldau store verify, as people run them, and the rights that they need.
+// moldau restore and moldau store verify, as people run them, and the permissions that they need.
 import { rmSync } from 'node:fs'
 import { test } from 'tap'
 import { addAcls } from '../../../../clients/remote/acls.ts'

@@ -6,7 +6,7 @@ import type { Test } from 'tap'
 import type {
   RestoreOptions,
   RestoreReport,
-  TakenCut,
+  TakenSnapshot,
   TopicRestoreReport
 } from '../../../../broker/features/backup/reports.ts'
 import { entryOf } from '../../../../broker/features/backup/stored/folders.ts'
@@ -43,7 +43,7 @@ export const QUICK = {
   'share.coordinator.state.topic.num.partitions': '1'
 }
 
-/** As with the defaults, small tails are only in the packs of the cuts, and a cut is taken when the test asks. */
+/** As with the defaults, small tails are only in the packs of the snapshots, and a snapshot is taken when the test asks. */
 export const IN_PACKS = { 'moldau.remote.upload.max.age.ms': '3600000', 'moldau.remote.backup.interval.ms': '3600000' }
 
 export class Bucket {
@@ -250,9 +250,9 @@ export class Site {
     await until(() => this.all.every(each => each.backup.status!.succeededMs > nowMs), 'a backup')
   }
 
-  /** Resolves with the time of the cut, when the clock has passed it. */
-  async cut(isFull = false): Promise<number> {
-    const { takenMs } = await storeJob<TakenCut>(this.remote, { action: 'backup', isFull })
+  /** Resolves with the time of the snapshot, when the clock has passed it. */
+  async snapshot(isFull = false): Promise<number> {
+    const { takenMs } = await storeJob<TakenSnapshot>(this.remote, { action: 'backup', isFull })
     await until(() => Date.now() > takenMs, 'the next millisecond')
     return takenMs
   }

@@ -32,15 +32,15 @@ for (const [where, settings] of [
     const site = await Site.start(t, new Bucket(), settings)
     await createAll(site, 'a=1', 'b=2')
     if (where === 'segments') await site.uploaded()
-    const goodMs = await site.cut()
+    const goodMs = await site.snapshot()
     for (const topic of NAMES) {
       await site.write(topic, 'a=bad', 'b=bad')
       await applyTrim(site.remote, [{ topic, partition: 0, from: 0, to: 3, end: 4 }])
     }
-    await site.cut()
+    await site.snapshot()
     await t.rejects(site.restoreTopic('plain', 'table'), /topic table exists/)
     await deleteEach(site.remote, NAMES)
-    await site.cut()
+    await site.snapshot()
     for (const topic of NAMES) {
       await site.restoreTopic(topic, `good-${topic}`, goodMs)
       await site.write(`good-${topic}`, 'c=3')
@@ -57,16 +57,16 @@ for (const [where, settings] of [
     )
     await t.rejects(site.restoreTopic('never', 'other'), /has no topic never$/)
     await t.rejects(site.restoreTopic('plain', 'a/b'), /a\/b/)
-    await site.cut()
+    await site.snapshot()
     t.strictSame((await verify(site.remote, true)).problems, [])
   })
 }
 
-test('a clean stop saves the newest records in one pack, and an earlier cut can be chosen', longOnly, async t => {
+test('a clean stop saves the newest records in one pack, and an earlier snapshot can be chosen', longOnly, async t => {
   const bucket = new Bucket()
   const old = await Site.start(t, bucket, IN_PACKS)
   await createAll(old, 'a=1')
-  const atMs = await old.cut()
+  const atMs = await old.snapshot()
   for (const topic of NAMES) await old.write(topic, 'b=2')
   await old.commit('billing', 'plain', 2)
   await old.cluster.stop()
@@ -95,7 +95,7 @@ test('a large tail becomes a segment, except behind an open transaction', longOn
       await old.write(topic, `${count}=${'x'.repeat(900_000)}`)
     }
   }
-  await old.cut()
+  await old.snapshot()
   t.equal(old.copyOf('plain').endOffset, 7)
   t.match(bucket.keys('topics/').at(-1), /-0+7-/)
   await old.lose()
@@ -118,9 +118,9 @@ test('a mistaken take-over is undone', longOnly, async t => {
   await mistaken.write('tiered', 'wrong=1')
   await mistaken.backedUp()
   for (const topic of NAMES) await living.write(topic, 'b=2')
-  await t.rejects(living.cut(), /taken over .* moldau store claim/)
+  await t.rejects(living.snapshot(), /taken over .* moldau store claim/)
   t.strictSame(await storeJob(living.remote, { action: 'claim' }), { isChanged: true })
-  await t.rejects(mistaken.cut(), /taken over/)
+  await t.rejects(mistaken.snapshot(), /taken over/)
   await living.backedUp()
   for (const takesAllRecords of [false, true]) {
     const drill = await Site.start(t, new Bucket())
@@ -141,9 +141,9 @@ test('a back-up that is copied into the store of a running cluster stays, and ca
   await old.lose()
   const copy = (...prefixes: string[]) => cpSync(saved.copy(prefixes).directory, bucket.directory, { recursive: true })
   copy('backup/', 'cuts/', 'topics/', 'compacted/')
-  await t.rejects(site.cut(), /has backup\/cluster\S+ of cluster/)
+  await t.rejects(site.snapshot(), /has backup\/cluster\S+ of cluster/)
   copy('owners/')
-  await t.rejects(site.cut(), /also has the claim of another cluster/)
+  await t.rejects(site.snapshot(), /also has the claim of another cluster/)
   t.strictSame(
     saved.lasting().filter(key => !bucket.keys().includes(key)),
     []
@@ -154,15 +154,15 @@ test('a back-up that is copied into the store of a running cluster stays, and ca
   }
 })
 
-test('a missing pack or cut is a loss, and the next back-up that is asked for replaces it', longOnly, async t => {
+test('a missing pack or snapshot is a loss, and the next back-up that is asked for replaces it', longOnly, async t => {
   const bucket = new Bucket()
   const site = await Site.start(t, bucket, IN_PACKS)
   const drill = await Site.start(t, new Bucket())
   await site.create('plain')
   await site.write('plain', 'a=first')
-  await site.cut()
+  await site.snapshot()
   await site.write('plain', 'b=2')
-  await site.cut()
+  await site.snapshot()
   t.strictSame(coverageOf(await site.preview(bucket)), ['plain copied 0-2'], 'the owner sees its own cut')
   for (const key of bucket.keysWith('first')) rmSync(bucket.path(key))
   t.strictSame((await drill.preview(bucket)).losses, [
@@ -172,7 +172,7 @@ test('a missing pack or cut is a loss, and the next back-up that is asked for re
     { kind: 'missing', partition: null, message: /the snapshot of .* cannot be restored/ },
     { kind: 'missing', partition: 'plain-0', message: /backup --full/ }
   ])
-  await site.cut()
+  await site.snapshot()
   t.strictSame((await drill.preview(bucket)).losses, [])
   shows(t, (await verify(site.remote, true)).problems, [
     { partition: null },
@@ -186,7 +186,7 @@ test('a missing pack or cut is a loss, and the next back-up that is asked for re
 test('a cluster of 0.3.0 keeps its scope until it is told, and says what it leaves out', longOnly, async t => {
   const bucket = new Bucket()
   const site = await Site.start(t, bucket, IN_PACKS)
-  await site.cut()
+  await site.snapshot()
   const { coversAllTopics: _, sequence, ...owner } = ownerOf(site.services.metadata.image)
   const entry = { resource: OF_CLUSTER, name: OWNER, value: JSON.stringify({ ...owner, sequence: sequence + 1 }) }
   await site.services.tiering.state.commit({ ...entry, expectedSequence: sequence, leaderEpoch: -1 })
@@ -197,7 +197,7 @@ test('a cluster of 0.3.0 keeps its scope until it is told, and says what it leav
   const names = ['plain', 'table', 'scratch', 'late']
   for (const topic of names) await site.write(topic, `a=of-${topic}`)
   const state = async () => {
-    await site.cut()
+    await site.snapshot()
     const { uncovered = [] } = await verify(site.remote, false)
     return [
       names.filter(each => bucket.keysWith(`of-${each}`).length > 0),
@@ -218,9 +218,9 @@ test('verify reports missing segments that only earlier snapshots need', longOnl
   const site = await Site.start(t, bucket)
   await site.create('orders', COMPACTED)
   await site.writeSegments('orders', ['a=erased'])
-  await site.cut()
+  await site.snapshot()
   await deleteEach(site.remote, ['orders'])
-  await site.cut()
+  await site.snapshot()
   t.strictSame((await verify(site.remote, false)).problems, [])
   rmSync(bucket.path('compacted'), { recursive: true })
   shows(t, (await verify(site.remote, false)).problems, [{ kind: 'missing', partition: 'orders-0' }])
@@ -236,19 +236,19 @@ test('a full back-up replaces a damaged copy, and no other', longOnly, async t =
   const sound = site.copyOf('sound')
   bucket.flipBit(bucket.keysWith('damaged').find(key => key.startsWith('compacted/'))!)
   t.match((await verify(site.remote, true)).problems[0]?.message, /backup --full/)
-  await site.cut(true)
+  await site.snapshot(true)
   t.strictSame([(await verify(site.remote, true)).problems, site.copyOf('sound')], [[], sound])
 })
 
-test('a topic comes from the cut before a damaged one only if the loss is accepted', longOnly, async t => {
+test('a topic comes from the snapshot before a damaged one only if the loss is accepted', longOnly, async t => {
   const bucket = new Bucket()
   const site = await Site.start(t, bucket, IN_PACKS)
   await site.create('plain')
   await site.write('plain', 'a=1')
-  await site.cut()
+  await site.snapshot()
   const before = bucket.keys('cuts/')
   await site.write('plain', 'b=2')
-  const atMs = await site.cut()
+  const atMs = await site.snapshot()
   for (const key of bucket.keys('cuts/')) if (key.endsWith('.cut') && !before.includes(key)) bucket.flipBit(key)
   await t.rejects(site.restoreTopic('plain', 'back', atMs), /--accept-losses/)
   await restoreTopic(site.remote, { topic: 'plain', as: 'back', atMs, acceptsLosses: true, keepsExpired: false })

@@ -38,7 +38,7 @@ for (const [where, settings] of [
     const site = await Site.start(t, bucket, settings)
     await site.create('table', COMPACTED)
     await site.write('table', 'a=1', 'b=2')
-    await (where === 'packs' ? site.cut() : site.backedUp())
+    await (where === 'packs' ? site.snapshot() : site.backedUp())
     await whileDown(site, directory => {
       lose(directory, 'table-0')
       writeFileSync(bucket.path('owners/2-rival.1.token'), '')
@@ -48,21 +48,21 @@ for (const [where, settings] of [
   })
 }
 
-test('a lost partition is filled from the cut before a damaged one', async t => {
+test('a lost partition is filled from the snapshot before a damaged one', async t => {
   const bucket = new Bucket()
   const site = await Site.start(t, bucket, IN_PACKS)
   await site.create('plain')
   await site.write('plain', 'a=1')
-  await site.cut()
+  await site.snapshot()
   const before = bucket.keys('cuts/')
   await site.write('plain', 'b=2')
-  await site.cut()
+  await site.snapshot()
   await whileDown(site, directory => {
     lose(directory, 'plain-0')
     for (const key of bucket.keys('cuts/')) if (key.endsWith('.cut') && !before.includes(key)) bucket.flipBit(key)
   })
   t.strictSame(await site.read('plain'), ['0 a=1'])
-  await t.resolves(site.cut())
+  await t.resolves(site.snapshot())
 })
 
 test('a restore of all records leaves out the uploads that a claim from old disks has given up', async t => {
@@ -88,13 +88,13 @@ test('a restore of all records leaves out the uploads that a claim from old disk
   t.strictSame(await drill.read('table'), ['0 a=1', '1 b=2'])
 })
 
-test('groups get their offsets from the newest cut if their partition is lost', async t => {
+test('groups get their offsets from the newest snapshot if their partition is lost', async t => {
   const site = await Site.start(t, new Bucket(), IN_PACKS)
   await site.create('plain')
   await site.write('plain', 'a=1', 'b=2', 'c=3')
   await site.commit('a', 'plain', 1)
   await site.commit('b', 'plain', 2)
-  await site.cut()
+  await site.snapshot()
   await whileDown(site, directory => lose(directory, '__consumer_offsets'))
   t.strictSame([await site.offsets('a'), await site.offsets('b')], [['plain 1'], ['plain 2']])
 })
@@ -107,7 +107,7 @@ for (const lost of [['__share_group_state'], ['__share_group_state', '__consumer
     await site.write('jobs', 'a=done')
     await work(site, 'jobs')
     await site.write('jobs', 'b=waiting')
-    await site.cut()
+    await site.snapshot()
     const loseAll = (directory: string): void => {
       for (const topic of lost) lose(directory, topic)
     }
@@ -122,9 +122,9 @@ test('a lost partition waits for a missing pack, and doctor says so', async t =>
   const site = await Site.start(t, bucket, IN_PACKS)
   await site.create('plain')
   await site.write('plain', 'a=first')
-  await site.cut()
+  await site.snapshot()
   await site.write('plain', 'b=2')
-  await site.cut()
+  await site.snapshot()
   const saved = bucket.copy(['cuts/'])
   await whileDown(site, directory => {
     lose(directory, 'plain-0')

@@ -170,7 +170,7 @@ test('a living cluster is only read by a drill, and loses its store only to --ta
   // The longer interval keeps the sign of life fresh on a slow machine.
   await old.set(ALL_BROKERS, { 'moldau.remote.backup.interval.ms': '600000' })
   await until(() => old.services.backup.status!.intervalMs === 600_000, 'the setting applies')
-  await old.cut()
+  await old.snapshot()
   // A new cluster may be given the id of the old one, and still does not take the back-up for its own.
   const site = await Site.start(t, bucket, { 'moldau.cluster.id': clusterIdOf(old.services.metadata.image)! })
   await t.rejects(

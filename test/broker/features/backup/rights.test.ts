@@ -10,7 +10,7 @@ const AUTHORIZER = {
   'allow.everyone.if.no.acl.found': true
 }
 
-test('the rights to describe the cluster are enough to verify and to list mirrors, and for no change', async t => {
+test('the permissions to describe the cluster are enough to verify and to list mirrors, and for no change', async t => {
   const bucket = new Bucket()
   const site = await Site.start(t, bucket, AUTHORIZER)
   const rule = { resourceType: 'CLUSTER', patternType: 'LITERAL', resourceName: 'kafka-cluster', host: '*' } as const

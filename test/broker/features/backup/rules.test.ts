@@ -124,7 +124,7 @@ test('a copy gets an increment only if the two add up to the log', t => {
   t.end()
 })
 
-test('a day of cuts leaves a tail in few pieces without a gap, and writes each record at most four times', t => {
+test('a day of snapshots leaves a tail in few pieces without a gap, and writes each record at most four times', t => {
   let pieces: KeptPiece[] = []
   let written = 0
   let most = 0
@@ -142,7 +142,7 @@ test('a day of cuts leaves a tail in few pieces without a gap, and writes each r
   t.end()
 })
 
-test('the history keeps the state at its limit, and two cuts at least', t => {
+test('the history keeps the state at its limit, and two snapshots at least', t => {
   const oldest = (times: number[], limitMs: number) =>
     oldestToKeep(
       times.map((takenMs, number) => ({ generation: 1, writer: '', number, takenMs })),

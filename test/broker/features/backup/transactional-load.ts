@@ -56,12 +56,12 @@ export class TransactionalLoad {
     await this.#ended
   }
 
-  /** Resolves when a cut in the store has records of several transactions in every partition. */
+  /** Resolves when a snapshot in the store has records of several transactions in every partition. */
   async covered(preview: () => Promise<RestoreReport>): Promise<void> {
     const isCovered = async (): Promise<boolean> => {
       const committed = this.#transactions.filter(each => each.outcome === 'committed')[3]
       const { topics = [], cutMs = null } = (await preview().catch(() => null)) ?? {}
-      // Without a cut, the preview counts all segments. The first cut may still be on its way, and have fewer records.
+      // Without a snapshot, the preview counts all segments. The first snapshot may still be on its way, and have fewer records.
       if (cutMs === null) return false
       const covered = topics.flatMap(({ name, partitions }) =>
         partitions.filter(
@@ -73,7 +73,7 @@ export class TransactionalLoad {
     await eventually(isCovered, Boolean, { what: 'the store has transactions', pauseMs: 200 })
   }
 
-  /** Each transaction is in all partitions or in none, at its offsets. Those that were confirmed before the cut are there. */
+  /** Each transaction is in all partitions or in none, at its offsets. Those that were confirmed before the snapshot are there. */
   async check(remote: Remote, { topics, cutMs }: RestoreReport): Promise<void> {
     assert.ok(cutMs !== null)
     const keys = new Set((await committedRecords(remote, 'events', 0)).map(each => /k\d+/.exec(each)?.[0]))

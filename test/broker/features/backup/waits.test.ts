@@ -1,8 +1,8 @@
-// What a cut waits for, and for how long. All time is simulated.
+// What a snapshot waits for, and for how long. All time is simulated.
 import { type Test, test } from 'tap'
 import type { Link } from '../../../../broker/coordination/broker-calls.ts'
 import { TAIL_BYTES } from '../../../../broker/features/backup/coverage.ts'
-import { CutRequests } from '../../../../broker/features/backup/cuts/cut-requests.ts'
+import { SnapshotRequests } from '../../../../broker/features/backup/cuts/cut-requests.ts'
 import { systemRandom } from '../../../../broker/runtime/clock.ts'
 import { takeSnapshot } from '../../../../clients/admin/store/backup.ts'
 import type { Remote } from '../../../../clients/remote/remote.ts'
@@ -28,11 +28,11 @@ async function start(t: Test, settings = {}, brokers = 1): Promise<TieredCluster
   return cluster
 }
 
-function cut({ world }: TieredCluster, nodeId = 1) {
-  return world.until(world.node(nodeId).services!.backup.takeCut('quick', JOB), 60_000)
+function snapshot({ world }: TieredCluster, nodeId = 1) {
+  return world.until(world.node(nodeId).services!.backup.takeSnapshot('quick', JOB), 60_000)
 }
 
-test('a cut does not wait for the copies that are made because cuts are late', async t => {
+test('a snapshot does not wait for the copies that are made because snapshots are late', async t => {
   const cluster = await start(t, { 'moldau.remote.backup.interval.ms': 2000 })
   const { store, world } = cluster
   Object.assign(store.faults, { down: 'refuses', only: (_: string, key: string) => key.endsWith('.pack') })
@@ -40,10 +40,10 @@ test('a cut does not wait for the copies that are made because cuts are late', a
   await cluster.produce(1)
   await world.until(copy.reached, 60_000)
   store.heal()
-  await t.resolves(cut(cluster))
+  await t.resolves(snapshot(cluster))
 })
 
-test('a step without progress is reported, fails with what it waited for, and does not block the next cut', async t => {
+test('a step without progress is reported, fails with what it waited for, and does not block the next snapshot', async t => {
   const cluster = await start(t, { 'moldau.remote.backup.interval.ms': 2000 }, 2)
   const { world } = cluster
   const { transactions } = world.node(2).services!
@@ -54,13 +54,13 @@ test('a step without progress is reported, fails with what it waited for, and do
     return new Promise(() => {})
   }
   const markers = 'the markers of committed transactions'
-  const failed = t.rejects(backup.takeCut('quick', JOB), {
+  const failed = t.rejects(backup.takeSnapshot('quick', JOB), {
     message: `broker 2: no progress for 17000 ms while waiting for ${markers}`
   })
   await cluster.until('a warning', () => world.heard.has('backup-slow'))
   t.equal(backup.status!.failure, `the snapshot is waiting for ${markers} on broker 2`)
   await world.until(failed, 60_000)
-  await t.resolves(cut(cluster))
+  await t.resolves(snapshot(cluster))
 })
 
 for (const [folder, bytes] of [
@@ -73,11 +73,11 @@ for (const [folder, bytes] of [
     const records = [{ timestamp: Math.floor(cluster.nowMs), key: null, value: Buffer.alloc(bytes / 8) }]
     for (let count = 0; count < 8; count++) leader.append(buildBatch({ records }))
     await cluster.until('the commit', () => leader.highWatermark === 8)
-    await cut(cluster)
+    await snapshot(cluster)
     t.ok(store.keys(folder).some(key => store.objects.get(key)!.length > bytes))
   })
 
-test('a broker that has taken no slow cut yet finds the hold that a slow cluster needs', async t => {
+test('a broker that has taken no slow snapshot yet finds the hold that a slow cluster needs', async t => {
   const cluster = await start(t)
   const { transactions, clock } = cluster.services
   const holdCommits = transactions.holdCommits.bind(transactions)
@@ -87,17 +87,17 @@ test('a broker that has taken no slow cut yet finds the hold that a slow cluster
     return hold
   }
   transactions.whenCommitsEnded = () => pause(clock, 1000).then(() => true)
-  await t.resolves(cut(cluster))
+  await t.resolves(snapshot(cluster))
 })
 
-test('a cut passes to a broker with a lower id that returns', async t => {
+test('a snapshot passes to a broker with a lower id that returns', async t => {
   const cluster = await start(t, {}, 3)
   const { world } = cluster
   await world.until(world.node(1).stop(), 60_000)
   const { transactions, backup } = world.node(2).services!
   const { whenCommitsEnded } = transactions
   transactions.whenCommitsEnded = () => new Promise(() => {})
-  const taken = backup.takeCut('quick', JOB)
+  const taken = backup.takeSnapshot('quick', JOB)
   await world.run(100)
   transactions.whenCommitsEnded = whenCommitsEnded
   await world.start()
@@ -118,7 +118,7 @@ test('only a broker that does not report what it waits for gets a fixed deadline
   const clock = new TestClock()
   const ask = (kind: 'prepare' | 'ends', message: string) => {
     const openLink = () => ({ send: slowJob(clock, message) }) as unknown as Link
-    return new CutRequests({ clock, random: systemRandom, openLink }).ask(2, { kind, cutId: 'a' }, JOB)
+    return new SnapshotRequests({ clock, random: systemRandom, openLink }).ask(2, { kind, cutId: 'a' }, JOB)
   }
   await t.rejects(ask('ends', ''), { message: 'broker 2: waited 30000 ms for the log end offsets' })
   await t.rejects(ask('prepare', ''), { message: 'broker 2: waited 900000 ms for the upload of segments' })

@@ -227,7 +227,7 @@ test('writes at a former leader', async t => {
   })
 })
 
-test('a forwarded write has the rights and the quota of its client', async t => {
+test('a forwarded write has the permissions and the quota of its client', async t => {
   const brokers = await Brokers.start(t, SECURED)
   await brokers.create('orders', [[2, 3, 1]])
   const admin = await brokers.open(brokers.controller)

@@ -28,7 +28,7 @@ test('the offsets of a deleted group go, and those of a group that has moved her
   t.strictSame(await offsets(), [[], ['orders 0', 'quiet 0'], ['doomed 0']])
 })
 
-test('verify names the offsets, settings and rights that differ', async t => {
+test('verify names the offsets, settings and permissions that differ', async t => {
   const pair = await Pair.start(t, { source: WITH_ACLS, target: WITH_ACLS })
   const { source, target } = pair
   await source.create('orders')

@@ -6,7 +6,7 @@ import { type RollbackFacts, rollbackFindings } from '../../../../broker/feature
 import { stagedName } from '../../../../protocol/cluster/replacement.ts'
 import { ResourceType, TRANSACTION_STATE } from '../../../../protocol/constants.ts'
 import { MetadataImage } from '../../../../replication/metadata/image.ts'
-import { KEPT_RESOURCE } from '../../../../replication/metadata/kept-topics.ts'
+import { UNDELETE_RESOURCE } from '../../../../replication/metadata/kept-topics.ts'
 import { MIRROR_RESOURCE, OF_MIRRORS, promotedResource } from '../../../../replication/metadata/mirror-state.ts'
 import { type MetadataRecord, recordAt } from '../../../../replication/metadata/records.ts'
 import { LOWERED_MIN_ISR, RECOVERY, RECOVERY_OFFSET } from '../../../../replication/metadata/recovery-state.ts'
@@ -62,7 +62,7 @@ test('0.3.0 keeps a mirror, unless it is reversed or partly promoted', async t =
 })
 
 test('an undelete must be finished, and in a snapshot', async t => {
-  const paused = [PAUSED_READS, PAUSED_WRITES].map(kind => [topic(), entry(KEPT_RESOURCE, kind, ID, 'token')])
+  const paused = [PAUSED_READS, PAUSED_WRITES].map(kind => [topic(), entry(UNDELETE_RESOURCE, kind, ID, 'token')])
   for (const records of [[topic(stagedName('orders'))], ...paused])
     t.equal(levelsOf(/unfinished undelete/, records), 'blocker blocker blocker blocker')
   t.equal(levelsOf(/no metadata snapshot/, [], { awaitsSnapshot: true }), 'blocker blocker blocker -')

@@ -1,4 +1,4 @@
-// A share partition on three brokers with logins: rights, a new leader, and dead letters on another broker.
+// A share partition on three brokers with logins: permissions, a new leader, and dead letters on another broker.
 
 import { test } from 'tap'
 import { AcknowledgeType } from '../../../../broker/features/shares/window/acknowledge.ts'

@@ -1,4 +1,4 @@
-// An undelete while the back-up takes a cut.
+// An undelete while the back-up takes a snapshot.
 import { test } from 'tap'
 import { Participant } from '../../../../broker/features/backup/cuts/participant.ts'
 import { undeleteTopic } from '../../../../clients/admin/deleted-topics.ts'
@@ -6,7 +6,7 @@ import { deleteEach } from '../../../../clients/admin/topics.ts'
 import { WORKERS, work } from '../../together/fixture.ts'
 import { Bucket, IN_PACKS, Site } from '../backup/fixture.ts'
 
-test('a topic that is undeleted after a cut has read the groups is saved with their positions', async t => {
+test('a topic that is undeleted after a snapshot has read the groups is saved with their positions', async t => {
   const bucket = new Bucket()
   const site = await Site.start(t, bucket, IN_PACKS)
   await site.create('jobs')
@@ -16,7 +16,7 @@ test('a topic that is undeleted after a cut has read the groups is saved with th
   await site.write('jobs', 'b=waiting')
   await site.commit('billing', 'jobs', 1)
   await deleteEach(site.remote, ['jobs'])
-  await site.cut()
+  await site.snapshot()
 
   const { take } = Participant.prototype
   const unhook = (): void => {
@@ -31,7 +31,7 @@ test('a topic that is undeleted after a cut has read the groups is saved with th
     }
     return await take.call(this, cutId, step, job)
   }
-  const atMs = await site.cut()
+  const atMs = await site.snapshot()
   await site.lose()
 
   const restored = await Site.start(t, new Bucket())

@@ -53,7 +53,7 @@ class Story {
 
   async snapshot(): Promise<string> {
     this.noteSafe()
-    return new Date(await this.site.cut()).toISOString()
+    return new Date(await this.site.snapshot()).toISOString()
   }
 
   noteSafe(): void {

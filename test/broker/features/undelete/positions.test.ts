@@ -50,7 +50,7 @@ test('a transaction that is committed after the deletion has its records and its
   shows(t, await admin.fetchOffsets({ groupId: 'copy' }), [{ topic: 'source', partitions: [{ offset: '7' }] }])
 })
 
-test('a kept topic expires with the time of the test kit', async t => {
+test('a soft-deleted topic expires with the time of the test kit', async t => {
   const { broker, remote } = await brokerWith(t, { orders: 1 })
   await deleteEach(remote, ['orders'])
   shows(t, await deletedTopics(remote), [{ name: 'orders' }])

@@ -11,8 +11,8 @@ import { securedCluster } from '../../rights/fixture.ts'
 import { aclOf, DENY, errorsIn, setAcls } from '../../rights/users.ts'
 
 async function ask(user: Connection, action: string, more = {}): Promise<string> {
-  const response = await user.send(describeCluster, 2, { keptRequest: [{ action, name: 'secret', ...more }] })
-  const [answer] = response.keptResponse
+  const response = await user.send(describeCluster, 2, { undeleteRequest: [{ action, name: 'secret', ...more }] })
+  const [answer] = response.undeleteResponse
   return answer ? answer.message || answer.report.toString() : errorsIn(response).join()
 }
 
@@ -35,7 +35,7 @@ test('neither another name nor a later ACL opens a deleted topic', async t => {
   shows(t, JSON.parse(await ask(admin, 'undelete', { allowsNewReaders: true })), { name: 'secret', notes: [] })
 })
 
-test('a replacement needs rights on both names, and its temporary name opens nothing', async t => {
+test('a replacement needs permissions on both names, and its temporary name opens nothing', async t => {
   const { admin, alice } = await securedCluster(t, 1)
   const manages = (name: string) => (['CREATE', 'DELETE', 'READ'] as const).map(each => aclOf(`${each} TOPIC`, name))
   for (const name of ['secret', 'secret.moldau-staged']) {

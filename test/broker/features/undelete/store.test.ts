@@ -43,7 +43,7 @@ for (const [brokers, uploadMs] of [
     const short = { 'moldau.remote.backup.history.ms': 0, 'moldau.remote.upload.max.age.ms': uploadMs }
     const site = await Site.start(t, bucket, { ...SETTINGS, ...short }, brokers)
     await fill(site)
-    await site.cut()
+    await site.snapshot()
     await deleteEach(site.remote, NAMES)
     for (let round = 0; round < 3; round++) {
       const old = bucket.keys().filter(each => each.endsWith('.cut'))
@@ -54,7 +54,7 @@ for (const [brokers, uploadMs] of [
       t.strictSame(await site.read(`old-${name}`), RECORDS, name)
       await site.write(`old-${name}`, 'c=3')
     }
-    await site.cut()
+    await site.snapshot()
     await site.lose()
     const next = await Site.start(t, bucket, {}, brokers)
     await next.restore(bucket)
@@ -71,13 +71,13 @@ for (const [brokers, uploadMs] of [
     await site.create('other')
     await fill(site)
     await site.write('other', 'a=1')
-    const atMs = await site.cut(true)
+    const atMs = await site.snapshot(true)
     t.ok(bucket.keysWith('secret').some(each => each.endsWith('.pack')))
     await deleteEach(site.remote, NAMES)
     for (const name of NAMES) t.equal(await purgeTopic(site.remote, { name }), 1)
     await until(() => bucket.keysWith('secret').length === 0, 'the records are erased')
     await t.rejects(site.restoreTopic('plain', 'again', atMs), /has no topic plain/)
-    await site.cut()
+    await site.snapshot()
     t.strictSame((await verify(site.remote, true)).problems, [])
     await site.lose()
     t.strictSame(
@@ -90,11 +90,11 @@ for (const [brokers, uploadMs] of [
   })
 }
 
-test('a kept topic is also restored from the store, and the copy outlives the purge', async t => {
+test('a soft-deleted topic is also restored from the store, and the copy outlives the purge', async t => {
   const bucket = new Bucket()
   const site = await Site.start(t, bucket, SETTINGS)
   await fill(site)
-  const atMs = await site.cut()
+  const atMs = await site.snapshot()
   const topicId = site.idOf('tiered')
   await deleteEach(site.remote, NAMES)
   t.strictSame((await verify(site.remote, true)).problems, [])
@@ -120,10 +120,10 @@ test('a kept topic is also restored from the store, and the copy outlives the pu
 test('a damaged pack does not make a purge fetch the others again and again', async t => {
   const bucket = new Bucket()
   const site = await Site.start(t, bucket, SETTINGS)
-  await site.cut()
+  await site.snapshot()
   const damaged = bucket.keys().find(each => each.endsWith('.pack'))!
   await fill(site)
-  await site.cut(true)
+  await site.snapshot(true)
   truncateSync(bucket.path(damaged), 2)
   const whole = bucket.keysWith('secret').find(each => each.endsWith('.pack'))!
   const store = await site.services.tiering.access.openForWriting()
@@ -144,9 +144,9 @@ test('a restored cluster purges a topic that the lost one had deleted', async t 
   const site = await Site.start(t, bucket, SETTINGS)
   await site.create('plain')
   await site.write('plain', 'a=secret')
-  await site.cut()
+  await site.snapshot()
   await deleteEach(site.remote, ['plain'])
-  await site.cut()
+  await site.snapshot()
   await site.lose()
   const next = await Site.start(t, bucket)
   await next.restore(bucket)

@@ -99,7 +99,7 @@ test('a share group reads an added partition from offset 0, and has no offsets f
   await group.untilAssigned('a', '')
   t.equal(await group.offsets(), '')
   t.equal(await stateRecords(), before, 'the states stay while the topic is kept')
-  await group.client.send(describeCluster, 2, { keptRequest: [{ action: 'purge', name: 'jobs' }] })
+  await group.client.send(describeCluster, 2, { undeleteRequest: [{ action: 'purge', name: 'jobs' }] })
   await until(async () => (await stateRecords()) === before + 3, 'a tombstone for each partition')
   t.equal(await group.offsets(), '')
   await world.create('jobs')

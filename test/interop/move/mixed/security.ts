@@ -1,5 +1,5 @@
 // The settings of a cluster with TLS on all listeners. Brokers and clients log in with SCRAM, controllers ask for a
-// certificate, and the load has only the rights that its ACLs give it.
+// certificate, and the load has only the permissions that its ACLs give it.
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -10,7 +10,7 @@ const SOFT_FIRST = 'was not deleted first before being permanently deleted'
 
 function subjectToDelete(situation: Situation, name: string): string {
   const subject = subjectIn(situation, name)
-  situation.rights.require('DELETE', subject)
+  situation.permissions.require('DELETE', subject)
   if (situation.state.versionsOf(subject).length === 0) throw noSubject(subject)
   return subject
 }
@@ -84,9 +84,9 @@ export function deleteVersion(situation: Situation, name: string, versionText: s
 }
 
 export function deleteContext(situation: Situation, name: string): Decision {
-  const { state, rights } = situation
+  const { state, permissions } = situation
   const context = contextIn(name)
-  rights.require('ALTER_CONFIGS', scopeOf(context))
+  permissions.require('ALTER_CONFIGS', scopeOf(context))
   if (context === DEFAULT_CONTEXT) throw new RegistryError(42205, 'The default context cannot be deleted')
   if ([...state.subjects].some(each => contextOf(each) === context)) {
     throw new RegistryError(42211, `The specified context '${context}' is not empty.`)

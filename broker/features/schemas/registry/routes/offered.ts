@@ -75,11 +75,11 @@ export function numberIn(fields: Fields, key: string, least: number): number | n
 
 /** Replaces -1 by the latest version. A new schema may refer only to live versions. */
 export function resolvedReferences(situation: Situation, subject: string, body: Body, isNew: boolean): Reference[] {
-  const { state, rights } = situation
+  const { state, permissions } = situation
   return body.references.map(reference => {
     const name = subjectOfReference(reference, subject)
     const target = findVersion(state, name, reference.version, !isNew && reference.version !== LATEST)
-    if (target === null || !rights.mayRead(target)) rights.require('DESCRIBE', name)
+    if (target === null || !permissions.mayRead(target)) permissions.require('DESCRIBE', name)
     if (target === null) throw invalidSchema(`Invalid schema: ${missingReference(reference).message}`)
     return { ...reference, version: target.version }
   })

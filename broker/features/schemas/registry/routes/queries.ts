@@ -24,13 +24,13 @@ export function inOtherContexts({ request, state }: Situation, subject: string):
   return others.map(context => join({ context, name: subject }))
 }
 
-function matchingSubjects({ request, state, rights }: Situation): string[] {
+function matchingSubjects({ request, state, permissions }: Situation): string[] {
   const given = request.text('subjectPrefix')
   const prefix = split(given ?? '', request.pathContext ?? (given === null ? ALL_CONTEXTS : DEFAULT_CONTEXT))
   const matching = [...state.subjects].filter(subject => {
     const { context, name } = split(subject)
     const isInContext = prefix.context === ALL_CONTEXTS || prefix.context === context
-    return isInContext && name.startsWith(prefix.name) && rights.has('DESCRIBE', subject)
+    return isInContext && name.startsWith(prefix.name) && permissions.has('DESCRIBE', subject)
   })
   return matching.sort()
 }
@@ -45,9 +45,9 @@ export function listSubjects(situation: Situation): Decision {
 }
 
 export function listVersions(situation: Situation, name: string): Decision {
-  const { request, state, rights } = situation
+  const { request, state, permissions } = situation
   const subject = subjectIn(situation, name)
-  rights.require('DESCRIBE', subject)
+  permissions.require('DESCRIBE', subject)
   const isSigned = request.flag('deletedAsNegative')
   const versions = state.versionsOf(subject).filter(each => isSelected(situation, each.deleted && !isSigned))
   if (versions.length === 0) throw noSubject(subject)
@@ -78,14 +78,14 @@ export function listSchemas(situation: Situation): Decision {
 }
 
 function versionAt(situation: Situation, name: string, versionText: string): Version {
-  const { request, state, rights } = situation
+  const { request, state, permissions } = situation
   const subject = subjectIn(situation, name)
   const number = versionIn(versionText)
   const withDeleted = request.flag('deleted')
   const find = (each: string): Version | null => findVersion(state, each, number, withDeleted && number !== LATEST)
   const found = find(subject) ?? inOtherContexts(situation, subject).map(find).find(Boolean)
-  if (found && rights.mayRead(found)) return found
-  rights.require('DESCRIBE', found?.subject ?? subject)
+  if (found && permissions.mayRead(found)) return found
+  permissions.require('DESCRIBE', found?.subject ?? subject)
   return requireVersion(state, subject, number, withDeleted)
 }
 
@@ -98,9 +98,9 @@ export function getVersionText(situation: Situation, name: string, versionText: 
 }
 
 export function listReferrers(situation: Situation, name: string, versionText: string): Decision {
-  const { request, state, rights } = situation
+  const { request, state, permissions } = situation
   const subject = subjectIn(situation, name)
-  rights.require('DESCRIBE', subject)
+  permissions.require('DESCRIBE', subject)
   const number = versionIn(versionText)
   const version = findVersion(state, subject, number, false) ?? requireVersion(state, subject, number, true)
   const referrers = [...state.referrersOf(version)].filter(each => isSelected(situation, each.deleted))
@@ -108,9 +108,9 @@ export function listReferrers(situation: Situation, name: string, versionText: s
 }
 
 export function latestWithMetadata(situation: Situation, name: string): Decision {
-  const { request, state, rights } = situation
+  const { request, state, permissions } = situation
   const subject = subjectIn(situation, name)
-  rights.require('DESCRIBE', subject)
+  permissions.require('DESCRIBE', subject)
   const keys = request.texts('key')
   const values = request.texts('value')
   if (keys.length !== values.length) throw new RegistryError(400, 'each key needs one value')
@@ -136,13 +136,13 @@ function holdersOf(situation: Situation, idText: string): { holders: Iterable<Ve
 }
 
 function permitted(situation: Situation, holders: Iterable<Version>, chosen: Version | null, idText: string) {
-  const { rights } = situation
+  const { permissions } = situation
   const [first] = holders
   if (first === undefined) throw noSchema(idText)
-  if (chosen !== null && rights.has('DESCRIBE', chosen.subject)) return { holders, chosen }
-  for (const each of holders) if (rights.mayRead(each)) return { holders, chosen: each }
+  if (chosen !== null && permissions.has('DESCRIBE', chosen.subject)) return { holders, chosen }
+  for (const each of holders) if (permissions.mayRead(each)) return { holders, chosen: each }
   // The message names no subject, because the caller may not know of it.
-  throw rights.refusal('DESCRIBE', first.subject, { resource: `a topic that uses schema ${idText}` })
+  throw permissions.refusal('DESCRIBE', first.subject, { resource: `a topic that uses schema ${idText}` })
 }
 
 function schemaOf(situation: Situation, version: Version): Decision {
@@ -170,7 +170,7 @@ export function getTextById(situation: Situation, id: string): Decision {
 
 function usersOf(situation: Situation, id: string): readonly Version[] {
   const users = [...holdersOf(situation, id).holders].filter(
-    each => isSelected(situation, each.deleted) && situation.rights.has('DESCRIBE', each.subject)
+    each => isSelected(situation, each.deleted) && situation.permissions.has('DESCRIBE', each.subject)
   )
   return users.sort((a, b) => (a.subject === b.subject ? a.version - b.version : a.subject < b.subject ? -1 : 1))
 }

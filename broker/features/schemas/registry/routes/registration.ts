@@ -39,19 +39,19 @@ export function idsSkippedAt(failoverMs: number): number {
 const JSON_WAY_OUT = 'To check less: moldau schema config SUBJECT --policy LENIENT, or --compatibility NONE.'
 
 export function register(situation: Situation, name: string): Decision {
-  const { state, rights } = situation
+  const { state, permissions } = situation
   const subject = subjectIn(situation, name)
   checkName(subject)
   if (isContextScope(subject) || scopeOf(contextOf(subject)) === GLOBAL_SCOPE) {
     throw new RegistryError(42208, `The specified subject '${subject}' is not valid.`)
   }
   const offered = (): readonly string[] => recordNamesIn(situation, subject)
-  if (!rights.has('WRITE', subject, offered)) {
-    const mayRepeat = (each: Version): boolean => rights.mayRepeat(each)
+  if (!permissions.has('WRITE', subject, offered)) {
+    const mayRepeat = (each: Version): boolean => permissions.mayRepeat(each)
     const repeated =
       state.versionsOf(subject).some(mayRepeat) &&
       knownVersion(situation, subject, bodyIn(situation, subject), mayRepeat)
-    if (!repeated) throw rights.refusal('WRITE', subject, { offered })
+    if (!repeated) throw permissions.refusal('WRITE', subject, { offered })
     return registered(situation, repeated, [])
   }
   const body = bodyIn(situation, subject)
@@ -150,7 +150,7 @@ function skippedIds(
 function importVersion(situation: Situation, subject: string, body: Body, id: number): Decision {
   const { state, nowMs } = situation
   // Whoever chooses ids can use up those of all subjects.
-  situation.rights.require('ALTER_CONFIGS', '')
+  situation.permissions.require('ALTER_CONFIGS', '')
   const hasLatest = body.references.some(each => each.version === LATEST)
   const given = {
     ...body,
@@ -176,8 +176,8 @@ function importVersion(situation: Situation, subject: string, body: Body, id: nu
 }
 
 /** Keeps the ids up to `id` from being given to new schemas, because another registry has used them. */
-export function reserveIds({ request, state, rights }: Situation): Decision {
-  rights.require('ALTER_CONFIGS', '')
+export function reserveIds({ request, state, permissions }: Situation): Decision {
+  permissions.require('ALTER_CONFIGS', '')
   const { context } = request
   checkName(scopeOf(context))
   const id = numberIn(request.fields, 'id', 0)
@@ -230,11 +230,11 @@ function reasonsAgainst(
 }
 
 export function lookUp(situation: Situation, name: string): Decision {
-  const { request, state, rights } = situation
+  const { request, state, permissions } = situation
   const subject = subjectIn(situation, name)
   const withDeleted = request.flag('deleted')
   // Serializers look up each file that their schema imports.
-  const isWanted = (each: Version): boolean => (withDeleted || !each.deleted) && rights.mayRead(each)
+  const isWanted = (each: Version): boolean => (withDeleted || !each.deleted) && permissions.mayRead(each)
   const subjects = [subject, ...inOtherContexts(situation, subject)].filter(each =>
     state.versionsOf(each).some(isWanted)
   )
@@ -242,14 +242,14 @@ export function lookUp(situation: Situation, name: string): Decision {
     const found = versionWith(situation, each, offeredIn(situation, each, bodyIn(situation, each), false), isWanted)
     if (found !== null) return respond(shown(situation, found))
   }
-  rights.require('DESCRIBE', subject)
+  permissions.require('DESCRIBE', subject)
   throw subjects.length === 0 ? noSubject(subject) : noSchema()
 }
 
 export function testCompatibility(situation: Situation, name: string, versionText?: string): Decision {
-  const { request, state, rights } = situation
+  const { request, state, permissions } = situation
   const subject = subjectIn(situation, name)
-  rights.require('DESCRIBE', subject)
+  permissions.require('DESCRIBE', subject)
   const number = versionText === undefined ? null : versionIn(versionText)
   const only = number === null ? null : findVersion(state, subject, number, false)
   if (only === null && number !== null && number !== LATEST) throw noVersion(number)

@@ -4,7 +4,7 @@ import { SCHEMA_TYPES } from '../../../../../protocol/schema-formats/base/format
 import { VERSION } from '../../../../version.ts'
 import { RegistryError } from '../errors.ts'
 import type { Request } from '../request.ts'
-import { type Rights, SubjectRights } from '../rights.ts'
+import { type Permissions, SubjectPermissions } from '../rights.ts'
 import { deleteContext, deleteSubject, deleteVersion } from './deletion.ts'
 import * as queries from './queries.ts'
 import { lookUp, register, reserveIds, testCompatibility } from './registration.ts'
@@ -22,7 +22,7 @@ type Decide = (situation: Situation, ...parameters: string[]) => Decision
 
 export interface Route {
   readonly currency: Currency
-  readonly decide: (situation: Omit<Situation, 'rights'>, caller: Rights) => Decision
+  readonly decide: (situation: Omit<Situation, 'permissions'>, caller: Permissions) => Decision
 }
 
 const empty: Decide = () => respond({})
@@ -99,6 +99,6 @@ export function routeOf({ method, segments }: Request): Route {
   }
   const parameters = segments.filter((_, index) => route.pattern[index] === '*')
   const decide: Route['decide'] = (given, caller) =>
-    route.decide({ ...given, rights: new SubjectRights(caller, given.state, given.parser) }, ...parameters)
+    route.decide({ ...given, permissions: new SubjectPermissions(caller, given.state, given.parser) }, ...parameters)
   return { currency: route.currency, decide }
 }

@@ -9,16 +9,16 @@ import { removalsOf, requireUnreferenced } from './deletion.ts'
 import { configOf, type Decision, requireWritable, respond, type Situation } from './situation.ts'
 
 /** Every client may read the settings of a context, because they hold for its subjects. */
-function scopeToRead({ request, rights }: Situation, name: string): string {
+function scopeToRead({ request, permissions }: Situation, name: string): string {
   const scope = request.qualify(name)
-  if (!isContextScope(scope)) rights.require('DESCRIBE', scope)
+  if (!isContextScope(scope)) permissions.require('DESCRIBE', scope)
   return scope
 }
 
-function scopeToChange({ request, rights }: Situation, name: string): string {
+function scopeToChange({ request, permissions }: Situation, name: string): string {
   const scope = request.qualify(name)
   checkName(scope)
-  rights.require('ALTER_CONFIGS', scope)
+  permissions.require('ALTER_CONFIGS', scope)
   return scope
 }
 
@@ -32,7 +32,7 @@ export function getConfig(situation: Situation, name = ''): Decision {
 }
 
 export function putConfig(situation: Situation, name = ''): Decision {
-  const { request, state, rights } = situation
+  const { request, state, permissions } = situation
   const { fields } = request
   const given = configIn({ ...fields, compatibilityLevel: fields.compatibility ?? fields.compatibilityLevel })
   checkRuleNames(given.defaultRuleSet)
@@ -43,7 +43,7 @@ export function putConfig(situation: Situation, name = ''): Decision {
   const named = request.qualify(name)
   const isSame =
     Object.keys(others).length === 0 && compatibilityLevel === configOf(situation, named).compatibilityLevel
-  if (isSame && !rights.has('ALTER_CONFIGS', named) && rights.has('WRITE', named)) return respond(response)
+  if (isSame && !permissions.has('ALTER_CONFIGS', named) && permissions.has('WRITE', named)) return respond(response)
   const scope = scopeToChange(situation, name)
   requireWritable(situation, scope)
   const config: Config = { ...state.configs.get(scope), ...given }
@@ -80,12 +80,12 @@ export function putMode(situation: Situation, name = ''): Decision {
 
 /** Soft-deleted versions would hold ids and numbers that the import may need. */
 function removalsForImport(situation: Situation, scope: string): Change[] {
-  const { state, rights } = situation
+  const { state, permissions } = situation
   const subjects = [...state.subjects].filter(each => isInScope(each, scope))
   if (subjects.some(each => state.latest(each))) {
     throw notPermitted('Cannot import since found existing subjects; force=true keeps them and imports beside them')
   }
-  for (const each of subjects) rights.require('DELETE', each)
+  for (const each of subjects) permissions.require('DELETE', each)
   const versions = subjects.flatMap(each => state.versionsOf(each))
   requireUnreferenced(situation, versions, true)
   return removalsOf(situation, versions)

@@ -8,7 +8,7 @@ import { invalidSchema, noSubject, notPermitted, noVersion } from '../errors.ts'
 import type { Parser } from '../parser.ts'
 import type { Change, Version } from '../records.ts'
 import { LATEST, type Request } from '../request.ts'
-import type { SubjectRights } from '../rights.ts'
+import type { SubjectPermissions } from '../rights.ts'
 import type { RegistryState } from '../state.ts'
 import { contextOf, qualify } from '../subjects.ts'
 
@@ -17,7 +17,7 @@ export interface Situation {
   readonly state: RegistryState
   readonly parser: Parser
   readonly comparisons: Comparisons
-  readonly rights: SubjectRights
+  readonly permissions: SubjectPermissions
   readonly defaultLevel: Level
   readonly clusterId: string
   readonly nowMs: number

@@ -6,7 +6,7 @@ import { Parser } from '../../../../../broker/features/schemas/registry/parser.t
 import { Reading, type Skipped } from '../../../../../broker/features/schemas/registry/reading.ts'
 import { recordOf } from '../../../../../broker/features/schemas/registry/records.ts'
 import { Request } from '../../../../../broker/features/schemas/registry/request.ts'
-import { Rights } from '../../../../../broker/features/schemas/registry/rights.ts'
+import { Permissions } from '../../../../../broker/features/schemas/registry/rights.ts'
 import { routeOf } from '../../../../../broker/features/schemas/registry/routes/routes.ts'
 import type { LogRecord } from '../../../../../protocol/records/records.ts'
 import { SCHEMA_TYPES } from '../../../../../protocol/schema-formats/base/format.ts'
@@ -28,7 +28,7 @@ export type Json = any
 export class MemoryRegistry {
   records: LogRecord[] = []
   skipped: Skipped[] = []
-  rights = Rights.all()
+  permissions = Permissions.all()
   #reading = new Reading(null)
   #offset = 0
   readonly #parser = new Parser()
@@ -45,7 +45,7 @@ export class MemoryRegistry {
       const request = new Request({ method, url, body: typeof body === 'string' ? body : (JSON.stringify(body) ?? '') })
       const known = { state: this.#reading.state, parser: this.#parser, comparisons: this.#comparisons, request }
       const given = { defaultLevel: 'BACKWARD', clusterId: 'cluster', nowMs: 7, checkTime: () => {} } as const
-      const decide = () => routeOf(request).decide({ ...known, ...given }, this.rights)
+      const decide = () => routeOf(request).decide({ ...known, ...given }, this.permissions)
       // As after a lost race, an attempt is reverted, and must leave no trace.
       known.state.tentatively(() => {
         for (const each of decide().changes) known.state.apply(each)

@@ -1,6 +1,6 @@
 // What a registry answers while most replicas of its topic are down, and while it is short of time.
 import { type Test, test } from 'tap'
-import { Rights } from '../../../../../broker/features/schemas/registry/rights.ts'
+import { Permissions } from '../../../../../broker/features/schemas/registry/rights.ts'
 import { Registry, type RegistryOptions } from '../../../../../broker/features/schemas/topic/registry.ts'
 import { BROKER_PORT } from '../../../../../clients/simulate/world/layout.ts'
 import { SimulatedCluster } from '../../../../../clients/simulate/world/world.ts'
@@ -46,7 +46,9 @@ async function started(t: Test, brokers: number) {
     })
     return async (line: string, schema?: string): Promise<Json> => {
       const [method = '', url = ''] = line.split(' ')
-      return JSON.parse((await registry.answer({ method, url, body: JSON.stringify({ schema }) }, Rights.all())).body)
+      return JSON.parse(
+        (await registry.answer({ method, url, body: JSON.stringify({ schema }) }, Permissions.all())).body
+      )
     }
   }
   return { world, clock, registryOn, done: (work: Promise<Json>) => world.until(work, LIMIT_MS) }

@@ -1,6 +1,6 @@
 // A subject follows the ACLs of its topic.
 import { test } from 'tap'
-import { Rights } from '../../../../../broker/features/schemas/registry/rights.ts'
+import { Permissions } from '../../../../../broker/features/schemas/registry/rights.ts'
 import { topicOf } from '../../../../../broker/features/schemas/registry/subjects.ts'
 import { MemoryRegistry, record } from './memory-registry.ts'
 
@@ -12,7 +12,7 @@ function registryFor(...granted: string[]): MemoryRegistry {
   registry.register('money', '{"type":"fixed","name":"Money","size":8}')
   registry.register('orders-value', '["Money"]', { references: [{ name: 'Money', subject: 'money', version: 1 }] })
   registry.register('salaries-value', record('salary'))
-  registry.rights = new Rights(
+  registry.permissions = new Permissions(
     'User:shop',
     ({ operation, name }) => granted.includes(`${operation} ${name}`),
     name => TOPICS.includes(name)
@@ -93,12 +93,12 @@ test('a subject follows the topic before its last hyphen only if it is named aft
   for (const [subject, name, owner] of cases) {
     for (const topic of ['orders', subject]) {
       const registry = registryFor(...['DESCRIBE', 'WRITE', 'DELETE'].map(each => `${each} ${topic}`))
-      const { rights } = registry
+      const { permissions } = registry
       const schema = JSON.stringify({ type: 'record', name, fields: [] })
       const codes = [registry.code(`POST /subjects/${subject}/versions`, { schema })]
-      registry.rights = Rights.all()
+      registry.permissions = Permissions.all()
       for (const context of ['', ':.eu:']) registry.register(context + subject, schema)
-      registry.rights = rights
+      registry.permissions = permissions
       codes.push(
         registry.code(`GET /subjects/:.eu:${subject}/versions/1`),
         registry.code(`DELETE /subjects/${subject}`)
@@ -111,11 +111,11 @@ test('a subject follows the topic before its last hyphen only if it is named aft
 
 test('a producer looks up and repeats the references of its schema, and learns or adds nothing else there', async t => {
   const registry = registryFor('DESCRIBE orders', 'WRITE orders')
-  const { rights } = registry
+  const { permissions } = registry
   const money = (doc?: string) => ({ schema: JSON.stringify({ type: 'fixed', name: 'Money', size: 8, doc }) })
-  registry.rights = Rights.all()
+  registry.permissions = Permissions.all()
   registry.ask('POST /subjects/money/versions', money('unreferenced'))
-  registry.rights = rights
+  registry.permissions = permissions
   for (const line of ['POST /subjects/money', 'POST /subjects/money/versions']) {
     t.equal(registry.ask(line, money()).version, 1, line)
     for (const body of [money('unreferenced'), money('new'), {}]) t.equal(registry.code(line, body), 40301, line)

@@ -90,7 +90,7 @@ export class StateWorld {
       logger: { info() {}, warn() {}, error() {} },
       settings: { commitTimeoutMs: 5_000, updatesPerSnapshot: 3, coldSnapshotMs: PRUNE_MS, pruneIntervalMs: PRUNE_MS },
       numPartitions: () => 1,
-      isKept: () => false,
+      isSoftDeleted: () => false,
       exists: () => this.hasTopic,
       deleteRecordsBefore: (_topicId, _index, offset) => {
         this.logStartOffset = offset

@@ -22,7 +22,7 @@ async function alter(world: TestBroker, settings: Record<string, string>, topic?
 }
 
 test('a change of the store is tried before it is accepted', async t => {
-  // The store outlives the broker, which takes a cut when it stops.
+  // The store outlives the broker, which takes a backup snapshot when it stops.
   const s3 = await startMockS3()
   t.teardown(() => s3.close())
   const world = await worldOf(t)
