@@ -33,7 +33,7 @@ import {
   decideIncrementalAlterConfigs
 } from '../../replication/controller/configs/configs.ts'
 import { brokerEpochRefusal, type Decision, isActive, type Rules } from '../../replication/controller/decision.ts'
-import type { Keeping } from '../../replication/controller/deletions/kept-entries.ts'
+import type { Keeping } from '../../replication/controller/deletions/soft-deleted-entries.ts'
 import { mustDelayDeparture, WAITS_FOR_OTHERS } from '../../replication/controller/elections/isr-departure.ts'
 import { decideAllocateProducerIds, type ElectionRequest } from '../../replication/controller/elections/leaders.ts'
 import { decideDemotions } from '../../replication/controller/health/demotions.ts'
@@ -48,7 +48,7 @@ import {
   decideCreateTopics,
   decideDeleteTopics
 } from '../../replication/controller/topics/topics.ts'
-import { decideUndeleteStep, parseUndeleteStep } from '../../replication/controller/undelete/kept-steps.ts'
+import { decideUndeleteStep, parseUndeleteStep } from '../../replication/controller/undelete/steps.ts'
 import type { Broker, MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'

@@ -2,8 +2,8 @@
 // groups of that partition. For each request, this class finds the shard, or returns an error if this broker does not
 // coordinate the group. The error codes follow GroupCoordinatorService.java.
 
-import type { SoftDeletedPositions } from '../../protocol/cluster/kept-topics.ts'
 import type { Marker } from '../../protocol/cluster/marker.ts'
+import type { SoftDeletedPositions } from '../../protocol/cluster/soft-deleted-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'
 import type { Uuid } from '../../protocol/types.ts'
@@ -329,7 +329,7 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     await Promise.all([...this.shards.values()].map(shard => shard.forgetTopics(topics)))
   }
 
-  /** Called when topics were deleted, undeleted or given up (kept-offsets.ts). */
+  /** Called when topics were deleted, undeleted or given up (soft-deleted-offsets.ts). */
   moveOffsets(deletedIds: ReadonlyMap<string, Uuid>): void {
     for (const shard of this.shards.values()) shard.moveOffsets(deletedIds)
   }

@@ -7,7 +7,7 @@ import { type Offset, type TimestampMs, type Uuid, ZERO_UUID } from '../../proto
 import { CommittingGroup } from './assigned/group.ts'
 import { type ClassicGroup, isSubscribedTo } from './classic/group.ts'
 import { checkMember } from './classic/join.ts'
-import { isSoftDeletedName } from './kept-offsets.ts'
+import { isSoftDeletedName } from './soft-deleted-offsets.ts'
 import { isStart } from './start-offsets.ts'
 import { type CommitRequest, type FetchRequest, isFromOutside } from './state/offset-requests.ts'
 import type { CommittedOffset, GroupMetadata, GroupRecord } from './state/records.ts'

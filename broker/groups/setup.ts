@@ -5,14 +5,14 @@ import { CONSUMER_OFFSETS } from '../../protocol/constants.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
+import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import { takeoverEpochOf } from '../../replication/metadata/replacements.ts'
 import {
   haveSoftDeletedTopicsChanged,
   isSoftDeleted,
   noLongerSoftDeleted,
   softDeletedTopics
-} from '../../replication/metadata/kept-topics.ts'
-import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { takeoverEpochOf } from '../../replication/metadata/replacements.ts'
+} from '../../replication/metadata/soft-deleted-topics.ts'
 import type { SnapshotCache } from '../../storage/catalog/directory/snapshot-cache.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { groupConfigs } from '../config/group-config.ts'

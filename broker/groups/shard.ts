@@ -1,8 +1,8 @@
 // The groups of one partition of __consumer_offsets. On the leader, this class runs the groups' steps and decisions,
 // and answers requests. coordination/shard.ts loads the state and appends the records.
 
-import type { SoftDeletedPositions } from '../../protocol/cluster/kept-topics.ts'
 import type { Marker } from '../../protocol/cluster/marker.ts'
+import type { SoftDeletedPositions } from '../../protocol/cluster/soft-deleted-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'
@@ -21,7 +21,6 @@ import type { HeartbeatResponse, Input } from './classic/step-context.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import { type DescribedGroup, describeGroup, type ListedGroup, listGroups } from './describe.ts'
 import { KafkajsGroups } from './kafkajs-groups.ts'
-import { isSoftDeletedName, offsetMoves, softDeletedName } from './kept-offsets.ts'
 import {
   checkCommit,
   checkTransactionalCommit,
@@ -41,6 +40,7 @@ import {
   type TopicCodes
 } from './offsets.ts'
 import { ShareGroup } from './share/group.ts'
+import { isSoftDeletedName, offsetMoves, softDeletedName } from './soft-deleted-offsets.ts'
 import { StalePositions } from './stale-positions.ts'
 import { withdrawalAsStart } from './start-offsets.ts'
 import { batchOf, type GroupChange, inTransaction, type Producer } from './state/changes.ts'

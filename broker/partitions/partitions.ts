@@ -7,14 +7,14 @@ import { isFailedAssertion, MoldauError } from '../../protocol/failure.ts'
 import { type LeaderEpoch, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
+import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
 import {
   existsOrIsSoftDeleted,
   havePurgesChanged,
   haveSoftDeletedTopicsChanged,
   noLongerSoftDeleted
-} from '../../replication/metadata/kept-topics.ts'
-import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
+} from '../../replication/metadata/soft-deleted-topics.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
@@ -28,7 +28,6 @@ import { DirectoryMoves } from './directories/directory-moves.ts'
 import type { DirectoryChannel } from './directories/directory-reports.ts'
 import { ReplicaFetchers, type ReplicationOptions } from './fetchers/replica-fetchers.ts'
 import { FullIsrMark } from './full-isr-mark.ts'
-import { SoftDeletedReplicas } from './kept-replicas.ts'
 import type { Located } from './located.ts'
 import { OpenPartitions, type PartitionSize, type RetentionGuard } from './open-partitions.ts'
 import { OutdatedLogs } from './outdated-logs.ts'
@@ -39,6 +38,7 @@ import { type Preparation, Preparations } from './preparations.ts'
 import { ReadHolds } from './read-holds.ts'
 import { ReplicaLifecycle } from './replica-lifecycle.ts'
 import { RoleChanges, type RoleListener } from './role-changes.ts'
+import { SoftDeletedReplicas } from './soft-deleted-replicas.ts'
 import { allPartitions, updateAllAtOnce, updateFewAtOnce } from './updates.ts'
 
 export type { Located }

@@ -76,7 +76,7 @@ export interface DeletionFacts {
   readonly isUnusable: boolean
 }
 
-/** What happens to the directory that has the name of a deleted topic's partition. kept-replicas.ts moves the usable logs
+/** What happens to the directory that has the name of a deleted topic's partition. soft-deleted-replicas.ts moves the usable logs
  *  of a soft-deleted topic. */
 export function actionAfterDeletion(facts: DeletionFacts): 'delete' | 'set-aside' | 'none' {
   if (facts.isSoftDeleted) {

@@ -8,12 +8,12 @@ import type { Logger } from '../runtime/logger.ts'
 import type { DamagedLogs } from './damaged-logs.ts'
 import type { ReplicaDirectories } from './directories/directories.ts'
 import type { DirectoryMoves } from './directories/directory-moves.ts'
-import type { SoftDeletedReplicas } from './kept-replicas.ts'
 import type { OpenPartitions } from './open-partitions.ts'
 import type { OutdatedLogs } from './outdated-logs.ts'
 import type { Partition } from './partition/partition.ts'
 import { actionAfterDeletion, actionFor, type ReplicaFacts, type Step } from './replica-actions.ts'
 import type { RoleChanges } from './role-changes.ts'
+import type { SoftDeletedReplicas } from './soft-deleted-replicas.ts'
 
 export interface ReplicaLifecycleOptions {
   readonly nodeId: number

@@ -4,7 +4,7 @@ import { buildMarker } from '../../protocol/cluster/marker.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { setBaseOffset, setPartitionLeaderEpoch } from '../../protocol/records/batch.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
-import { endingOf } from '../../replication/metadata/kept-topics.ts'
+import { endingOf } from '../../replication/metadata/soft-deleted-topics.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Partition } from './partition/partition.ts'
 

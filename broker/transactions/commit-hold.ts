@@ -1,4 +1,4 @@
-// Holds back the decisions to commit while the back-up notes the ends of all partitions (../features/backup/cuts/). Writes and aborts
+// Holds back the decisions to commit while the back-up notes the ends of all partitions (../features/backup/snapshots/). Writes and aborts
 // go on. The first commit that has waited for the limit ends the hold.
 import type { Clock, Timer } from '../runtime/clock.ts'
 

@@ -1,5 +1,5 @@
 // Lists, undeletes and purges deleted topics that the cluster still keeps. Any broker answers for all.
-import type { UndeleteAnswers } from '../../protocol/cluster/kept-topics.ts'
+import type { UndeleteAnswers } from '../../protocol/cluster/soft-deleted-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'

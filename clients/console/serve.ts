@@ -16,7 +16,7 @@ import { addressText } from '../remote/addresses.ts'
 import type { ConsoleOptions, RequestSecurity } from './api/cluster/cluster.ts'
 import type { RunningReplay } from './api/records/replays.ts'
 import { type ApiResponse, ConsoleThread } from './console-thread.ts'
-import { addPermissionsRoute } from './rights-route.ts'
+import { addPermissionsRoute } from './permissions-route.ts'
 import { addSessionRoutes } from './session-routes.ts'
 
 /** The maximum size of the body of a request. */

@@ -38,7 +38,7 @@ export const alterPartition = api({
     restoreStep: bytes.orNull().tag(1020, 2).default(null),
     /** A MirrorStep (replication/controller/mirrors/steps.ts) as JSON. */
     mirrorStep: bytes.orNull().tag(1030, 2).default(null),
-    /** An UndeleteStep (replication/controller/undelete/kept-steps.ts) as JSON. */
+    /** An UndeleteStep (replication/controller/undelete/steps.ts) as JSON. */
     undeleteStep: bytes.orNull().tag(1060, 2).default(null)
   },
   response: {

@@ -78,7 +78,7 @@ export const describeCluster = api({
     }).tag(1020, 0),
     /** A MirrorRequest (broker/features/mirror/reports.ts) as JSON. */
     mirrorRequest: bytes.orNull().tag(1030, 0).default(null),
-    /** At most one request about deleted topics. The actions are the keys of UndeleteAnswers (../cluster/kept-topics.ts). */
+    /** At most one request about deleted topics. The actions are the keys of UndeleteAnswers (../cluster/soft-deleted-topics.ts). */
     undeleteRequest: array({
       action: text,
       name: text,

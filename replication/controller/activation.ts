@@ -20,7 +20,7 @@ import {
 } from '../metadata/programs.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
 import { type Decision, DONE, type Outcome, refused } from './decision.ts'
-import { droppedSoftDeletedEntries } from './deletions/kept-entries.ts'
+import { droppedSoftDeletedEntries } from './deletions/soft-deleted-entries.ts'
 import { FEATURES, initialFeatureRecords, LEVEL_WITH_CONTROLLERS, upToLevel } from './features/features.ts'
 import { KNOWS_TIERING } from './object-store/tiering-checks.ts'
 

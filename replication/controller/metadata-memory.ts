@@ -2,8 +2,8 @@
 // changes that some node would have no memory for, because every node has to apply what is committed.
 import type { BrokerId } from '../../protocol/types.ts'
 import { type MetadataImage, quotaKeyOf } from '../metadata/image.ts'
-import { UNDELETE_RESOURCE } from '../metadata/kept-topics.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
+import { UNDELETE_RESOURCE } from '../metadata/soft-deleted-topics.ts'
 
 /** The sizes include the second image of the active controller, and the indexes that a broker derives. */
 const TOPIC_BYTES = 1000

@@ -9,8 +9,8 @@ import { MoldauError } from '../../protocol/failure.ts'
 import { topicNameRefusal } from '../../protocol/topic-names.ts'
 import type { TimestampMs, Uuid } from '../../protocol/types.ts'
 import { type MetadataImage, quotaKeyOf } from '../metadata/image.ts'
-import { isSoftDeleted } from '../metadata/kept-topics.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
+import { isSoftDeleted } from '../metadata/soft-deleted-topics.ts'
 import { storeDeletionOf } from '../metadata/store-deletions.ts'
 import {
   OF_CLUSTER,
@@ -23,7 +23,7 @@ import {
 } from '../metadata/store-state.ts'
 import { type ConfigAlteration, decideIncrementalAlterConfigs } from './configs/configs.ts'
 import { type Decision, type Outcome, type Rules, recordFor } from './decision.ts'
-import { takeoverRecords } from './deletions/kept-entries.ts'
+import { takeoverRecords } from './deletions/soft-deleted-entries.ts'
 import { cancelledStoreDeletion } from './deletions/store-deletions.ts'
 import { storeRecord } from './object-store/store-state.ts'
 import { oldNodeRefusal } from './object-store/tiering-checks.ts'

@@ -1,10 +1,10 @@
 // The entries for a name that passes from one topic to another while clients use it. Clients keep positions and sequence
-// numbers by name, and these do not fit the other topic. The entries have the resource type of kept-topics.ts.
+// numbers by name, and these do not fit the other topic. The entries have the resource type of soft-deleted-topics.ts.
 import { isStagedName } from '../../protocol/cluster/replacement.ts'
 import type { LeaderEpoch, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from './delta.ts'
 import type { MetadataImage } from './image.ts'
-import { endingsResource, UNDELETE_RESOURCE } from './kept-topics.ts'
+import { endingsResource, UNDELETE_RESOURCE } from './soft-deleted-topics.ts'
 
 /** These resources have a token under the id of each paused topic. Each new pause has another token. */
 export const PAUSED_WRITES = 'paused-writes'

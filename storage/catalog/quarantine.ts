@@ -5,8 +5,8 @@ import { MoldauError } from '../../protocol/failure.ts'
 import type { TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { readChunk } from '../repair/salvage.ts'
 import type { Catalog } from './catalog.ts'
-import { isMarkedUncommitted } from './cut-records.ts'
 import { parseDirectoryName } from './directory/partition-names.ts'
+import { isMarkedUncommitted } from './truncated-records.ts'
 
 export const QUARANTINE_KINDS = ['truncated', 'uncommitted', 'replica', 'fragment', 'journal'] as const
 type Kind = (typeof QUARANTINE_KINDS)[number]

@@ -414,7 +414,7 @@ export class Log {
 
   /** Truncates the log to at most `offset`, removing whole batches, and rebuilds the producer state. The truncation is
    *  durable when the promise resolves. Until then, nothing may be appended. Returns the new log end offset. With
-   *  `quarantines`, the removed batches are kept outside of the log (storage/catalog/cut-records.ts). */
+   *  `quarantines`, the removed batches are kept outside of the log (storage/catalog/truncated-records.ts). */
   truncateTo(offset: Offset, quarantines = false, isUncommitted = false): Promise<Offset> {
     return this.#truncation.truncateTo(offset, quarantines, isUncommitted)
   }

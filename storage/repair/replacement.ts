@@ -18,7 +18,7 @@ import { positionsIn } from '../log/segments/scan.ts'
 import type { Segment } from '../log/segments/segment.ts'
 import { copyBytes } from '../log/segments/segment-files.ts'
 import { damageFailure } from '../log/state/damage.ts'
-import { quarantinePath } from '../log/state/set-aside.ts'
+import { quarantinePath } from '../log/state/quarantine.ts'
 import type { LogState } from '../log/state/state.ts'
 import type { Copy } from './copies.ts'
 

@@ -8,7 +8,7 @@ import {
   sizeInBytes
 } from '../../protocol/records/batch.ts'
 import type { Files } from '../files/files.ts'
-import { possibleBatches } from '../log/state/set-aside.ts'
+import { possibleBatches } from '../log/state/quarantine.ts'
 import { isValidBatch } from '../log/state/walk.ts'
 
 export interface ByteSource {

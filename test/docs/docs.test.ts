@@ -5,7 +5,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { type Test, test } from 'tap'
 import { HANDLERS } from '../../broker/handlers/index.ts'
-import { permissionsAsMarkdown } from '../../broker/handlers/rights-markdown.ts'
+import { permissionsAsMarkdown } from '../../broker/handlers/permissions-markdown.ts'
 import { projectFiles } from '../harness/project.ts'
 import { blocksOf, commandsOf, pages } from '../interop/manual/blocks.ts'
 import { RUN_ELSEWHERE, SCENES } from '../interop/manual/scenes.ts'

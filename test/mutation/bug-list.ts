@@ -17,8 +17,8 @@ export interface KnownBug {
 
 const DELETION_TEST = 'test/broker/features/tiering/deletion.test.ts'
 const FOLLOWING_TEST = 'test/broker/features/mirror/following.test.ts'
-const CHANGE_PERMISSIONS_TEST = 'test/broker/features/backup/rights.test.ts'
-const REGISTRY_PERMISSIONS_TEST = 'test/broker/features/schemas/registry/rights.test.ts'
+const CHANGE_PERMISSIONS_TEST = 'test/broker/features/backup/permissions.test.ts'
+const REGISTRY_PERMISSIONS_TEST = 'test/broker/features/schemas/registry/permissions.test.ts'
 
 export const KNOWN_BUGS: readonly KnownBug[] = [
   {

@@ -10,7 +10,8 @@ import { readList } from '../../../storage/remote/segment-lists.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import type { Job } from './jobs.ts'
 import type { Problem } from './reports.ts'
-import { snapshotsUpTo } from './restore/chosen-cut.ts'
+import { snapshotsUpTo } from './restore/chosen-snapshot.ts'
+import { entriesIn, folderOf } from './stored/folders.ts'
 import {
   packsFolder,
   purgedTopicIds,
@@ -19,8 +20,7 @@ import {
   type SnapshotName,
   savedEntry,
   snapshotKey
-} from './stored/cuts.ts'
-import { entriesIn, folderOf } from './stored/folders.ts'
+} from './stored/snapshots.ts'
 
 const SNAPSHOTS_AT_ONCE = 4
 const PARTITIONS_AT_ONCE = 8

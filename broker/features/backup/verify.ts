@@ -29,12 +29,12 @@ import {
   leadsUpTo,
   openSnapshot,
   snapshotsUpTo
-} from './restore/chosen-cut.ts'
+} from './restore/chosen-snapshot.ts'
 import { CLUSTER } from './stored/cluster.ts'
-import { listSnapshots, packsFolder, snapshotKey } from './stored/cuts.ts'
 import { entryOf, folderOf, KINDS, type Kind, partitionsIn, topicIdsIn } from './stored/folders.ts'
 import { type ListedObject, objectsIn, readObject } from './stored/objects.ts'
 import { ALIVE } from './stored/sign-of-life.ts'
+import { listSnapshots, packsFolder, snapshotKey } from './stored/snapshots.ts'
 import { listVersions, readNewest, versionKey } from './stored/versions.ts'
 import { HistoryCheck } from './verify-history.ts'
 

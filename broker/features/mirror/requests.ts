@@ -3,7 +3,7 @@ import type { Mirror, MirrorSettings, TopicEnds } from '../../../protocol/cluste
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { clusterIdOf } from '../../../replication/controller/activation.ts'
-import type { Keeping } from '../../../replication/controller/deletions/kept-entries.ts'
+import type { Keeping } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
 import { type Login, type MirrorChange, newMirrorRefusal } from '../../../replication/controller/mirrors/mirrors.ts'
 import { isPromoted, mirrorOf, secretsOf } from '../../../replication/metadata/mirror-state.ts'
 import { usesSasl } from '../../config/endpoints.ts'

@@ -16,8 +16,8 @@ import { loggedChangeOf } from './logged-changes.ts'
 import type { RegistryRequest, RegistryResponse } from './registry/calls.ts'
 import type { Pair, Verdict } from './registry/comparisons.ts'
 import { CANNOT_LOG_IN, storeFailed } from './registry/errors.ts'
+import { type Need, Permissions } from './registry/permissions.ts'
 import type { Skipped } from './registry/reading.ts'
-import { type Need, Permissions } from './registry/rights.ts'
 import { Registry, type RegistrySettings } from './topic/registry.ts'
 
 export interface WorkerSettings extends RegistrySettings {

@@ -2,8 +2,8 @@
 // only copy of a record, so each deletion first makes sure that its reason still holds.
 import assert from 'node:assert/strict'
 import type { Uuid } from '../../../protocol/types.ts'
-import { existsOrIsSoftDeleted } from '../../../replication/metadata/kept-topics.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
+import { existsOrIsSoftDeleted } from '../../../replication/metadata/soft-deleted-topics.ts'
 import { storeDeletionOf } from '../../../replication/metadata/store-deletions.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import type { StoreAccess } from './ports.ts'

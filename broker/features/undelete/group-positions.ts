@@ -1,10 +1,11 @@
 // Reads the positions of groups in a soft-deleted topic, and marks records of a staged topic as finished for a share group.
-import type { SoftDeletedPositions } from '../../../protocol/cluster/kept-topics.ts'
+
 import type { PartitionRange } from '../../../protocol/cluster/replacement.ts'
+import type { SoftDeletedPositions } from '../../../protocol/cluster/soft-deleted-topics.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { Uuid } from '../../../protocol/types.ts'
-import { softDeletedTopicOf } from '../../../replication/metadata/kept-topics.ts'
+import { softDeletedTopicOf } from '../../../replication/metadata/soft-deleted-topics.ts'
 import { storeFinished } from '../shares/state/finished-ranges.ts'
 import type { UndeleteParts } from './parts.ts'
 

@@ -1,13 +1,13 @@
 // What the work on soft-deleted topics needs of the broker, and its way to the controller.
 
-import type { SoftDeletedPositions } from '../../../protocol/cluster/kept-topics.ts'
+import type { SoftDeletedPositions } from '../../../protocol/cluster/soft-deleted-topics.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'
-import { keepingRefusal } from '../../../replication/controller/deletions/kept-entries.ts'
-import type { UndeleteStep } from '../../../replication/controller/undelete/kept-steps.ts'
+import { keepingRefusal } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
+import type { UndeleteStep } from '../../../replication/controller/undelete/steps.ts'
 import type { UndeleteOutcome } from '../../../replication/controller/undelete/undelete.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import type { Catalogs } from '../../../storage/catalog/catalogs.ts'

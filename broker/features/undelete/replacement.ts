@@ -12,16 +12,16 @@ import {
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { topicNameRefusal } from '../../../protocol/topic-names.ts'
 import type { Offset, Uuid } from '../../../protocol/types.ts'
-import type { Keeping } from '../../../replication/controller/deletions/kept-entries.ts'
+import type { Keeping } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
 import { replacementRefusal } from '../../../replication/controller/undelete/replace.ts'
+import type { Topic } from '../../../replication/metadata/partition.ts'
+import { PAUSED_READS, PAUSED_WRITES, pausesOf, stagingResource } from '../../../replication/metadata/replacements.ts'
 import {
   aclsOfTopic,
   isSoftDeleted,
   joinedPieces,
   SOFT_DELETED_PARTITIONS_MAX
-} from '../../../replication/metadata/kept-topics.ts'
-import type { Topic } from '../../../replication/metadata/partition.ts'
-import { PAUSED_READS, PAUSED_WRITES, pausesOf, stagingResource } from '../../../replication/metadata/replacements.ts'
+} from '../../../replication/metadata/soft-deleted-topics.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { markFinished } from './group-positions.ts'
 import { newReader, type ReaderCheck, readerText } from './new-readers.ts'

@@ -1,11 +1,11 @@
 // Lists, undeletes and purges soft-deleted topics. The caller's permissions on the names have been checked.
 
 import { CLUSTER_NAME } from '../../../protocol/acls.ts'
-import { lastOfNameNote, type UndeleteAnswers } from '../../../protocol/cluster/kept-topics.ts'
 import { finalName, isStagedName } from '../../../protocol/cluster/replacement.ts'
+import { lastOfNameNote, type UndeleteAnswers } from '../../../protocol/cluster/soft-deleted-topics.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { keepingRefusal } from '../../../replication/controller/deletions/kept-entries.ts'
-import { purgeableIds } from '../../../replication/controller/undelete/kept-steps.ts'
+import { keepingRefusal } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
+import { purgeableIds } from '../../../replication/controller/undelete/steps.ts'
 import { decideUndelete } from '../../../replication/controller/undelete/undelete.ts'
 import {
   aclsOfTopic,
@@ -13,14 +13,14 @@ import {
   type SoftDeletedTopic,
   softDeletedDetailsOf,
   softDeletedTopics
-} from '../../../replication/metadata/kept-topics.ts'
+} from '../../../replication/metadata/soft-deleted-topics.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import type { Authorizer } from '../../security/acls/authorizer.ts'
 import { ownPositions } from './group-positions.ts'
-import type { SoftDeletedTopics } from './kept-topics.ts'
 import { newReader, type ReaderCheck, readerText } from './new-readers.ts'
 import { catchUp, takeStep, type UndeleteParts, type UndeleteRequest } from './parts.ts'
 import { finishJobs, holdReads, inspect, pauseWrites, replace, saveProgress } from './replacement.ts'
+import type { SoftDeletedTopics } from './soft-deleted-topics.ts'
 import { allCopies, allPositions, allSizes, areOfAllBrokers, ownCopies, ownFacts, ownSizes } from './survey.ts'
 
 export function carryOut(

@@ -1,7 +1,10 @@
 // Decides which soft-deleted topics have to go. The first deletion always goes first.
 
 import type { TimestampMs } from '../../../protocol/types.ts'
-import { SOFT_DELETED_PARTITIONS_MAX, type SoftDeletedTopic } from '../../../replication/metadata/kept-topics.ts'
+import {
+  SOFT_DELETED_PARTITIONS_MAX,
+  type SoftDeletedTopic
+} from '../../../replication/metadata/soft-deleted-topics.ts'
 import { marginOf } from '../../../storage/files/disk-space.ts'
 import type { DiskUsage } from '../../../storage/files/files.ts'
 

@@ -1,13 +1,13 @@
 // Asks the running brokers what they have of soft-deleted topics and know of paused ones, and gives this broker's answers.
 
-import type { CopiesReport, SoftDeletedCopy, UndeleteAnswers } from '../../../protocol/cluster/kept-topics.ts'
 import type { PartitionRange } from '../../../protocol/cluster/replacement.ts'
+import type { CopiesReport, SoftDeletedCopy, UndeleteAnswers } from '../../../protocol/cluster/soft-deleted-topics.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { BrokerId, Offset, Uuid } from '../../../protocol/types.ts'
 import { isActive } from '../../../replication/controller/decision.ts'
-import { isSoftDeleted } from '../../../replication/metadata/kept-topics.ts'
 import { PAUSED_WRITES, pausesOf } from '../../../replication/metadata/replacements.ts'
+import { isSoftDeleted } from '../../../replication/metadata/soft-deleted-topics.ts'
 import type { Catalog } from '../../../storage/catalog/catalog.ts'
 import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import { linkTo } from '../../controller/links.ts'

@@ -10,7 +10,7 @@ import { divide, on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 import { type Outcome, settledHere } from './config-changes.ts'
-import { configRefusal, onConfigs, refusedResource } from './config-rights.ts'
+import { configRefusal, onConfigs, refusedResource } from './config-permissions.ts'
 
 /** The parts of the broker that this file uses. */
 type Needs = Pick<

@@ -5,7 +5,6 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import { type Call, type CallCheck, call, type Part, permissionsOf, type Situation } from './call.ts'
-import { undeletePermissionsFor, undeleteResponseTo } from './kept-requests.ts'
 import { mirrorPermissionsFor, mirrorResponseTo } from './mirror-requests.ts'
 import { detailsOf, lagHistoryOf, measuresOf, placementOf, programsOf, trafficHistoryOf } from './node-details.ts'
 import { statusOf } from './node-status.ts'
@@ -14,6 +13,7 @@ import { rebuildResponseTo } from './rebuild-requests.ts'
 import { rollbackResponseTo, visibleFindings } from './rollback-requests.ts'
 import { schemaResponseTo } from './schema-requests.ts'
 import { storePermissionsFor, storeResponseTo } from './store-requests.ts'
+import { undeletePermissionsFor, undeleteResponseTo } from './undelete-requests.ts'
 
 type Request = RequestOf<typeof describeCluster>
 
@@ -85,7 +85,7 @@ export const CALLS: { readonly [Field in CallField]: Call<ArgumentIn<Request[Fie
   schemaRequest: call({
     name: 'schemas',
     kind: 'report',
-    // The permissions depend on the subjects, which only the registry knows (features/schemas/registry/rights.ts).
+    // The permissions depend on the subjects, which only the registry knows (features/schemas/registry/permissions.ts).
     permissions: 'checked-by-handle',
     handle: async (request, { context, services }) => ({
       schemaResponse: [await schemaResponseTo(request, context, services)]

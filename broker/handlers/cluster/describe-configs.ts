@@ -19,7 +19,7 @@ import { ResponseEntries } from '../../limits/response-entries.ts'
 import { divide } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
-import { configRefusal, onConfigs, refusedResource } from './config-rights.ts'
+import { configRefusal, onConfigs, refusedResource } from './config-permissions.ts'
 
 /** The parts of the broker that this file uses. */
 type Needs = Pick<Services, 'nodeId' | 'config' | 'logger' | 'metadata' | 'limits'>

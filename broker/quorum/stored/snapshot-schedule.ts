@@ -2,8 +2,8 @@
 // new records (KIP-630). Every node writes snapshots. The two newest snapshots are kept, and the log records covered by
 // the older snapshot are deleted.
 import type { Offset } from '../../../protocol/types.ts'
-import { noLongerSoftDeleted } from '../../../replication/metadata/kept-topics.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
+import { noLongerSoftDeleted } from '../../../replication/metadata/soft-deleted-topics.ts'
 import type { Clock, Timer } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { QuorumLog } from './quorum-log.ts'

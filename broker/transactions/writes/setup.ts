@@ -4,7 +4,7 @@
 import type { BrokerId } from '../../../protocol/types.ts'
 import { linkTo } from '../../controller/links.ts'
 import type { ProducerIds } from '../../controller/producer-ids.ts'
-import type { SoftDeletedTopics } from '../../features/undelete/kept-topics.ts'
+import type { SoftDeletedTopics } from '../../features/undelete/soft-deleted-topics.ts'
 import type { GroupCoordinator } from '../../groups/coordinator.ts'
 import type { Limits } from '../../limits/limits.ts'
 import type { Network } from '../../net/network.ts'

@@ -1,6 +1,6 @@
 // Compares what a consumer with read_committed gets from a copy with all that its source has ever had.
 import type { Offset } from '../../../protocol/types.ts'
-import type { TextRecord } from './cuts/contents.ts'
+import type { TextRecord } from './snapshots/contents.ts'
 
 export interface SourceRecord extends TextRecord {
   /** The offset of its commit marker, or its own outside of transactions. Infinite if it is aborted, open or a marker. */

@@ -10,7 +10,7 @@ import type { Offset, Uuid } from '../../../protocol/types.ts'
 import type { SimNode } from '../world/node.ts'
 import { demand } from '../world/violation.ts'
 import { differenceOf, type SourceRecord, type View } from './committed-view.ts'
-import { textRecordOf } from './cuts/contents.ts'
+import { textRecordOf } from './snapshots/contents.ts'
 
 /** Their source loses no record. table is compacted and gets transactions, and bulky gets a few large batches. */
 export const WHOLE_TOPICS = ['plain', 'compacted', 'transactional', 'table', 'bulky'] as const

@@ -1,6 +1,6 @@
 // What a cluster has promised to its clients, and so must have in every later snapshot.
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
-import type { Contents } from '../checkers/cuts/contents.ts'
+import type { Contents } from '../checkers/snapshots/contents.ts'
 import { SKEW_MS } from '../workloads/run-settings.ts'
 import { demand } from '../world/violation.ts'
 import { GROUPS, type Group, SHORTENED, TOPICS, type Topic } from './topics.ts'

@@ -1,8 +1,8 @@
 // What befalls a cluster with a back-up, and what its operator does about it. The usual faults go on meanwhile.
 
 import { pause } from '../../../storage/files/pause.ts'
-import type { Contents } from '../checkers/cuts/contents.ts'
-import { isLater } from '../checkers/cuts/kept-cuts.ts'
+import type { Contents } from '../checkers/snapshots/contents.ts'
+import { isLater } from '../checkers/snapshots/retained-snapshots.ts'
 import { isWhole } from '../checkers/whole.ts'
 import { type Frame, TICK_MS } from '../frame.ts'
 import { SKEW_MS } from '../workloads/run-settings.ts'

@@ -2,7 +2,7 @@
 
 import type { BackupParts } from '../../../broker/features/backup/parts.ts'
 import type { RestoreReport } from '../../../broker/features/backup/reports.ts'
-import { snapshotOfRestore } from '../../../broker/features/backup/restore/chosen-cut.ts'
+import { snapshotOfRestore } from '../../../broker/features/backup/restore/chosen-snapshot.ts'
 import { runRestore } from '../../../broker/features/backup/restore/restore.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { BrokerJobs, JOB } from '../models/admin/broker-jobs.ts'

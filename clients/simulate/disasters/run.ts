@@ -1,7 +1,7 @@
 // One simulated run of a cluster with a back-up, which meets one disaster after the other. Every snapshot is checked when the
 // store gets it. The last disaster is a restore, after which the groups must finish their work.
-import { isLater, RetainedSnapshots } from '../checkers/cuts/kept-cuts.ts'
-import type { StoredSnapshot } from '../checkers/cuts/stored-cut.ts'
+import { isLater, RetainedSnapshots } from '../checkers/snapshots/retained-snapshots.ts'
+import type { StoredSnapshot } from '../checkers/snapshots/stored-snapshot.ts'
 import { Injector } from '../faults/injector.ts'
 import { WorldArena } from '../faults/world-arena.ts'
 import { Frame, TICK_MS } from '../frame.ts'

@@ -1,5 +1,5 @@
 // The topics and groups of a run with disasters, and what must hold between them in every snapshot.
-import { type Contents, type TextRecord, tableOf } from '../checkers/cuts/contents.ts'
+import { type Contents, type TextRecord, tableOf } from '../checkers/snapshots/contents.ts'
 import { demand, type Invariant } from '../world/violation.ts'
 
 const TIERED = { 'remote.storage.enable': true, 'local.retention.bytes': 1500 }

@@ -2,7 +2,7 @@
 // A request without an answer may arrive at any later time, so names are used once, and topics are deleted by id.
 
 import { partitionFor } from '../../../broker/coordination/placement.ts'
-import type { SoftDeletedTopics } from '../../../broker/features/undelete/kept-topics.ts'
+import type { SoftDeletedTopics } from '../../../broker/features/undelete/soft-deleted-topics.ts'
 import { CONSUMER_OFFSETS, ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'

@@ -2,7 +2,7 @@
 // time. A registry runs in its broker's process, as its thread does, so it is killed, paused and cut off with it.
 
 import type { RegistryResponse } from '../../../broker/features/schemas/registry/calls.ts'
-import { Permissions } from '../../../broker/features/schemas/registry/rights.ts'
+import { Permissions } from '../../../broker/features/schemas/registry/permissions.ts'
 import { Registry } from '../../../broker/features/schemas/topic/registry.ts'
 import { avro } from '../../../protocol/schema-formats/avro/avro.ts'
 import { pause } from '../../../storage/files/pause.ts'

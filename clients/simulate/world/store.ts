@@ -2,7 +2,7 @@
 // has ended meanwhile, but the response reaches only a process that runs.
 
 import type { BrokerOptions } from '../../../broker/broker.ts'
-import { PURGED_FOLDER } from '../../../broker/features/backup/stored/cuts.ts'
+import { PURGED_FOLDER } from '../../../broker/features/backup/stored/snapshots.ts'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
 import { MemoryStore, type StoreFaults } from '../../../storage/store/memory-store.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'

@@ -27,7 +27,7 @@ import {
   recordFor,
   refused
 } from '../decision.ts'
-import { droppedSoftDeletedEntries, uncleanReturnRecords } from '../deletions/kept-entries.ts'
+import { droppedSoftDeletedEntries, uncleanReturnRecords } from '../deletions/soft-deleted-entries.ts'
 import { isrAfterDeparture } from '../elections/isr-departure.ts'
 import { featureRefusal } from '../features/features.ts'
 import { decideSickReplicas } from '../health/sick-replicas.ts'

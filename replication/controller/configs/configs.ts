@@ -10,7 +10,7 @@ import { ownSettingRefusal, queueSettingRefusal } from '../../metadata/own-featu
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { CLUSTER_ID } from '../activation.ts'
 import { type Decision, DONE, isElrEnabled, type Outcome, type Rules, recordFor, refused } from '../decision.ts'
-import { protectionSettingRefusal } from '../deletions/kept-entries.ts'
+import { protectionSettingRefusal } from '../deletions/soft-deleted-entries.ts'
 import { clearOutdatedElr } from '../elections/lowered-min-isr.ts'
 import { emptiedRemoteLogs } from '../object-store/store-state.ts'
 import { isTiered, tieredBrokerRefusal, tieredTopicRefusal } from '../object-store/tiering-checks.ts'

@@ -31,7 +31,7 @@ import {
 import { KNOWS_MIRRORS, kafkaNodeRefusal, nodeWithout } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { RECORDS_MAX, type Rules, recordFor } from '../decision.ts'
-import { type Keeping, keepingRecords, protectionRefusal } from '../deletions/kept-entries.ts'
+import { type Keeping, keepingRecords, protectionRefusal } from '../deletions/soft-deleted-entries.ts'
 import { storeDeletionRecords } from '../deletions/store-deletions.ts'
 import { decideCreateAcls } from '../security/acls.ts'
 import { mirrorEntryRemovals } from '../topics/topics.ts'

@@ -36,7 +36,7 @@ import {
   protectionRefusal,
   protectionSettingRefusal,
   reusedNameRecords
-} from '../deletions/kept-entries.ts'
+} from '../deletions/soft-deleted-entries.ts'
 import { storeDeletionRecords } from '../deletions/store-deletions.ts'
 import { tieredTopicRefusal } from '../object-store/tiering-checks.ts'
 import { newPartition } from '../partitions/election.ts'

@@ -5,12 +5,12 @@ import { INTERNAL_TOPICS, ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
-import { UNDELETE_RESOURCE } from '../../metadata/kept-topics.ts'
 import { writingMirrorOf } from '../../metadata/mirror-state.ts'
 import { NO_LEADER, recordFieldsOf, type Topic } from '../../metadata/partition.ts'
 import { kafkaNodeRefusal, nodeWithout, REPLACES_TOPICS } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { PAUSED_WRITES, type PauseKind, pausesOf, RUN_ID, stagingResource } from '../../metadata/replacements.ts'
+import { UNDELETE_RESOURCE } from '../../metadata/soft-deleted-topics.ts'
 import { type Decision, type Rules, recordFor } from '../decision.ts'
 import {
   type Keeping,
@@ -19,7 +19,7 @@ import {
   removalsOf,
   takeoverRecords,
   undeleteRecord
-} from '../deletions/kept-entries.ts'
+} from '../deletions/soft-deleted-entries.ts'
 import { decideDeleteTopics, newNameRefusal } from '../topics/topics.ts'
 import { refusedStep, takenStep, type UndeleteOutcome } from './undelete.ts'
 

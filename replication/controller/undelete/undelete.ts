@@ -1,24 +1,12 @@
 // Creates a soft-deleted topic again, with its id and its settings. Each partition begins a new leader epoch, so a broker that has
 // missed both the deletion and the undelete sees an ordinary election.
 
-import type { CopiesReport, SoftDeletedCopy } from '../../../protocol/cluster/kept-topics.ts'
 import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
+import type { CopiesReport, SoftDeletedCopy } from '../../../protocol/cluster/soft-deleted-topics.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import type { BrokerId, LeaderEpoch, Uuid } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
-import {
-  detailsResource,
-  endingName,
-  endingOf,
-  endingsResource,
-  outcomeOf,
-  type SoftDeletedDetails,
-  softDeletedDetailsOf,
-  softDeletedTopicOf,
-  UNDELETE_RESOURCE,
-  uncleanName
-} from '../../metadata/kept-topics.ts'
 import {
   directoryOf,
   isDirectoryOnline,
@@ -31,13 +19,25 @@ import {
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { NAME_REUSED } from '../../metadata/replacements.ts'
 import { isUnassigned } from '../../metadata/replica-directory.ts'
+import {
+  detailsResource,
+  endingName,
+  endingOf,
+  endingsResource,
+  outcomeOf,
+  type SoftDeletedDetails,
+  softDeletedDetailsOf,
+  softDeletedTopicOf,
+  UNDELETE_RESOURCE,
+  uncleanName
+} from '../../metadata/soft-deleted-topics.ts'
 import { type Decision, defaultDirectory, isActive, type Rules, recordFor } from '../decision.ts'
-import { droppingRecords, keepingRefusal, takeoverRecords, undeleteRecord } from '../deletions/kept-entries.ts'
+import { droppingRecords, keepingRefusal, takeoverRecords, undeleteRecord } from '../deletions/soft-deleted-entries.ts'
 import { cancelledStoreDeletion } from '../deletions/store-deletions.ts'
 import { tieredTopicRefusal } from '../object-store/tiering-checks.ts'
 import { newPartition } from '../partitions/election.ts'
 import { newNameRefusal } from '../topics/topics.ts'
-import { electAmongSoftDeleted, mayHaveMore, type SoftDeletedReplica } from './kept-election.ts'
+import { electAmongSoftDeleted, mayHaveMore, type SoftDeletedReplica } from './election.ts'
 import { withoutRemovedBrokers } from './removed-brokers.ts'
 
 export interface Undelete {

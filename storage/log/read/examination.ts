@@ -14,7 +14,7 @@ import type { Offset } from '../../../protocol/types.ts'
 import type { Boundary, CheckRules } from '../segments/batch-check.ts'
 import type { Segment } from '../segments/segment.ts'
 import type { DamagedRange } from '../state/damage.ts'
-import { possibleBatches } from '../state/set-aside.ts'
+import { possibleBatches } from '../state/quarantine.ts'
 import { boundaryAt, endOfSound, type OpenSegment, rulesOf, SLICE_BYTES } from './checked-slices.ts'
 
 /** After this many damaged batches in a row, the next sound one is searched for byte by byte. */

@@ -23,8 +23,8 @@ import { findSegments } from './found-segments.ts'
 import { HeaderOrder } from './header-order.ts'
 import { settleLeftovers } from './leftovers.ts'
 import type { LogOptions } from './options.ts'
+import { quarantineSegment, quarantineTail } from './quarantine.ts'
 import { RecoveredProducers } from './recovered-producers.ts'
-import { quarantineSegment, quarantineTail } from './set-aside.ts'
 import { walkSegment } from './walk.ts'
 
 /** Recovery is followed by a checkpoint if it has checked more bytes than this. Checking a few bytes again at the next

@@ -21,9 +21,9 @@ import type { Api, RequestDraft } from '../../../protocol/schema.ts'
 import { shows } from '../../harness/shows.ts'
 import { Bucket, Site, TIERED } from '../features/backup/fixture.ts'
 import { Pair } from '../features/mirror/fixture.ts'
-import { securedCluster } from '../rights/fixture.ts'
-import { samplesOf } from '../rights/samples.ts'
-import { aclOf, addAcls, createResources, EVERY_ACL } from '../rights/users.ts'
+import { securedCluster } from '../permissions/fixture.ts'
+import { samplesOf } from '../permissions/samples.ts'
+import { aclOf, addAcls, createResources, EVERY_ACL } from '../permissions/users.ts'
 import { changesOf } from './lines.ts'
 
 const creation = (name: string) => ({ topics: [{ name, numPartitions: 1, replicationFactor: 3 }], timeoutMs: 30_000 })

@@ -23,7 +23,7 @@ import { writeTxnMarkers } from '../../../protocol/messages/write-txn-markers.ts
 import { shows } from '../../harness/shows.ts'
 import { eventually, until } from '../../harness/waiting.ts'
 import { worldOf } from '../broker-fixture.ts'
-import { errorsIn } from '../rights/users.ts'
+import { errorsIn } from '../permissions/users.ts'
 import { changesIn } from './lines.ts'
 
 test('changes of topics are logged, but not dry runs and refusals', async t => {

@@ -10,7 +10,7 @@ import { shareGroupHeartbeat } from '../../../protocol/messages/share-group-hear
 import { streamsGroupHeartbeat } from '../../../protocol/messages/streams-group-heartbeat.ts'
 import { writeShareGroupState } from '../../../protocol/messages/write-share-group-state.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
-import { errorsIn } from '../../broker/rights/users.ts'
+import { errorsIn } from '../../broker/permissions/users.ts'
 import { startingAt } from '../differential/share-groups.ts'
 import { sendToEach } from '../frame/cluster-requests.ts'
 import { until } from '../frame/suite.ts'

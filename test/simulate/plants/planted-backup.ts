@@ -2,7 +2,7 @@
 import type { Disaster } from '../../../clients/simulate/world/fault-kinds.ts'
 import { one, type Plant } from './planted.ts'
 
-const TAKER = 'broker/features/backup/cuts/cut-taker.js'
+const TAKER = 'broker/features/backup/snapshots/snapshot-taker.js'
 const HISTORY = 'broker/features/backup/history/history.js'
 const OWNERSHIP = 'broker/features/tiering/access/ownership.js'
 

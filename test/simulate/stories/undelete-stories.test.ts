@@ -61,13 +61,13 @@ test('the scenes find planted bugs', longOnly, async t => {
   t.equal((await hasty.leaderLosesItsCopy())[0], 'done')
   const unaware = await withBug(t, 'broker/handlers/groups/offsets.js', 'lacksTopic &&', 'false &&')
   t.equal(await unaware.lateCoordinator(), -1)
-  const untidy = await withBug(t, 'broker/partitions/kept-replicas.js', 'purged.size === 0', 'true')
+  const untidy = await withBug(t, 'broker/partitions/soft-deleted-replicas.js', 'purged.size === 0', 'true')
   t.match((await untidy.missedPurge()).join(), /-stray/)
   const forgetful = await withBug(t, 'storage/catalog/directory/catalog-files.js', 'at(offsets.startOffset)', 'at(0)')
   await t.rejects(forgetful.underFaults(4), /deleted records stay deleted/)
   const contrary = await withBug(
     t,
-    'replication/controller/undelete/kept-steps.js',
+    'replication/controller/undelete/steps.js',
     'step.commits === true',
     '!step.commits'
   )

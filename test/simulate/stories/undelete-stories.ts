@@ -21,7 +21,7 @@ import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import type { RequestDraft } from '../../../protocol/schema.ts'
-import { isSoftDeleted, softDeletedTopics } from '../../../replication/metadata/kept-topics.ts'
+import { isSoftDeleted, softDeletedTopics } from '../../../replication/metadata/soft-deleted-topics.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { create, LIMIT_MS, play, write } from './stories.ts'
 

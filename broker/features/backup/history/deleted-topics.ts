@@ -4,7 +4,7 @@
 
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { Uuid } from '../../../../protocol/types.ts'
-import { isSoftDeleted } from '../../../../replication/metadata/kept-topics.ts'
+import { isSoftDeleted } from '../../../../replication/metadata/soft-deleted-topics.ts'
 import {
   DELETION,
   deletionResource,
@@ -27,8 +27,8 @@ import { mayHaveRecordsOf, packWithout } from '../../../../storage/remote/packs.
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import { deleteFromStore } from '../../tiering/deletion.ts'
 import type { BackupParts } from '../parts.ts'
-import { listSeries, PURGED_FOLDER, packsFolder, snapshotOfPack } from '../stored/cuts.ts'
 import { entriesIn, ROOTS } from '../stored/folders.ts'
+import { listSeries, PURGED_FOLDER, packsFolder, snapshotOfPack } from '../stored/snapshots.ts'
 import type { History } from './history.ts'
 
 /** Each deletion asks the store for its owner, so small partitions share one. */

@@ -11,6 +11,7 @@ import type { ObjectStore } from '../../../../storage/store/store.ts'
 import type { BrokerConfig } from '../../../config/config.ts'
 import { deleteFromStore } from '../../tiering/deletion.ts'
 import type { BackupParts } from '../parts.ts'
+import { folderOf, KINDS } from '../stored/folders.ts'
 import {
   type BackupSnapshot,
   extentsOfSnapshot,
@@ -23,8 +24,7 @@ import {
   savedEntry,
   snapshotKey,
   snapshotOfPack
-} from '../stored/cuts.ts'
-import { folderOf, KINDS } from '../stored/folders.ts'
+} from '../stored/snapshots.ts'
 
 const HISTORY_MS = 'moldau.remote.backup.history.ms'
 const STEPS = 24

@@ -5,9 +5,9 @@ import type { MetadataImage } from '../../../../replication/metadata/image.ts'
 import { severalAtOnce } from '../../../../storage/files/limiter.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import { CLUSTER, isWrittenBy, type SavedCluster } from '../stored/cluster.ts'
-import type { BackupSnapshot } from '../stored/cuts.ts'
 import { offsetsTopicIdOf, type SavedGroup } from '../stored/groups.ts'
 import { ALIVE, type SignOfLife } from '../stored/sign-of-life.ts'
+import type { BackupSnapshot } from '../stored/snapshots.ts'
 import { listVersions, readCurrent, readNewest, type Version, type Versions } from '../stored/versions.ts'
 
 const DOCUMENTS_AT_ONCE = 8

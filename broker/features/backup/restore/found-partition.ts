@@ -12,11 +12,11 @@ import { readExtents, readIndex, type SegmentIndex } from '../../../../storage/r
 import { readList } from '../../../../storage/remote/segment-lists.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import type { Bounds } from '../stored/cluster.ts'
-import { type SavedPartition, savedEntry } from '../stored/cuts.ts'
 import { folderOf, type Kind } from '../stored/folders.ts'
 import { objectsIn } from '../stored/objects.ts'
+import { type SavedPartition, savedEntry } from '../stored/snapshots.ts'
 import { type Chain, chainOf, NO_BOUNDS, wholeSegments } from './chain.ts'
-import { type ChosenSnapshot, hasExtent } from './chosen-cut.ts'
+import { type ChosenSnapshot, hasExtent } from './chosen-snapshot.ts'
 import { type FoundTail, newestOf, packedPiece } from './tails.ts'
 
 /** What seems lost may have been replaced by a running cluster, or damaged on its way. */

@@ -7,8 +7,8 @@ import type { ObjectStore } from '../../../../storage/store/store.ts'
 import { ownerOf } from '../../tiering/access/claims.ts'
 import type { RestoreOptions } from '../reports.ts'
 import type { SavedCluster } from '../stored/cluster.ts'
-import { listSeries, type Series, type SnapshotName, snapshotKey } from '../stored/cuts.ts'
-import { type ChosenSnapshot, firstReadable, openSnapshot, snapshotsUpTo } from './chosen-cut.ts'
+import { listSeries, type Series, type SnapshotName, snapshotKey } from '../stored/snapshots.ts'
+import { type ChosenSnapshot, firstReadable, openSnapshot, snapshotsUpTo } from './chosen-snapshot.ts'
 import { type Documents, readDocuments } from './documents.ts'
 
 /** If the cluster has outlived its newest snapshot by this much, the user has to choose. */

@@ -5,10 +5,10 @@ import { severalAtOnce } from '../../../../storage/files/limiter.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import type { Job } from '../jobs.ts'
 import type { SavedCluster, SavedTopic } from '../stored/cluster.ts'
-import { purgedTopicIds } from '../stored/cuts.ts'
 import { KINDS, type Kind, partitionsIn, topicIdsIn } from '../stored/folders.ts'
+import { purgedTopicIds } from '../stored/snapshots.ts'
 import { NO_BOUNDS } from './chain.ts'
-import type { ChosenSnapshot } from './chosen-cut.ts'
+import type { ChosenSnapshot } from './chosen-snapshot.ts'
 import { type FoundPartition, findPartition, NOTHING } from './found-partition.ts'
 
 const TOPICS_AT_ONCE = 4

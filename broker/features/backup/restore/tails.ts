@@ -9,7 +9,7 @@ import { type TailSegmentOptions, writeTailSegment } from '../../../../storage/r
 import { UploadedProducers } from '../../../../storage/remote/uploaded-producers.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import type { BackupParts } from '../parts.ts'
-import { type Piece, packsFolder, type SnapshotName } from '../stored/cuts.ts'
+import { type Piece, packsFolder, type SnapshotName } from '../stored/snapshots.ts'
 
 export interface FoundTail {
   readonly snapshot: SnapshotName

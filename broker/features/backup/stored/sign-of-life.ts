@@ -1,6 +1,6 @@
 // The document that shows until when a cluster ran, and which snapshot was its newest.
 import type { TimestampMs } from '../../../../protocol/types.ts'
-import type { SnapshotName } from './cuts.ts'
+import type { SnapshotName } from './snapshots.ts'
 
 export const ALIVE = 'alive'
 

@@ -1,8 +1,8 @@
 // Creates the share coordinator and the persister of this broker, and gives the coordinator the logs of the
 // `__share_group_state` partitions that the broker leads or follows.
 import { SHARE_GROUP_STATE } from '../../../../protocol/constants.ts'
-import { isSoftDeleted } from '../../../../replication/metadata/kept-topics.ts'
 import type { MetadataCache } from '../../../../replication/metadata/metadata-cache.ts'
+import { isSoftDeleted } from '../../../../replication/metadata/soft-deleted-topics.ts'
 import type { BrokerConfig } from '../../../config/config.ts'
 import type { ControllerChannel } from '../../../controller/controller-channel.ts'
 import { linkTo } from '../../../controller/links.ts'

@@ -6,7 +6,7 @@ import { pathOf } from '../../contract/paths.ts'
 import { ListStatus } from '../components/forms.tsx'
 import { type Column, Empty, inputOf, Problem, Table, useAction } from '../components/ui.tsx'
 import { queryText, request, useData } from '../state/api.ts'
-import type { May } from '../state/rights.ts'
+import type { May } from '../state/permissions.ts'
 import { capital, duration, NONE, plural, time } from '../text/format.ts'
 import { ErrorText, placeText, RECORD_COLUMNS } from './job-cells.tsx'
 

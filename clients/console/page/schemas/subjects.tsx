@@ -5,7 +5,7 @@ import type { SubjectList, SubjectRow, SubjectsOfTopic } from '../../contract/sc
 import { ListStatus } from '../components/forms.tsx'
 import { type Column, Empty, inputOf, NoneYet, Table, Terminal, Title } from '../components/ui.tsx'
 import { queryText, useData, useList } from '../state/api.ts'
-import { type May, usePermissions } from '../state/rights.ts'
+import { type May, usePermissions } from '../state/permissions.ts'
 import { goTo, linkTo, type Place } from '../state/router.ts'
 import { capital, count, plural } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'

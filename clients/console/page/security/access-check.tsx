@@ -5,7 +5,7 @@ import type { AccessAnswer } from '../../contract/security.ts'
 import { Choice } from '../components/forms.tsx'
 import { Empty, Loading, Problem, Terminal, useAction } from '../components/ui.tsx'
 import { get, queryText } from '../state/api.ts'
-import { usePermissions } from '../state/rights.ts'
+import { usePermissions } from '../state/permissions.ts'
 import { capital } from '../text/format.ts'
 import { aclCommand, NO_SUBJECT, operationText, SubjectFields } from './acl-fields.tsx'
 

@@ -5,7 +5,7 @@ import type { Quota, QuotaList } from '../../contract/security.ts'
 import { ActionDialog, Choice, ListStatus, TextField, useFields } from '../components/forms.tsx'
 import { type Column, Empty, Table } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
-import { usePermissions } from '../state/rights.ts'
+import { usePermissions } from '../state/permissions.ts'
 import { bytes } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
 

@@ -4,7 +4,7 @@ import type { Uuid } from '../../../../protocol/types.ts'
 import { partitionFolder, TOPICS_FOLDER } from '../../../../storage/remote/keys.ts'
 import type { MemoryStore } from '../../../../storage/store/memory-store.ts'
 import type { SimNode } from '../../world/node.ts'
-import { RetainedSnapshots } from '../cuts/kept-cuts.ts'
+import { RetainedSnapshots } from '../snapshots/retained-snapshots.ts'
 import { TieredPartition } from './tiered-partition.ts'
 
 /** Retention by time and a healthy store are given this long to catch up. */

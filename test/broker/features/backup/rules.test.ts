@@ -1,11 +1,11 @@
 // The decisions of back-up and restore that need no cluster.
 import { test } from 'tap'
-import { type KeptPiece, planTail } from '../../../../broker/features/backup/cuts/tail-plan.ts'
 import { oldestToKeep } from '../../../../broker/features/backup/history/history.ts'
 import { Jobs } from '../../../../broker/features/backup/jobs.ts'
 import { chainOf, NO_BOUNDS, wholeSegments } from '../../../../broker/features/backup/restore/chain.ts'
 import { type LogFacts, nextStep, stepWithSmallTail } from '../../../../broker/features/backup/rounds/copy-plan.ts'
 import { BackupSchedule } from '../../../../broker/features/backup/rounds/rounds.ts'
+import { type KeptPiece, planTail } from '../../../../broker/features/backup/snapshots/tail-plan.ts'
 import type { Bounds } from '../../../../broker/features/backup/stored/cluster.ts'
 import type { Copy } from '../../../../broker/features/backup/stored/folders.ts'
 import type { ListedObject } from '../../../../broker/features/backup/stored/objects.ts'

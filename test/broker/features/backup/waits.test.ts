@@ -2,7 +2,7 @@
 import { type Test, test } from 'tap'
 import type { Link } from '../../../../broker/coordination/broker-calls.ts'
 import { TAIL_BYTES } from '../../../../broker/features/backup/coverage.ts'
-import { SnapshotRequests } from '../../../../broker/features/backup/cuts/cut-requests.ts'
+import { SnapshotRequests } from '../../../../broker/features/backup/snapshots/snapshot-requests.ts'
 import { systemRandom } from '../../../../broker/runtime/clock.ts'
 import { takeSnapshot } from '../../../../clients/admin/store/backup.ts'
 import type { Remote } from '../../../../clients/remote/remote.ts'

@@ -14,7 +14,7 @@ import { produce } from '../../../../protocol/messages/produce.ts'
 import { type BatchDraft, buildBatch } from '../../../../protocol/records/builder.ts'
 import { startCluster } from '../../../harness/brokers.ts'
 import { until } from '../../../harness/waiting.ts'
-import { logIn } from '../../rights/users.ts'
+import { logIn } from '../../permissions/users.ts'
 
 export const SPREAD = [
   [1, 2, 3],

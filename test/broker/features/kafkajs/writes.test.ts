@@ -16,7 +16,7 @@ import { produce } from '../../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
 import type { ResponseOf } from '../../../../protocol/schema.ts'
 import { until } from '../../../harness/waiting.ts'
-import { aclOf, oneRecordTo, SECURED, setAcls } from '../../rights/users.ts'
+import { aclOf, oneRecordTo, SECURED, setAcls } from '../../permissions/users.ts'
 import { Brokers, SPREAD, toEach, valuesOf, write } from './fixture.ts'
 
 const NOT_LEADER = [ErrorCode.NOT_LEADER_OR_FOLLOWER, -1]

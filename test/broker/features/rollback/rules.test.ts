@@ -6,11 +6,11 @@ import { type RollbackFacts, rollbackFindings } from '../../../../broker/feature
 import { stagedName } from '../../../../protocol/cluster/replacement.ts'
 import { ResourceType, TRANSACTION_STATE } from '../../../../protocol/constants.ts'
 import { MetadataImage } from '../../../../replication/metadata/image.ts'
-import { UNDELETE_RESOURCE } from '../../../../replication/metadata/kept-topics.ts'
 import { MIRROR_RESOURCE, OF_MIRRORS, promotedResource } from '../../../../replication/metadata/mirror-state.ts'
 import { type MetadataRecord, recordAt } from '../../../../replication/metadata/records.ts'
 import { LOWERED_MIN_ISR, RECOVERY, RECOVERY_OFFSET } from '../../../../replication/metadata/recovery-state.ts'
 import { PAUSED_READS, PAUSED_WRITES } from '../../../../replication/metadata/replacements.ts'
+import { UNDELETE_RESOURCE } from '../../../../replication/metadata/soft-deleted-topics.ts'
 import { STORE_RESOURCE } from '../../../../replication/metadata/store-state.ts'
 
 const ID = `${'A'.repeat(21)}w`

@@ -10,8 +10,8 @@ import { incrementalAlterConfigs } from '../../../../protocol/messages/increment
 import { produce } from '../../../../protocol/messages/produce.ts'
 import { shows } from '../../../harness/shows.ts'
 import { eventually } from '../../../harness/waiting.ts'
-import { securedCluster } from '../../rights/fixture.ts'
-import { aclOf, oneRecordTo, setAcls } from '../../rights/users.ts'
+import { securedCluster } from '../../permissions/fixture.ts'
+import { aclOf, oneRecordTo, setAcls } from '../../permissions/users.ts'
 import { GROUP, LONG, listShare, RawWorker } from './fixture.ts'
 
 const { ACCEPT, RELEASE, REJECT } = AcknowledgeType

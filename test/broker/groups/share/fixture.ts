@@ -12,7 +12,7 @@ import { shareGroupHeartbeat } from '../../../../protocol/messages/share-group-h
 import type { RequestDraft } from '../../../../protocol/schema.ts'
 import { until } from '../../../harness/waiting.ts'
 import { worldOf } from '../../broker-fixture.ts'
-import { errorsIn } from '../../rights/users.ts'
+import { errorsIn } from '../../permissions/users.ts'
 
 const groupId = 'g'
 const outcomeOf = (response: object): string => errorsIn(response).join() || 'NONE'

@@ -20,7 +20,7 @@ import type { Api, RequestDraft, ResponseOf } from '../../../../protocol/schema.
 import { kafkaJars, launchJava } from '../../../../scripts/kafka/java-program.ts'
 import { run } from '../../../../scripts/kafka/process.ts'
 import type { Tools } from '../../../../scripts/kafka/tools.ts'
-import { errorsIn } from '../../../broker/rights/users.ts'
+import { errorsIn } from '../../../broker/permissions/users.ts'
 import { CLI } from '../../../harness/processes.ts'
 import { Disks } from '../../frame/disks.ts'
 import { Links } from '../../frame/links.ts'

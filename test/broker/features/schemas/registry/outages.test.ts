@@ -1,6 +1,6 @@
 // What a registry answers while most replicas of its topic are down, and while it is short of time.
 import { type Test, test } from 'tap'
-import { Permissions } from '../../../../../broker/features/schemas/registry/rights.ts'
+import { Permissions } from '../../../../../broker/features/schemas/registry/permissions.ts'
 import { Registry, type RegistryOptions } from '../../../../../broker/features/schemas/topic/registry.ts'
 import { BROKER_PORT } from '../../../../../clients/simulate/world/layout.ts'
 import { SimulatedCluster } from '../../../../../clients/simulate/world/world.ts'

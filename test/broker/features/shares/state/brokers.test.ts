@@ -10,8 +10,8 @@ import { shows } from '../../../../harness/shows.ts'
 import { eventually, until } from '../../../../harness/waiting.ts'
 import { worldOf } from '../../../broker-fixture.ts'
 import { RawShareGroup } from '../../../groups/share/fixture.ts'
-import { securedCluster } from '../../../rights/fixture.ts'
-import { errorsIn } from '../../../rights/users.ts'
+import { securedCluster } from '../../../permissions/fixture.ts'
+import { errorsIn } from '../../../permissions/users.ts'
 import { ACKNOWLEDGED, AVAILABLE, batch, KEY, writeOf } from './fixture.ts'
 
 test('FindCoordinator creates __share_group_state from the settings, with at most one replica per broker', async t => {

@@ -3,6 +3,7 @@
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs, Uuid } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
+import type { MetadataRecord } from '../../metadata/records.ts'
 import {
   detailsResource,
   OF_PURGED,
@@ -13,11 +14,10 @@ import {
   softDeletedTopicOf,
   softDeletedTopics,
   UNDELETE_RESOURCE
-} from '../../metadata/kept-topics.ts'
-import type { MetadataRecord } from '../../metadata/records.ts'
+} from '../../metadata/soft-deleted-topics.ts'
 import { storeDeletions } from '../../metadata/store-deletions.ts'
 import type { Decision, Rules } from '../decision.ts'
-import { droppingRecords, keepingRefusal, undeleteRecord } from '../deletions/kept-entries.ts'
+import { droppingRecords, keepingRefusal, undeleteRecord } from '../deletions/soft-deleted-entries.ts'
 import { storeDeletionRecords } from '../deletions/store-deletions.ts'
 import { decideReplacementStep, decideResume, type ReplacementStep, type Resume } from './replace.ts'
 import { decideUndelete, refusedStep, takenStep, type Undelete, type UndeleteOutcome } from './undelete.ts'

@@ -1,6 +1,6 @@
 // A subject follows the ACLs of its topic.
 import { test } from 'tap'
-import { Permissions } from '../../../../../broker/features/schemas/registry/rights.ts'
+import { Permissions } from '../../../../../broker/features/schemas/registry/permissions.ts'
 import { topicOf } from '../../../../../broker/features/schemas/registry/subjects.ts'
 import { MemoryRegistry, record } from './memory-registry.ts'
 

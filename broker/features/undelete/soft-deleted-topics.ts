@@ -5,7 +5,7 @@ import type { Marker } from '../../../protocol/cluster/marker.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import type { TimestampMs, Uuid } from '../../../protocol/types.ts'
-import type { Keeping } from '../../../replication/controller/deletions/kept-entries.ts'
+import type { Keeping } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
 import {
   haveSoftDeletedTopicsChanged,
   OF_PURGED,
@@ -14,7 +14,7 @@ import {
   softDeletedTopicOf,
   softDeletedTopics,
   UNDELETE_RESOURCE
-} from '../../../replication/metadata/kept-topics.ts'
+} from '../../../replication/metadata/soft-deleted-topics.ts'
 import type { Catalog } from '../../../storage/catalog/catalog.ts'
 import { expiryMs, latestMs } from '../../../storage/files/storage-clock.ts'
 import { isFirstBroker } from '../../controller/first-broker.ts'

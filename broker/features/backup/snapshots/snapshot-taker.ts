@@ -4,8 +4,8 @@ import { isStagedName } from '../../../../protocol/cluster/replacement.ts'
 import { CONSUMER_OFFSETS, TRANSACTION_STATE } from '../../../../protocol/constants.ts'
 import { ignoreFailure, isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import type { BrokerId, TimestampMs } from '../../../../protocol/types.ts'
-import { softDeletedTopics } from '../../../../replication/metadata/kept-topics.ts'
 import { NO_LEADER, type Partition } from '../../../../replication/metadata/partition.ts'
+import { softDeletedTopics } from '../../../../replication/metadata/soft-deleted-topics.ts'
 import {
   HISTORY,
   isRestoring,
@@ -25,8 +25,10 @@ import { BACKUP_INTERVAL, coverageOf } from '../coverage.ts'
 import { historyStepMs } from '../history/history.ts'
 import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
-import { isWhole, lastOwnSnapshot } from '../restore/chosen-cut.ts'
+import { isWhole, lastOwnSnapshot } from '../restore/chosen-snapshot.ts'
 import { type SavedCluster, savedCluster, withoutBounds } from '../stored/cluster.ts'
+import type { Kind } from '../stored/folders.ts'
+import type { CurrentSnapshot } from '../stored/sign-of-life.ts'
 import {
   packName,
   packsFolder,
@@ -34,13 +36,11 @@ import {
   type SnapshotDocument,
   type SnapshotName,
   snapshotKey
-} from '../stored/cuts.ts'
-import type { Kind } from '../stored/folders.ts'
-import type { CurrentSnapshot } from '../stored/sign-of-life.ts'
-import type { SnapshotRequests } from './cut-requests.ts'
+} from '../stored/snapshots.ts'
 import type { Participant } from './participant.ts'
 import { Rests } from './rests.ts'
 import { Sections } from './sections.ts'
+import type { SnapshotRequests } from './snapshot-requests.ts'
 import {
   type Leaderships,
   notNow,

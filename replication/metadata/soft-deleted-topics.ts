@@ -2,7 +2,7 @@
 // client can name (like store-state.ts). A topic gets its entries in the batch that removes it, and loses them in the
 // batch that creates it again. So no image has a topic that both exists and is kept.
 import { type Acl, AclPattern, AclResource, WILDCARD } from '../../protocol/acls.ts'
-import type { Deleter, OpenTransaction } from '../../protocol/cluster/kept-topics.ts'
+import type { Deleter, OpenTransaction } from '../../protocol/cluster/soft-deleted-topics.ts'
 import type { BrokerId, LeaderEpoch, TimestampMs, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from './delta.ts'
 import type { MetadataImage } from './image.ts'

@@ -3,7 +3,7 @@
 // written more than four times.
 import assert from 'node:assert/strict'
 import type { Offset } from '../../../../protocol/types.ts'
-import type { Piece } from '../stored/cuts.ts'
+import type { Piece } from '../stored/snapshots.ts'
 
 export const PIECE_BYTES = 1024 * 1024
 const JOINED = 8

@@ -6,9 +6,9 @@ import { isFailure } from '../../../protocol/failure.ts'
 import { deleteAcls } from '../../../protocol/messages/delete-acls.ts'
 import { describeAcls } from '../../../protocol/messages/describe-acls.ts'
 import type { Api, RequestDraft } from '../../../protocol/schema.ts'
-import { FILTERS, INVALID_ACLS, STORED_ACLS } from '../../broker/rights/acl-cases.ts'
-import type { Need, Sample } from '../../broker/rights/sample.ts'
-import { samplesOf } from '../../broker/rights/samples.ts'
+import { FILTERS, INVALID_ACLS, STORED_ACLS } from '../../broker/permissions/acl-cases.ts'
+import type { Need, Sample } from '../../broker/permissions/sample.ts'
+import { samplesOf } from '../../broker/permissions/samples.ts'
 import {
   aclOf,
   addAcls,
@@ -19,7 +19,7 @@ import {
   SECURED,
   setAcls,
   UNKNOWN_ID
-} from '../../broker/rights/users.ts'
+} from '../../broker/permissions/users.ts'
 import type { Suite, Target } from '../frame/suite.ts'
 import { startBroker } from '../frame/target.ts'
 import { noTools } from '../java/tools.ts'

@@ -1,7 +1,7 @@
 // Writes the sections of a snapshot, except those that the previous snapshot has with the same content.
 import { createHash } from 'node:crypto'
 import type { PackExtent, PackWriter } from '../../../../storage/remote/packs.ts'
-import { encodeSection } from '../stored/cuts.ts'
+import { encodeSection } from '../stored/snapshots.ts'
 import type { Rests } from './rests.ts'
 
 /** A section is encoded in one turn of the event loop. */

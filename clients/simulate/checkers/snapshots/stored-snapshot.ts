@@ -1,6 +1,8 @@
 // Reads a snapshot directly from the objects of the store, without faults and without the code of a restore.
 import { gunzipSync } from 'node:zlib'
 import type { SavedCluster } from '../../../../broker/features/backup/stored/cluster.ts'
+import { folderOf } from '../../../../broker/features/backup/stored/folders.ts'
+import type { SavedGroup } from '../../../../broker/features/backup/stored/groups.ts'
 import {
   PURGED_FOLDER,
   packsFolder,
@@ -9,9 +11,7 @@ import {
   type SnapshotName,
   savedEntry,
   snapshotKey
-} from '../../../../broker/features/backup/stored/cuts.ts'
-import { folderOf } from '../../../../broker/features/backup/stored/folders.ts'
-import type { SavedGroup } from '../../../../broker/features/backup/stored/groups.ts'
+} from '../../../../broker/features/backup/stored/snapshots.ts'
 import { batchesOf, lastOffset, sizeInBytes } from '../../../../protocol/records/batch.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import type { PackExtent } from '../../../../storage/remote/packs.ts'

@@ -1,6 +1,6 @@
 // Follows each snapshot from the request that writes it to its deletion. Meanwhile the store must have all that it needs.
-import type { SnapshotName } from '../../../../broker/features/backup/stored/cuts.ts'
-import { StoredSnapshot } from './stored-cut.ts'
+import type { SnapshotName } from '../../../../broker/features/backup/stored/snapshots.ts'
+import { StoredSnapshot } from './stored-snapshot.ts'
 
 const SNAPSHOT_KEY = /^cuts\/(\d+)-([\w-]+)\/(\d+)-(\d+)\.cut$/
 /** The history keeps two snapshots at least. So it may have passed one that the store writes after two later ones. */

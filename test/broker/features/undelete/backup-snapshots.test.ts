@@ -1,6 +1,6 @@
 // An undelete while the back-up takes a snapshot.
 import { test } from 'tap'
-import { Participant } from '../../../../broker/features/backup/cuts/participant.ts'
+import { Participant } from '../../../../broker/features/backup/snapshots/participant.ts'
 import { undeleteTopic } from '../../../../clients/admin/deleted-topics.ts'
 import { deleteEach } from '../../../../clients/admin/topics.ts'
 import { WORKERS, work } from '../../together/fixture.ts'

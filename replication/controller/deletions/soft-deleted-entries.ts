@@ -1,8 +1,12 @@
-// The records that begin and end the keeping of a deleted topic (../../metadata/kept-topics.ts).
+// The records that begin and end the keeping of a deleted topic (../../metadata/soft-deleted-topics.ts).
 import { isStagedName } from '../../../protocol/cluster/replacement.ts'
 import { INTERNAL_TOPICS, ResourceType } from '../../../protocol/constants.ts'
 import type { BrokerId, LeaderEpoch, Uuid } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
+import type { Topic } from '../../metadata/partition.ts'
+import { KEEPS_TOPICS, kafkaNodeRefusal, nodeWithout, REPLACES_TOPICS } from '../../metadata/programs.ts'
+import type { MetadataRecord } from '../../metadata/records.ts'
+import { NAME_REUSED, PAUSED_READS, stagingResource, TAKEOVER_EPOCH } from '../../metadata/replacements.ts'
 import {
   aclsOfTopic,
   detailsResource,
@@ -17,11 +21,7 @@ import {
   softDeletedTopics,
   UNDELETE_RESOURCE,
   uncleanName
-} from '../../metadata/kept-topics.ts'
-import type { Topic } from '../../metadata/partition.ts'
-import { KEEPS_TOPICS, kafkaNodeRefusal, nodeWithout, REPLACES_TOPICS } from '../../metadata/programs.ts'
-import type { MetadataRecord } from '../../metadata/records.ts'
-import { NAME_REUSED, PAUSED_READS, stagingResource, TAKEOVER_EPOCH } from '../../metadata/replacements.ts'
+} from '../../metadata/soft-deleted-topics.ts'
 import { recordFor } from '../decision.ts'
 
 const PROTECTION = 'moldau.deletion.protection'

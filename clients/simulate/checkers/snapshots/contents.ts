@@ -3,7 +3,7 @@ import { readMarker } from '../../../../protocol/cluster/marker.ts'
 import { isControl, isTransactional, producerId } from '../../../../protocol/records/batch.ts'
 import { decodeRecords, type LogRecord } from '../../../../protocol/records/records.ts'
 import type { Offset } from '../../../../protocol/types.ts'
-import type { StoredSnapshot } from './stored-cut.ts'
+import type { StoredSnapshot } from './stored-snapshot.ts'
 
 export interface TextRecord {
   readonly offset: Offset

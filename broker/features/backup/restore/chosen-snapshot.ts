@@ -5,6 +5,7 @@ import type { MetadataImage } from '../../../../replication/metadata/image.ts'
 import { HISTORY, OF_CLUSTER, restoreOf, storeEntry } from '../../../../replication/metadata/store-state.ts'
 import type { PackExtent } from '../../../../storage/remote/packs.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
+import { entriesIn } from '../stored/folders.ts'
 import {
   type BackupSnapshot,
   extentsOfSnapshot,
@@ -15,8 +16,7 @@ import {
   type Series,
   type SnapshotName,
   snapshotKey
-} from '../stored/cuts.ts'
-import { entriesIn } from '../stored/folders.ts'
+} from '../stored/snapshots.ts'
 
 export interface ChosenSnapshot extends BackupSnapshot {
   /** The sizes of the packs that the store has, by their names. */

@@ -3,15 +3,15 @@
 import { ignoreFailure, isFailure } from '../../protocol/failure.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
+import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import type { Topic } from '../../replication/metadata/partition.ts'
 import {
   existsOrIsSoftDeleted,
   isSoftDeleted,
   OF_PURGED,
   softDeletedDetailsOf,
   UNDELETE_RESOURCE
-} from '../../replication/metadata/kept-topics.ts'
-import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import type { Topic } from '../../replication/metadata/partition.ts'
+} from '../../replication/metadata/soft-deleted-topics.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import { parseDirectoryName } from '../../storage/catalog/directory/partition-names.ts'

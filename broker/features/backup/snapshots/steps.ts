@@ -1,9 +1,9 @@
 // What the broker that takes a snapshot asks of every broker. A step begins only when all brokers have ended the one before.
 import { MoldauError } from '../../../../protocol/failure.ts'
 import type { LeaderEpoch } from '../../../../protocol/types.ts'
-import type { SnapshotDocument } from '../stored/cuts.ts'
 import type { Kind } from '../stored/folders.ts'
 import type { CurrentSnapshot } from '../stored/sign-of-life.ts'
+import type { SnapshotDocument } from '../stored/snapshots.ts'
 
 /** `checked`: first makes sure that the store has the packs of the last snapshot. `full`: uses none of them, and replaces
  *  damaged copies. */

@@ -7,8 +7,8 @@ import { createTopics } from '../../../../protocol/messages/create-topics.ts'
 import { deleteTopics } from '../../../../protocol/messages/delete-topics.ts'
 import { describeCluster } from '../../../../protocol/messages/describe-cluster.ts'
 import { shows } from '../../../harness/shows.ts'
-import { securedCluster } from '../../rights/fixture.ts'
-import { aclOf, DENY, errorsIn, setAcls } from '../../rights/users.ts'
+import { securedCluster } from '../../permissions/fixture.ts'
+import { aclOf, DENY, errorsIn, setAcls } from '../../permissions/users.ts'
 
 async function ask(user: Connection, action: string, more = {}): Promise<string> {
   const response = await user.send(describeCluster, 2, { undeleteRequest: [{ action, name: 'secret', ...more }] })
