@@ -1,6 +1,6 @@
 // Metrics of mirrors. Each broker reports the partitions that it leads, summed up for each topic. A promoted mirror has
 // none, so that its alerts end.
-import type { MirrorReport, PartitionReport, PartitionState, Round } from '../features/mirror/reports.ts'
+import type { MirrorReport, PartitionReport, PartitionState, Round } from '../../protocol/calls/mirror.ts'
 import { escaped, type MetricType, metricOf } from './exposition.ts'
 
 export interface MirrorSources {

@@ -4,7 +4,7 @@ import { REQUEST_KINDS } from '../features/tiering/access/watched-store.ts'
 import type { RemoteCount } from '../features/tiering/counts.ts'
 import type { TierFigures } from '../features/tiering/figures.ts'
 import type { Services } from '../handlers/base/services.ts'
-import { backupAgeOf } from '../handlers/cluster/store-status.ts'
+import { backupAgeOf } from '../handlers/calls/store-status.ts'
 import { counter, gauge, metricOf } from './exposition.ts'
 
 export type TieringSources = Pick<Services, 'tiering' | 'backup' | 'clock'> & {

@@ -1,6 +1,6 @@
 // DescribeCluster, API key 60 (KIP-700). Version 1 can ask for controllers (KIP-919), version 2 for fenced brokers
 // (KIP-1073). Fields with tags from 1000 on are moldau's own. Kafka skips them. Each such field of the request
-// is a call in broker/handlers/cluster/calls.ts.
+// is a call in broker/handlers/calls/dispatch.ts.
 
 import { degradations } from '../health.ts'
 import { api, array, bool, bytes, i8, i16, i32, i64, text, uuid } from '../schema.ts'
@@ -61,7 +61,7 @@ export const describeCluster = api({
     includeTrafficHistory: bool.tag(1004, 0),
     /** Asks the coordinator of this group for `lagHistory`. */
     lagHistoryOf: text.orNull().tag(1005, 0).default(null),
-    /** At most one request of `moldau restore` or `moldau store`, or of a backup snapshot (broker/features/backup/reports.ts). It is repeated with
+    /** At most one request of `moldau restore` or `moldau store`, or of a backup snapshot (protocol/calls/store.ts). It is repeated with
      *  the same `jobId` until the response has a report. */
     storeRequest: array({
       action: text,
@@ -76,7 +76,7 @@ export const describeCluster = api({
       /** The further options of the action, as JSON. */
       details: text.tag(1000, 0)
     }).tag(1020, 0),
-    /** A MirrorRequest (broker/features/mirror/reports.ts) as JSON. */
+    /** A MirrorRequest (protocol/calls/mirror.ts) as JSON. */
     mirrorRequest: bytes.orNull().tag(1030, 0).default(null),
     /** At most one request about deleted topics. The actions are the keys of UndeleteAnswers (../cluster/soft-deleted-topics.ts). */
     undeleteRequest: array({

@@ -107,14 +107,14 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
   },
   {
     name: 'changing-mirrors-needs-only-the-right-to-look',
-    file: 'broker/handlers/cluster/mirror-requests.js',
+    file: 'broker/handlers/calls/mirror.js',
     find: 'json.length <= STATUS_BYTES_MAX && isStatus(json)',
     replace: 'true',
     tests: [CHANGE_PERMISSIONS_TEST]
   },
   {
     name: 'restoring-needs-only-the-right-to-look',
-    file: 'broker/handlers/cluster/store-requests.js',
+    file: 'broker/handlers/calls/store.js',
     find: "request.action === 'status' || request.action === 'verify'",
     replace: 'true',
     tests: [CHANGE_PERMISSIONS_TEST]

@@ -1,5 +1,7 @@
 // The back-up of a cluster to its object store, as far as this broker has a part in it, and the entry to restores and
 // verifications. Nothing runs while no store is named.
+
+import { type BackupStatus, type BrokerReport, lateAfterMs, type TakenSnapshot } from '../../../protocol/calls/store.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import type { MetadataDelta } from '../../../replication/metadata/delta.ts'
@@ -13,7 +15,6 @@ import { DeletedTopics } from './history/deleted-topics.ts'
 import { History } from './history/history.ts'
 import { type Job, Jobs } from './jobs.ts'
 import type { BackupParts } from './parts.ts'
-import { type BackupStatus, type BrokerReport, lateAfterMs, type TakenSnapshot } from './reports.ts'
 import { Filling } from './restore/filling.ts'
 import { LostPartitions } from './restore/lost-partitions.ts'
 import { ClusterBackup } from './rounds/cluster-backup.ts'

@@ -1,10 +1,11 @@
 // Decides whether and how the records of a topic are backed up.
+
+import type { UncoveredTopic } from '../../../protocol/calls/store.ts'
 import { INTERNAL_TOPICS, ResourceType } from '../../../protocol/constants.ts'
 import { isTiered } from '../../../replication/controller/object-store/tiering-checks.ts'
 import { inheritedText } from '../../config/log-settings.ts'
 import { ownerOf } from '../tiering/access/claims.ts'
 import type { BackupParts } from './parts.ts'
-import type { UncoveredTopic } from './reports.ts'
 
 export const BACKUP_INTERVAL = 'moldau.remote.backup.interval.ms'
 export const BACKUP_ENABLE = 'moldau.remote.backup.enable'

@@ -1,5 +1,7 @@
 // Checks that the objects that the retained snapshots need still exist. Snapshots share most of them, so each folder is listed once,
 // and no records are read.
+
+import type { Problem } from '../../../protocol/calls/store.ts'
 import { isList, rangesOf } from '../../../protocol/cluster/remote-log.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import type { Uuid } from '../../../protocol/types.ts'
@@ -9,7 +11,6 @@ import { dataKeys, indexKey } from '../../../storage/remote/keys.ts'
 import { readList } from '../../../storage/remote/segment-lists.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import type { Job } from './jobs.ts'
-import type { Problem } from './reports.ts'
 import { snapshotsUpTo } from './restore/chosen-snapshot.ts'
 import { entriesIn, folderOf } from './stored/folders.ts'
 import {

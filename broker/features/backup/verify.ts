@@ -1,6 +1,7 @@
 // Compares the store with what the cluster's metadata says about it. Nothing is written. The cluster goes on meanwhile, so
 // a fault counts only if the entry still names the object afterwards.
 
+import { lateAfterMs, type Problem, type VerifyReport } from '../../../protocol/calls/store.ts'
 import { isList, type RemoteLog, type RemoteSegment, rangesOf } from '../../../protocol/cluster/remote-log.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Uuid } from '../../../protocol/types.ts'
@@ -20,7 +21,6 @@ import type { ObjectStore } from '../../../storage/store/store.ts'
 import { uncoveredTopics } from './coverage.ts'
 import type { Job } from './jobs.ts'
 import type { BackupParts } from './parts.ts'
-import { lateAfterMs, type Problem, type VerifyReport } from './reports.ts'
 import {
   type ChosenSnapshot,
   hasExtent,

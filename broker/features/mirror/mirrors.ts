@@ -1,5 +1,7 @@
 // The mirrors of a cluster, as far as this broker has a part in them. Follows the metadata, and starts and stops their
 // work. Nothing runs in a cluster without a mirror.
+
+import type { MirrorReport, PartitionReport } from '../../../protocol/calls/mirror.ts'
 import type { Mirror } from '../../../protocol/cluster/mirror.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import type { Uuid } from '../../../protocol/types.ts'
@@ -21,7 +23,6 @@ import { Jobs } from '../backup/jobs.ts'
 import type { OwnTopic } from './context.ts'
 import type { MirrorParts } from './parts.ts'
 import type { Matcher } from './patterns.ts'
-import type { MirrorReport, PartitionReport } from './reports.ts'
 import { reservedAmong } from './reserved-names.ts'
 import { RunningMirror } from './running.ts'
 

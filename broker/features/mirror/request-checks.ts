@@ -1,8 +1,9 @@
 // Parses a request about mirrors. What it lets through is stored in the metadata, and read by every node.
+
+import type { MirrorRequest } from '../../../protocol/calls/mirror.ts'
 import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../protocol/cluster/mirror.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { matcherOfList } from './patterns.ts'
-import type { MirrorRequest } from './reports.ts'
 
 const NAME = /^[a-zA-Z0-9][\w.-]{0,99}$/
 const ACTIONS: readonly unknown[] = [

@@ -1,4 +1,12 @@
 // Carries out what `moldau mirror` asks of a broker.
+
+import {
+  type BrokerMirrors,
+  type MirrorRequest,
+  oldNodeRefusal,
+  type Preview,
+  type SourceProperties
+} from '../../../protocol/calls/mirror.ts'
 import type { Mirror, MirrorSettings, TopicEnds } from '../../../protocol/cluster/mirror.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
@@ -11,13 +19,6 @@ import type { JobState } from '../backup/jobs.ts'
 import type { Mirrors } from './mirrors.ts'
 import type { MirrorParts } from './parts.ts'
 import type { Matcher } from './patterns.ts'
-import {
-  type BrokerMirrors,
-  type MirrorRequest,
-  oldNodeRefusal,
-  type Preview,
-  type SourceProperties
-} from './reports.ts'
 import { readAcls } from './rounds/acls.ts'
 import { KnownSettings } from './rounds/known-settings.ts'
 import { planTopics, registryTopic } from './rounds/topic-plan.ts'

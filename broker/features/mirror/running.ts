@@ -1,4 +1,6 @@
 // One mirror on this broker, from its creation to its promotion: the connection to the source, and three kinds of rounds.
+
+import type { MirrorReport } from '../../../protocol/calls/mirror.ts'
 import type { Mirror } from '../../../protocol/cluster/mirror.ts'
 import { ignoreFailure, MoldauError } from '../../../protocol/failure.ts'
 import { secretsOf } from '../../../replication/metadata/mirror-state.ts'
@@ -8,7 +10,6 @@ import type { MirrorContext, OwnTopic } from './context.ts'
 import type { MirrorParts } from './parts.ts'
 import type { Matcher } from './patterns.ts'
 import { Copies } from './records/copies.ts'
-import type { MirrorReport } from './reports.ts'
 import { GroupCopies } from './rounds/groups.ts'
 import { KnownSettings } from './rounds/known-settings.ts'
 import { type Findings, MirrorSchedule, NO_FINDINGS } from './rounds/rounds.ts'

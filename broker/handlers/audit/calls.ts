@@ -1,5 +1,7 @@
-// The rules for moldau's own calls (../cluster/calls.ts). The compiler refuses a call or an action of mirrors without
+// The rules for moldau's own calls (../calls/dispatch.ts). The compiler refuses a call or an action of mirrors without
 // an entry.
+
+import type { MirrorRequest } from '../../../protocol/calls/mirror.ts'
 import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../protocol/cluster/mirror.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure } from '../../../protocol/failure.ts'
@@ -9,11 +11,10 @@ import { restoreOf } from '../../../replication/metadata/store-state.ts'
 import { parseEntryName } from '../../../storage/catalog/quarantine.ts'
 import { shortened } from '../../audit/bounds.ts'
 import { withoutUrlSecrets } from '../../audit/secrets.ts'
-import type { MirrorRequest } from '../../features/mirror/reports.ts'
 import { parseMirrorRequest } from '../../features/mirror/request-checks.ts'
 import type { Services } from '../base/services.ts'
-import type { Part } from '../cluster/call.ts'
-import type { CallField } from '../cluster/calls.ts'
+import type { Part } from '../calls/call.ts'
+import type { CallField } from '../calls/dispatch.ts'
 import { type Attempt, rule } from './rule.ts'
 
 type Request = RequestOf<typeof describeCluster>

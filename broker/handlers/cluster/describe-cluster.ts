@@ -1,6 +1,6 @@
 // DescribeCluster, versions 0-2: returns the brokers (KIP-700). Since version 1, a client can ask for the controllers
 // instead, if the client is connected to a controller listener (KIP-919). Since version 2, the response can include
-// fenced brokers (KIP-1073). The request also carries moldau's own calls (calls.ts).
+// fenced brokers (KIP-1073). The request also carries moldau's own calls (../calls/dispatch.ts).
 
 import { OPERATIONS_NOT_ASKED } from '../../../protocol/acls.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -11,7 +11,7 @@ import { on } from '../base/check.ts'
 import { controllerEndpoints, liveEndpoints } from '../base/endpoints.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
-import { CALL_PERMISSIONS } from './call.ts'
+import { CALL_PERMISSIONS } from '../calls/call.ts'
 import {
   answerCommand,
   answerReports,
@@ -19,7 +19,7 @@ import {
   type KafkaField,
   visiblePartOf,
   withAllowedCalls
-} from './calls.ts'
+} from '../calls/dispatch.ts'
 
 type KafkaRequest = Pick<RequestOf<typeof describeCluster>, KafkaField>
 

@@ -1,5 +1,5 @@
 // What a mirror cannot do during an upgrade from 0.3.0. Commands check it too, because such a broker ignores new fields.
-import { oldNodeRefusal } from '../../../broker/features/mirror/reports.ts'
+import { oldNodeRefusal } from '../../../protocol/calls/mirror.ts'
 import type { Mirror } from '../../../protocol/cluster/mirror.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { type MirrorCluster, surveyMirrors } from './requests.ts'

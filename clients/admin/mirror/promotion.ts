@@ -1,8 +1,8 @@
 // Leads a mirror through its promotion. The brokers do nothing about it until the one request `promote`, so a promotion
 // that is interrupted before that leaves the mirror running. All of it can be repeated.
 
-import type { BrokerMirrors, MirrorReport } from '../../../broker/features/mirror/reports.ts'
-import { someOf } from '../../../broker/features/mirror/reports.ts'
+import type { BrokerMirrors, MirrorReport } from '../../../protocol/calls/mirror.ts'
+import { someOf } from '../../../protocol/calls/mirror.ts'
 import type { TopicEnds } from '../../../protocol/cluster/mirror.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Offset } from '../../../protocol/types.ts'

@@ -1,5 +1,5 @@
 // Decides from surveys whether a mirror can be promoted without a loss, and says what a promotion at once may lose.
-import { someOf } from '../../../broker/features/mirror/reports.ts'
+import { someOf } from '../../../protocol/calls/mirror.ts'
 import { commandText } from '../../shell-command.ts'
 import { ageText, plural } from '../quantities.ts'
 import { highest, type MirrorStatus, partitionsOf, reportsOf, type Survey, sum } from './status.ts'

@@ -1,6 +1,7 @@
 // Asks brokers about mirrors. Each broker knows only its own share of a mirror's work, so a survey asks all of them.
-import type { BrokerMirrors, MirrorRequest, Preview, VerifyState } from '../../../broker/features/mirror/reports.ts'
+
 import { AclOperation } from '../../../protocol/acls.ts'
+import type { BrokerMirrors, MirrorRequest, Preview, VerifyState } from '../../../protocol/calls/mirror.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { FAILURES, type FailureCode, isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'

@@ -1,10 +1,5 @@
 // Merges the reports of all brokers into one status for each mirror. Runs in the browser too.
-import type {
-  BrokerMirrors,
-  MirrorReport,
-  PartitionReport,
-  PartitionState
-} from '../../../broker/features/mirror/reports.ts'
+import type { BrokerMirrors, MirrorReport, PartitionReport, PartitionState } from '../../../protocol/calls/mirror.ts'
 import type { Mirror, Stop } from '../../../protocol/cluster/mirror.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import type { BrokerId } from '../../../protocol/types.ts'

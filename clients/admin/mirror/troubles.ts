@@ -1,5 +1,5 @@
 // The partitions of a mirror that do not copy, in few lines. Runs in the browser too.
-import { someOf } from '../../../broker/features/mirror/reports.ts'
+import { someOf } from '../../../protocol/calls/mirror.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { type MirrorStatus, type PartitionStatus, partitionsOf } from './status.ts'
 

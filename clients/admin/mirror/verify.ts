@@ -1,6 +1,6 @@
 // Has all brokers compare their shares of a mirror with its source, and adds up what they have found.
 import { randomUUID } from 'node:crypto'
-import { type Difference, someOf, type Verified } from '../../../broker/features/mirror/reports.ts'
+import { type Difference, someOf, type Verified } from '../../../protocol/calls/mirror.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { pause } from '../../pause.ts'

@@ -1,6 +1,6 @@
 // Restores a topic from the backup in the place of the topic that has its name.
 
-import type { TopicRestoreOptions, TopicRestoreReport } from '../../../broker/features/backup/reports.ts'
+import type { TopicRestoreOptions, TopicRestoreReport } from '../../../protocol/calls/store.ts'
 import { stagedName, type TopicIdentity } from '../../../protocol/cluster/replacement.ts'
 import { READ_COMMITTED } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'

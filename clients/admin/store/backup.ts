@@ -1,6 +1,7 @@
 // Has the brokers take a backup snapshot, and tells the user what a slow one waits for.
-import type { TakenSnapshot, UncoveredTopic } from '../../../broker/features/backup/reports.ts'
+
 import { type Clock, systemClock } from '../../../broker/runtime/clock.ts'
+import type { TakenSnapshot, UncoveredTopic } from '../../../protocol/calls/store.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { ageText } from '../quantities.ts'

@@ -1,7 +1,8 @@
 // Decides whether restored or copied records fit on the brokers' disks, before the first one is written. The leaders also
 // stop by themselves before the reserve (broker/features/backup/restore/filling.ts), because the placement is only estimated here.
-import type { TopicCoverage } from '../../../broker/features/backup/reports.ts'
+
 import { isLoopback } from '../../../broker/net/network.ts'
+import type { TopicCoverage } from '../../../protocol/calls/store.ts'
 import { ignoreFailure } from '../../../protocol/failure.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import type { BrokerId } from '../../../protocol/types.ts'

@@ -1,6 +1,6 @@
 // Has a broker work on the object store, and waits for its report. If the broker dies, another one begins anew.
 import { randomUUID } from 'node:crypto'
-import type { BrokerReport, RestoreOptions, TopicRestoreOptions } from '../../../broker/features/backup/reports.ts'
+import type { BrokerReport, RestoreOptions, TopicRestoreOptions } from '../../../protocol/calls/store.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'

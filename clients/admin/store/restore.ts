@@ -8,7 +8,7 @@ import type {
   RestoreReport,
   TopicRestoreOptions,
   TopicRestoreReport
-} from '../../../broker/features/backup/reports.ts'
+} from '../../../protocol/calls/store.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Offset, TopicPartition } from '../../../protocol/types.ts'

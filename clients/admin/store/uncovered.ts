@@ -1,5 +1,5 @@
 // Says why topics are not in the back-up, for `doctor` and `moldau store`.
-import type { UncoveredTopic } from '../../../broker/features/backup/reports.ts'
+import type { UncoveredTopic } from '../../../protocol/calls/store.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 
 const REASONS: Readonly<Record<string, string>> = {

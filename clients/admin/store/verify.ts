@@ -1,5 +1,5 @@
 // One broker compares the store with the metadata, and every broker says how its part of the back-up is doing.
-import { type BrokerReport, lateAfterMs, type VerifyReport } from '../../../broker/features/backup/reports.ts'
+import { type BrokerReport, lateAfterMs, type VerifyReport } from '../../../protocol/calls/store.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { ageText } from '../quantities.ts'
 import { brokerReports, storeJob, type Watch } from './jobs.ts'

@@ -1,8 +1,8 @@
 // moldau mirror create and update.
 
 import { type Command, InvalidArgumentError, type Option } from 'commander'
-import type { Preview, SourceProperties } from '../../../broker/features/mirror/reports.ts'
-import { someOf } from '../../../broker/features/mirror/reports.ts'
+import type { Preview, SourceProperties } from '../../../protocol/calls/mirror.ts'
+import { someOf } from '../../../protocol/calls/mirror.ts'
 import {
   DEFAULT_MIRROR_SETTINGS,
   DEFAULT_SKIPPING_TOPICS,

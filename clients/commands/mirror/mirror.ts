@@ -1,7 +1,7 @@
 // moldau mirror: pause, resume and delete. The other subcommands have files of their own.
 
 import type { Command } from 'commander'
-import { someOf } from '../../../broker/features/mirror/reports.ts'
+import { someOf } from '../../../protocol/calls/mirror.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { askAny } from '../../admin/mirror/requests.ts'
 import { partitionsOf } from '../../admin/mirror/status.ts'

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import type { Command } from 'commander'
-import { someOf } from '../../../broker/features/mirror/reports.ts'
+import { someOf } from '../../../protocol/calls/mirror.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { type Promotion, type PromotionOptions, promote } from '../../admin/mirror/promotion.ts'
 import { mirrorCluster } from '../../admin/mirror/requests.ts'

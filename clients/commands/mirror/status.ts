@@ -1,7 +1,7 @@
 // moldau mirror list and status.
 
 import type { Command } from 'commander'
-import { someOf } from '../../../broker/features/mirror/reports.ts'
+import { someOf } from '../../../protocol/calls/mirror.ts'
 import { type MirrorStatus, partitionsOf, type Summary } from '../../admin/mirror/status.ts'
 import { troublesOf, troubleText } from '../../admin/mirror/troubles.ts'
 import { ageText, bytesText, plural } from '../../admin/quantities.ts'

@@ -1,7 +1,7 @@
 // The output that the commands share which bring topics back.
 
 import { Option } from 'commander'
-import type { RestoreReport } from '../../../broker/features/backup/reports.ts'
+import type { RestoreReport } from '../../../protocol/calls/store.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { firstLines } from '../../../protocol/listing.ts'
 import { bytesText, plural } from '../../admin/quantities.ts'

@@ -1,6 +1,6 @@
 // moldau restore --topic: brings one topic back from the backup history of the running cluster.
 
-import type { TopicRestoreOptions, TopicRestoreReport } from '../../../broker/features/backup/reports.ts'
+import type { TopicRestoreOptions, TopicRestoreReport } from '../../../protocol/calls/store.ts'
 import { listed } from '../../../protocol/listing.ts'
 import { ageText, plural } from '../../admin/quantities.ts'
 import type { Effect } from '../../admin/replace/effects.ts'

@@ -7,7 +7,7 @@ import type {
   RestoreOptions,
   RestoreReport,
   TopicRestoreOptions
-} from '../../../broker/features/backup/reports.ts'
+} from '../../../protocol/calls/store.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { parseStoreUrl } from '../../../storage/store/address.ts'

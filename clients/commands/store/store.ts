@@ -1,6 +1,6 @@
 // moldau store: checks the object store against the cluster, takes a snapshot, and claims the store again.
 import type { Command } from 'commander'
-import type { VerifyReport } from '../../../broker/features/backup/reports.ts'
+import type { VerifyReport } from '../../../protocol/calls/store.ts'
 import { ageText, bytesText, plural } from '../../admin/quantities.ts'
 import { takeSnapshot } from '../../admin/store/backup.ts'
 import { storeJob } from '../../admin/store/jobs.ts'

@@ -1,9 +1,9 @@
 // Does what `moldau restore` and `moldau store claim` do.
 
 import type { BackupParts } from '../../../broker/features/backup/parts.ts'
-import type { RestoreReport } from '../../../broker/features/backup/reports.ts'
 import { snapshotOfRestore } from '../../../broker/features/backup/restore/chosen-snapshot.ts'
 import { runRestore } from '../../../broker/features/backup/restore/restore.ts'
+import type { RestoreReport } from '../../../protocol/calls/store.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { BrokerJobs, JOB } from '../models/admin/broker-jobs.ts'
 import { STORE_URL } from '../workloads/run-settings.ts'

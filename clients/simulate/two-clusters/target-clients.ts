@@ -1,6 +1,6 @@
 // The clients of the target: the operator of the mirror, who runs the code of `moldau mirror`, and an application that
 // writes after the promotion.
-import type { MirrorRequest } from '../../../broker/features/mirror/reports.ts'
+import type { MirrorRequest } from '../../../protocol/calls/mirror.ts'
 import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings, type Stop } from '../../../protocol/cluster/mirror.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure } from '../../../protocol/failure.ts'

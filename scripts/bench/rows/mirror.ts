@@ -2,7 +2,7 @@
 // to a broker of its own. In each round they are held while the source gets a backlog, and then copy it one after the
 // other. The CPU is that of the target's side: the broker, and MirrorMaker's JVM.
 import type { ChildProcess } from 'node:child_process'
-import type { MirrorRequest } from '../../../broker/features/mirror/reports.ts'
+import type { MirrorRequest } from '../../../protocol/calls/mirror.ts'
 import { DEFAULT_MIRROR_SETTINGS } from '../../../protocol/cluster/mirror.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'

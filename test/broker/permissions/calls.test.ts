@@ -1,7 +1,7 @@
 // Goes through the table of moldau's own calls. The caller has all permissions of a call, or all but one.
 import { test } from 'tap'
-import { call } from '../../../broker/handlers/cluster/call.ts'
-import { CALLS, type CallField } from '../../../broker/handlers/cluster/calls.ts'
+import { call } from '../../../broker/handlers/calls/call.ts'
+import { CALLS, type CallField } from '../../../broker/handlers/calls/dispatch.ts'
 import { recordOnce } from '../../../broker/metrics/lag-recorder.ts'
 import { RequestMetrics } from '../../../broker/metrics/traffic.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'

@@ -1,8 +1,8 @@
 // The promotion against scripted brokers with a simulated clock: what it waits for, and when it opens the topics.
 import { test } from 'tap'
-import type { BrokerMirrors, MirrorRequest } from '../../../broker/features/mirror/reports.ts'
 import { type PromotionOptions, promote } from '../../../clients/admin/mirror/promotion.ts'
 import type { MirrorCluster } from '../../../clients/admin/mirror/requests.ts'
+import type { BrokerMirrors, MirrorRequest } from '../../../protocol/calls/mirror.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { shows } from '../../harness/shows.ts'
 import { type Changes, GROUP_ROUND, MIRROR, PAUSED, ROUND, reportOf, stopped } from './reports.ts'

@@ -1,6 +1,7 @@
 // Reports of brokers about a mirror `old`, as they are when everything has arrived.
-import type { GroupRound, MirrorReport, PartitionReport, Round } from '../../../broker/features/mirror/reports.ts'
+
 import type { Survey } from '../../../clients/admin/mirror/status.ts'
+import type { GroupRound, MirrorReport, PartitionReport, Round } from '../../../protocol/calls/mirror.ts'
 import { DEFAULT_MIRROR_SETTINGS, type Mirror, type StopReason } from '../../../protocol/cluster/mirror.ts'
 
 export const MIRROR: Mirror = {

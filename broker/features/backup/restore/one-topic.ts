@@ -1,5 +1,6 @@
 // Brings one topic from the store's history into the running cluster, as a new topic with copies of the objects.
 
+import type { TopicRestoreOptions, TopicRestoreReport } from '../../../../protocol/calls/store.ts'
 import { finalName, type PartitionRange } from '../../../../protocol/cluster/replacement.ts'
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import type { TimestampMs, Uuid } from '../../../../protocol/types.ts'
@@ -10,7 +11,6 @@ import type { ObjectStore } from '../../../../storage/store/store.ts'
 import { changeDeletion } from '../history/deleted-topics.ts'
 import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
-import type { TopicRestoreOptions, TopicRestoreReport } from '../reports.ts'
 import type { SavedCluster } from '../stored/cluster.ts'
 import { purgedTopicIds, readSection, readSnapshotDocument, type SavedPartition } from '../stored/snapshots.ts'
 import { type ChosenSnapshot, isInHistory, openSnapshot, snapshotsUpTo } from './chosen-snapshot.ts'

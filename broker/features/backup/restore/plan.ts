@@ -1,5 +1,7 @@
 // Decides what a restore makes of what it has found, in a cluster that may be smaller and have other defaults. The same
 // plan is shown as the preview and carried out.
+
+import type { GroupOffsets, PartitionCoverage, TopicCoverage } from '../../../../protocol/calls/store.ts'
 import { ResourceType } from '../../../../protocol/constants.ts'
 import { listed } from '../../../../protocol/listing.ts'
 import type { Offset, TimestampMs } from '../../../../protocol/types.ts'
@@ -7,7 +9,6 @@ import type { RestoredTopic } from '../../../../replication/controller/restore.t
 import type { MetadataImage } from '../../../../replication/metadata/image.ts'
 import { type BrokerTexts, inheritedText, topicRefusal } from '../../../config/log-settings.ts'
 import { BACKUP_ENABLE } from '../coverage.ts'
-import type { GroupOffsets, PartitionCoverage, TopicCoverage } from '../reports.ts'
 import { DECIDING_SETTINGS, type SavedCluster, type SavedResource } from '../stored/cluster.ts'
 import type { SavedGroup } from '../stored/groups.ts'
 import type { FoundPartition } from './found-partition.ts'

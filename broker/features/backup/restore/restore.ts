@@ -1,6 +1,12 @@
 // A restore, as the broker runs it for `moldau restore`. It has two parts, between which the command commits the offsets
 // of the groups: settings and topics, and then what lets clients in: quotas, ACLs and users. Every step can be repeated.
 
+import {
+  type FinishedRestore,
+  lateAfterMs,
+  type RestoreOptions,
+  type RestoreReport
+} from '../../../../protocol/calls/store.ts'
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import { ConfigOperation } from '../../../../replication/controller/configs/configs.ts'
 import { hasTopicsOfUsers, type RestoreStep, restoreRefusal } from '../../../../replication/controller/restore.ts'
@@ -12,7 +18,6 @@ import type { ObjectStore } from '../../../../storage/store/store.ts'
 import { changeDeletion } from '../history/deleted-topics.ts'
 import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
-import { type FinishedRestore, lateAfterMs, type RestoreOptions, type RestoreReport } from '../reports.ts'
 import { isWrittenBy, type SavedResource, type SavedTopic } from '../stored/cluster.ts'
 import { snapshotKey } from '../stored/snapshots.ts'
 import { snapshotOfRestore } from './chosen-snapshot.ts'

@@ -1,11 +1,12 @@
 // Decides which state of a cluster a restore goes back to: a snapshot, or without one the last upload of each partition.
+
+import type { RestoreOptions } from '../../../../protocol/calls/store.ts'
 import { listed } from '../../../../protocol/listing.ts'
 import type { TimestampMs } from '../../../../protocol/types.ts'
 import type { MetadataImage } from '../../../../replication/metadata/image.ts'
 import { MissingObject } from '../../../../storage/remote/documents.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import { ownerOf } from '../../tiering/access/claims.ts'
-import type { RestoreOptions } from '../reports.ts'
 import type { SavedCluster } from '../stored/cluster.ts'
 import { listSeries, type Series, type SnapshotName, snapshotKey } from '../stored/snapshots.ts'
 import { type ChosenSnapshot, firstReadable, openSnapshot, snapshotsUpTo } from './chosen-snapshot.ts'

@@ -1,6 +1,7 @@
 // The partitions of one mirror that this broker leads. Each round finds them, looks up their leaders at the source, gives
 // each to the fetcher for that leader, and stores the stops in the metadata.
 
+import type { PartitionReport } from '../../../../protocol/calls/mirror.ts'
 import { LATEST } from '../../../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../../../protocol/errors.ts'
 import { ignoreFailure } from '../../../../protocol/failure.ts'
@@ -13,7 +14,6 @@ import type { Partition } from '../../../partitions/partition/partition.ts'
 import { ByteLimit } from '../../../quotas/replication.ts'
 import type { MirrorContext } from '../context.ts'
 import { Pace } from '../pace.ts'
-import type { PartitionReport } from '../reports.ts'
 import type { Source, SourceTopic } from '../source/source.ts'
 import { change } from '../steps.ts'
 import { type CopyOwner, type CopyStart, LACKS_READ, PartitionCopy } from './copy.ts'

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { backoffMs } from '../../../../protocol/backoff.ts'
+import type { PartitionReport } from '../../../../protocol/calls/mirror.ts'
 import type { Stop } from '../../../../protocol/cluster/mirror.ts'
 import { ErrorCode, errorName } from '../../../../protocol/errors.ts'
 import { isBug } from '../../../../protocol/failure.ts'
@@ -12,7 +13,6 @@ import type { FetchedPartition } from '../../../partitions/partition/following.t
 import { abortMirroredTransactions, openMirroredTransactions } from '../../../partitions/partition/mirrored.ts'
 import type { Partition } from '../../../partitions/partition/partition.ts'
 import type { MirrorParts } from '../parts.ts'
-import type { PartitionReport } from '../reports.ts'
 import { type BatchSummary, overlapBytes, receive, SPAN_MAX, summaryOf } from './batches.ts'
 import { type Lag, lagAtStart } from './lag.ts'
 import { type CopyRules, keepsLonger } from './rules.ts'

@@ -1,5 +1,7 @@
 // Finds the topics of this cluster that can become copies without copying: those from which the source's topics were
 // mirrored and promoted, if they have got no record since.
+
+import type { BrokerMirrors } from '../../../../protocol/calls/mirror.ts'
 import type { Mirror, PromotedTopic } from '../../../../protocol/cluster/mirror.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
@@ -9,7 +11,6 @@ import { clusterIdOf } from '../../../../replication/controller/activation.ts'
 import type { Topic } from '../../../../replication/metadata/partition.ts'
 import { ownEnds } from '../own-ends.ts'
 import type { MirrorParts } from '../parts.ts'
-import type { BrokerMirrors } from '../reports.ts'
 import { checkAnswer, type Source } from '../source/source.ts'
 
 const UP_TO = 2

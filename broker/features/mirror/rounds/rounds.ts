@@ -1,9 +1,10 @@
 // When the rounds of one kind of a mirror's work are due, and what the last one has found.
+
+import type { Round } from '../../../../protocol/calls/mirror.ts'
 import { firstLines } from '../../../../protocol/listing.ts'
 import { Rounds } from '../../../runtime/rounds.ts'
 import type { MirrorContext } from '../context.ts'
 import type { Matcher } from '../patterns.ts'
-import type { Round } from '../reports.ts'
 import { OtherCluster } from '../source/source.ts'
 
 export interface Obstacle {

@@ -1,4 +1,6 @@
 // Compares the source's topics with those of this cluster, and plans which to create, to change and to reverse.
+
+import { someOf } from '../../../../protocol/calls/mirror.ts'
 import type { Mirror, MirrorSettings } from '../../../../protocol/cluster/mirror.ts'
 import { ErrorCode, errorName } from '../../../../protocol/errors.ts'
 import { type Offset, type Uuid, ZERO_UUID } from '../../../../protocol/types.ts'
@@ -8,7 +10,6 @@ import type { Topic } from '../../../../replication/metadata/partition.ts'
 import type { OwnTopic } from '../context.ts'
 import type { MirrorParts } from '../parts.ts'
 import { type Matcher, matcherOfList } from '../patterns.ts'
-import { someOf } from '../reports.ts'
 import type { Described } from '../source/settings.ts'
 import type { Source, SourceMetadata, SourceTopic } from '../source/source.ts'
 import type { KnownSettings } from './known-settings.ts'

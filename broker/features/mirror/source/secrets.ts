@@ -1,9 +1,9 @@
 // The client settings of a source, as the metadata log stores them: encrypted with a key from moldau.mirror.secret.
 // Without that setting, whoever can read the metadata log can derive the key.
 import { createCipheriv, createDecipheriv, createHash, scryptSync } from 'node:crypto'
+import type { SourceProperties } from '../../../../protocol/calls/mirror.ts'
 import { MoldauError } from '../../../../protocol/failure.ts'
 import type { Random } from '../../../runtime/clock.ts'
-import type { SourceProperties } from '../reports.ts'
 
 const CIPHER = 'aes-256-gcm'
 const SALT_BYTES = 16

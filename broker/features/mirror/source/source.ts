@@ -1,4 +1,6 @@
 // The cluster from which a mirror copies, as one broker sees it: its brokers, and the connections to them.
+
+import type { SourceProperties } from '../../../../protocol/calls/mirror.ts'
 import type { Mirror } from '../../../../protocol/cluster/mirror.ts'
 import { ErrorCode, errorName } from '../../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
@@ -9,7 +11,6 @@ import { addressText } from '../../../config/endpoints.ts'
 import type { Address, Network } from '../../../net/network.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { clientNetwork } from '../../../security/client-network.ts'
-import type { SourceProperties } from '../reports.ts'
 import { SourceLink } from './link.ts'
 
 export type SourceMetadata = ResponseOf<typeof metadata>

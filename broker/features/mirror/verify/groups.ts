@@ -1,10 +1,11 @@
 // Compares the positions of the groups that this broker coordinates with those that the mirror has just read.
+
+import { someOf } from '../../../../protocol/calls/mirror.ts'
 import { groupedBy } from '../../../../protocol/grouped.ts'
 import { Refusal } from '../../../groups/assigned/context.ts'
 import { ShareGroup } from '../../../groups/share/group.ts'
 import { ownEnds } from '../own-ends.ts'
 import { type Matcher, matcherOfList } from '../patterns.ts'
-import { someOf } from '../reports.ts'
 import { offsetsHere, without } from '../rounds/gone-offsets.ts'
 import { groupOf, shareGroupOf } from '../rounds/own-groups.ts'
 import type { RunningMirror } from '../running.ts'

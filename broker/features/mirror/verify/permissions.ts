@@ -1,9 +1,9 @@
 // Compares the ACLs that cover the mirrored topics, and those of groups and transactional ids if the mirror copies them.
 import { type Acl, AclOperation, AclPattern, AclResource, WILDCARD } from '../../../../protocol/acls.ts'
+import { someOf } from '../../../../protocol/calls/mirror.ts'
 import { aclKeyOf } from '../../../../replication/controller/security/acls.ts'
 import { aclsOfTopic } from '../../../../replication/metadata/soft-deleted-topics.ts'
 import type { MirrorContext } from '../context.ts'
-import { someOf } from '../reports.ts'
 import { coversAny, isDeny, isOfClients, NO_AUTHORIZER, readAcls } from '../rounds/acls.ts'
 import type { Compared } from './settings.ts'
 

@@ -1,10 +1,11 @@
 // Compares the settings that topics and groups have on either side, and the inherited ones that decide about records.
+
+import { someOf } from '../../../../protocol/calls/mirror.ts'
 import { ResourceType } from '../../../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../../../protocol/errors.ts'
 import { groupedBy } from '../../../../protocol/grouped.ts'
 import { inheritedText } from '../../../config/log-settings.ts'
 import type { MirrorContext } from '../context.ts'
-import { someOf } from '../reports.ts'
 import { groupsWithSettings } from '../rounds/group-settings.ts'
 import { INHERITED, MIN_ISR, OF_ONE_CLUSTER } from '../rounds/topic-settings.ts'
 import { describeAt, type SourceSetting } from '../source/settings.ts'

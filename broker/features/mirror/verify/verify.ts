@@ -1,12 +1,13 @@
 // This broker's share of `moldau mirror verify`: the partitions that it leads, the groups that it coordinates and, on the
 // live broker with the lowest id, settings and permissions. Being behind is no difference.
+
+import type { Difference, MirrorRequest, Verified } from '../../../../protocol/calls/mirror.ts'
 import { ignoreFailure, MoldauError } from '../../../../protocol/failure.ts'
 import { severalAtOnce } from '../../../../storage/files/limiter.ts'
 import { isFirstBroker } from '../../../controller/first-broker.ts'
 import type { Job } from '../../backup/jobs.ts'
 import type { OwnTopic } from '../context.ts'
 import type { Matcher } from '../patterns.ts'
-import type { Difference, MirrorRequest, Verified } from '../reports.ts'
 import type { RunningMirror } from '../running.ts'
 import { groupDifferences } from './groups.ts'
 import { comparePermissions } from './permissions.ts'

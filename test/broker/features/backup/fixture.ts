@@ -3,12 +3,6 @@ import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Test } from 'tap'
-import type {
-  RestoreOptions,
-  RestoreReport,
-  TakenSnapshot,
-  TopicRestoreReport
-} from '../../../../broker/features/backup/reports.ts'
 import { entryOf } from '../../../../broker/features/backup/stored/folders.ts'
 import { idsSkippedAt } from '../../../../broker/features/schemas/registry/routes/registration.ts'
 import type { Services } from '../../../../broker/handlers/base/services.ts'
@@ -23,6 +17,12 @@ import { committedOffsets } from '../../../../clients/remote/groups.ts'
 import { readSpans } from '../../../../clients/remote/reader.ts'
 import { Remote, ResponseError } from '../../../../clients/remote/remote.ts'
 import { END, offsetsAt, START } from '../../../../clients/remote/topics.ts'
+import type {
+  RestoreOptions,
+  RestoreReport,
+  TakenSnapshot,
+  TopicRestoreReport
+} from '../../../../protocol/calls/store.ts'
 import { INTERNAL_TOPICS } from '../../../../protocol/constants.ts'
 import { offsetCommit } from '../../../../protocol/messages/offset-commit.ts'
 import { temporaryDirectory } from '../../../harness/directories.ts'

@@ -2,7 +2,7 @@
 import { cpSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { storeStatusOf } from '../../../../broker/handlers/cluster/store-status.ts'
+import { storeStatusOf } from '../../../../broker/handlers/calls/store-status.ts'
 import { storeFindings } from '../../../../clients/admin/checks/store.ts'
 import { storeJob } from '../../../../clients/admin/store/jobs.ts'
 import { temporaryDirectory } from '../../../harness/directories.ts'

@@ -1,10 +1,10 @@
 // Two clusters in this process, and a mirror named `m` from one to the other, with rounds every few milliseconds.
 import type { Test } from 'tap'
-import type { MirrorReport, PartitionReport } from '../../../../broker/features/mirror/reports.ts'
 import { promote } from '../../../../clients/admin/mirror/promotion.ts'
 import { askAny, mirrorCluster } from '../../../../clients/admin/mirror/requests.ts'
 import { differenceText, verifyMirror } from '../../../../clients/admin/mirror/verify.ts'
 import { parseAddresses } from '../../../../clients/remote/addresses.ts'
+import type { MirrorReport, PartitionReport } from '../../../../protocol/calls/mirror.ts'
 import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../../protocol/cluster/mirror.ts'
 import { deleteRecords } from '../../../../protocol/messages/delete-records.ts'
 import { deleteTopics } from '../../../../protocol/messages/delete-topics.ts'

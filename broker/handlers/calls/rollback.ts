@@ -3,7 +3,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { isRelease, type RollbackFinding } from '../../features/rollback/releases.ts'
 import type { Services } from '../base/services.ts'
 import type { CallCheck, Part } from './call.ts'
-import { measuresOf } from './node-details.ts'
+import { measuresOf } from './reports.ts'
 
 export async function rollbackResponseTo(target: string, services: Services): Promise<Part> {
   if (!isRelease(target)) return { measures: [measuresOf(services)] }

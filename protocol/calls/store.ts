@@ -1,7 +1,7 @@
 // What a broker tells `moldau restore` and `moldau store verify`. The reports travel as JSON, and the commands print
 // them with `-o json`.
-import type { PartitionRange } from '../../../protocol/cluster/replacement.ts'
-import type { Offset, TimestampMs, Uuid } from '../../../protocol/types.ts'
+import type { PartitionRange } from '../cluster/replacement.ts'
+import type { Offset, TimestampMs, Uuid } from '../types.ts'
 
 export interface BackupStatus {
   /** When the last complete back-up of this broker's part began; -1 if there was none since `sinceMs`. */

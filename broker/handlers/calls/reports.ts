@@ -1,4 +1,4 @@
-// The reports that a node gives from its memory (calls.ts): counters, clients, certificates, the last hour, and what the
+// The reports that a node gives from its memory (dispatch.ts): counters, clients, certificates, the last hour, and what the
 // cluster runs.
 import { ownFeaturesInUse } from '../../../replication/metadata/own-features.ts'
 import { runsKafka } from '../../../replication/metadata/programs.ts'

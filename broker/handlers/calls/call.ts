@@ -1,5 +1,5 @@
 // Defines what a call is: a request of moldau's own tools that travels in a tagged field of DescribeCluster, so that it
-// takes no API key that Kafka could use. calls.ts has the table of all calls.
+// takes no API key that Kafka could use. dispatch.ts has the table of all calls.
 import { CLUSTER_NAME } from '../../../protocol/acls.ts'
 import type { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { ResponseDraft } from '../../../protocol/schema.ts'
