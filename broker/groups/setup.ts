@@ -17,7 +17,7 @@ import type { SnapshotCache } from '../../storage/catalog/directory/snapshot-cac
 import type { BrokerConfig } from '../config/config.ts'
 import { groupConfigs } from '../config/group-config.ts'
 import { roleListenerOf } from '../coordination/partition-logs.ts'
-import type { Persister } from '../features/shares/state/persister.ts'
+import type { Persister } from '../coordination/share-persister.ts'
 import type { Limits } from '../limits/limits.ts'
 import type { Partitions } from '../partitions/partitions.ts'
 import type { Clock, Random } from '../runtime/clock.ts'

@@ -18,7 +18,7 @@ import {
 } from '../../../replication/metadata/mirror-state.ts'
 import type { Topic } from '../../../replication/metadata/partition.ts'
 import { MOVES_MIRRORS, nodeWithout } from '../../../replication/metadata/programs.ts'
-import { openMirroredTransactions } from '../../partitions/partition/mirrored.ts'
+import { openMirroredTransactions } from '../../partitions/mirrored-transactions.ts'
 import { Jobs } from '../backup/jobs.ts'
 import type { OwnTopic } from './context.ts'
 import type { MirrorParts } from './parts.ts'

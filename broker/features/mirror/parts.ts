@@ -12,7 +12,7 @@ import type { Partitions } from '../../partitions/partitions.ts'
 import type { Clock, Random } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { Measures } from '../../runtime/measures.ts'
-import type { Persister } from '../shares/state/persister.ts'
+import type { Persister } from '../../coordination/share-persister.ts'
 import type { Tiering } from '../tiering/tiering.ts'
 
 export interface MirrorParts {

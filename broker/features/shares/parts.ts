@@ -9,7 +9,7 @@ import type { Clock } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { Measures } from '../../runtime/measures.ts'
 import type { RemoteReads } from '../tiering/reads/reads.ts'
-import type { Persister } from './state/persister.ts'
+import type { Persister } from '../../coordination/share-persister.ts'
 
 export interface ShareParts {
   readonly config: BrokerConfig

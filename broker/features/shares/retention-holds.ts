@@ -8,7 +8,7 @@ import type { Timer } from '../../runtime/clock.ts'
 import type { ShareParts } from './parts.ts'
 import { configuredGroups } from './settings.ts'
 import type { SharePartitions } from './share-partitions.ts'
-import type { SharePartitionKey } from './state/persister.ts'
+import type { SharePartitionKey } from '../../coordination/share-persister.ts'
 
 /** After this time the records are deleted, and the unfinished ones count as discarded. */
 export const HOLD_MS_MAX = 3_600_000

@@ -7,7 +7,7 @@ import { DONE, type Outcome, refused } from '../../../replication/controller/dec
 import { errorCodeOf } from '../../net/error-code.ts'
 import type { Clock, Timer } from '../../runtime/clock.ts'
 import type { ShareLogger } from './parts.ts'
-import type { Persister, ReadResult, SharePartitionKey } from './state/persister.ts'
+import type { Persister, ReadResult, SharePartitionKey } from '../../coordination/share-persister.ts'
 import { restore } from './window/restore.ts'
 import type { Rules } from './window/status.ts'
 import { beginWrite, type Exhausted, endWrite } from './window/stored.ts'

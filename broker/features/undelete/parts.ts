@@ -18,7 +18,7 @@ import type { Network } from '../../net/network.ts'
 import type { Partitions } from '../../partitions/partitions.ts'
 import type { Clock, Random } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
-import type { Persister } from '../shares/state/persister.ts'
+import type { Persister } from '../../coordination/share-persister.ts'
 
 export interface UndeleteParts {
   readonly nodeId: BrokerId

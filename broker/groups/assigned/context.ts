@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { GroupConfig } from '../../config/group-config.ts'
-import type { Persister } from '../../features/shares/state/persister.ts'
+import type { Persister } from '../../coordination/share-persister.ts'
 import type { Now } from '../classic/group.ts'
 import type { GroupRecord } from '../state/records.ts'
 

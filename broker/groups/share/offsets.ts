@@ -5,7 +5,7 @@ import type { alterShareGroupOffsets } from '../../../protocol/messages/alter-sh
 import type { deleteShareGroupOffsets } from '../../../protocol/messages/delete-share-group-offsets.ts'
 import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import type { StateResult } from '../../features/shares/state/persister.ts'
+import type { StateResult } from '../../coordination/share-persister.ts'
 import { type Context, invalid, type Job, Refusal, type Topic } from '../assigned/context.ts'
 import { followTopics } from '../assigned/target.ts'
 import {

@@ -4,7 +4,7 @@
 import { isStagedName, stagedName } from '../../../protocol/cluster/replacement.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Offset, Uuid } from '../../../protocol/types.ts'
-import type { StateResult } from '../../features/shares/state/persister.ts'
+import type { StateResult } from '../../coordination/share-persister.ts'
 import { type Context, type Job, Refusal, type Topic } from '../assigned/context.ts'
 import type { ListedTopic, ShareGroupState } from './state.ts'
 

@@ -11,7 +11,7 @@ import { readShareGroupStateSummary } from '../../../protocol/messages/read-shar
 import { writeShareGroupState } from '../../../protocol/messages/write-share-group-state.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import type { Operation } from '../../features/shares/state/operations.ts'
-import type { StateResult } from '../../features/shares/state/persister.ts'
+import type { StateResult } from '../../coordination/share-persister.ts'
 import { on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'

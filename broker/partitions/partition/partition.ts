@@ -30,7 +30,7 @@ import type { Logger } from '../../runtime/logger.ts'
 import { PacedWaiters, Waiters } from '../../runtime/waiters.ts'
 import { Following } from './following.ts'
 import { type IsrProposal, inputOf, type PartitionAnswer } from './isr-updates.ts'
-import { abortMirroredTransactions } from './mirrored.ts'
+import { abortMirroredTransactions } from '../mirrored-transactions.ts'
 import { OffsetWaiters, type Waiter } from './offset-waiters.ts'
 import type { FollowerRole, LeaderRole } from './roles.ts'
 

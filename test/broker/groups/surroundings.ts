@@ -2,7 +2,7 @@
 
 import { loadConfig } from '../../../broker/config/config.ts'
 import { type GroupConfigs, groupConfigOf } from '../../../broker/config/group-config.ts'
-import type { Persister } from '../../../broker/features/shares/state/persister.ts'
+import type { Persister } from '../../../broker/coordination/share-persister.ts'
 import type { Topic } from '../../../broker/groups/assigned/context.ts'
 import type { Surroundings } from '../../../broker/groups/assigned/groups.ts'
 import type { Uuid } from '../../../protocol/types.ts'

@@ -30,7 +30,7 @@ const BUGS: readonly Plant[] = [
   {
     name: 'mirror: a promotion commits the open transactions',
     expected: ['mirror-prefix', 'mirror-view'],
-    changes: one('broker/partitions/partition/mirrored.js', 'commits: false', 'commits: true')
+    changes: one('broker/partitions/mirrored-transactions.js', 'commits: false', 'commits: true')
   },
   {
     name: "mirror: a group's offset is copied before its records",

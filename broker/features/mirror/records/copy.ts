@@ -10,7 +10,7 @@ import { baseOffset as baseOffsetOf } from '../../../../protocol/records/batch.t
 import { emptyBatch } from '../../../../protocol/records/empty-batch.ts'
 import { type LeaderEpoch, type Offset, type TimestampMs, type Uuid, ZERO_UUID } from '../../../../protocol/types.ts'
 import type { FetchedPartition } from '../../../partitions/partition/following.ts'
-import { abortMirroredTransactions, openMirroredTransactions } from '../../../partitions/partition/mirrored.ts'
+import { abortMirroredTransactions, openMirroredTransactions } from '../../../partitions/mirrored-transactions.ts'
 import type { Partition } from '../../../partitions/partition/partition.ts'
 import type { MirrorParts } from '../parts.ts'
 import { type BatchSummary, overlapBytes, receive, SPAN_MAX, summaryOf } from './batches.ts'

@@ -1,7 +1,7 @@
 // Stores and reads ranges of finished records for tools. A leader sees them when it next loads the state.
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import type { Offset } from '../../../../protocol/types.ts'
-import type { Persister, SharePartitionKey, StateResult } from './persister.ts'
+import type { Persister, SharePartitionKey, StateResult } from '../../../coordination/share-persister.ts'
 
 const ACKNOWLEDGED = 2
 const ARCHIVED = 4

@@ -2,8 +2,8 @@
 // coordinator pass to each other.
 import { ErrorCode, errorMessage } from '../../../../protocol/errors.ts'
 import type { LeaderEpoch } from '../../../../protocol/types.ts'
-import type { StateWrite } from '../window/stored-form.ts'
-import type { Initialization, SharePartitionKey, StateResult } from './persister.ts'
+import type { StateWrite } from '../../../../protocol/cluster/share-state.ts'
+import type { Initialization, SharePartitionKey, StateResult } from '../../../coordination/share-persister.ts'
 
 /** `fields` are the per-partition fields of the operation's request. */
 export type Operation =

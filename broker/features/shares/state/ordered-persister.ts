@@ -5,9 +5,9 @@ import type { LeaderEpoch } from '../../../../protocol/types.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Logger } from '../../../runtime/logger.ts'
 import { QuietPeriods } from '../../../runtime/quiet-periods.ts'
-import type { StateWrite } from '../window/stored-form.ts'
+import type { StateWrite } from '../../../../protocol/cluster/share-state.ts'
 import { coordinatorKeyOf, failure, type Operation, type OperationResult } from './operations.ts'
-import type { Initialization, Persister, SharePartitionKey } from './persister.ts'
+import type { Initialization, Persister, SharePartitionKey } from '../../../coordination/share-persister.ts'
 
 export interface PersisterOptions {
   readonly clock: Clock

@@ -1,6 +1,6 @@
 // Applies a write to the pages of a share partition. The coordinator looks into them only for a rewind.
 import { firstIndexNotBefore } from '../../../../protocol/search.ts'
-import type { StatePage, StatePages } from '../window/stored-form.ts'
+import type { StatePage, StatePages } from '../../../../protocol/cluster/share-state.ts'
 
 /** Ordered by id. */
 export type StoredPages = Partial<Omit<StatePages, 'pagesBase'>>

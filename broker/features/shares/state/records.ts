@@ -3,10 +3,10 @@
 import { decodeShareRecord, encodeShareRecord, type ShareRecord } from '../../../../protocol/cluster/share-log.ts'
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { Offset, TimestampMs } from '../../../../protocol/types.ts'
-import type { StateContent, StateWrite } from '../window/stored-form.ts'
+import type { StateContent, StateWrite } from '../../../../protocol/cluster/share-state.ts'
 import { combine } from './batches.ts'
 import { pagesAfter } from './pages.ts'
-import type { SharePartitionKey } from './persister.ts'
+import type { SharePartitionKey } from '../../../coordination/share-persister.ts'
 
 export interface ShareState extends StateWrite {
   readonly key: SharePartitionKey

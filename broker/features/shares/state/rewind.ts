@@ -4,7 +4,7 @@ import { isFailure } from '../../../../protocol/failure.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import { decodePage, encodeParkedKeys, encodeRanges } from '../window/page-format.ts'
 import { NEVER, StoredState } from '../window/status.ts'
-import type { StatePage, StateWrite } from '../window/stored-form.ts'
+import type { StatePage, StateWrite } from '../../../../protocol/cluster/share-state.ts'
 
 type Rewound = Omit<StateWrite, 'stateEpoch' | 'leaderEpoch'>
 

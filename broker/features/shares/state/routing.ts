@@ -13,7 +13,7 @@ import type { ControllerChannel } from '../../../controller/controller-channel.t
 import { BrokerCalls, type CallOptions, type Link } from '../../../coordination/broker-calls.ts'
 import type { ShareCoordinator } from './coordinator.ts'
 import { coordinatorKeyOf, DONE, type Operation, type OperationResult } from './operations.ts'
-import type { SharePartitionKey } from './persister.ts'
+import type { SharePartitionKey } from '../../../coordination/share-persister.ts'
 
 const APIS = {
   initialize: initializeShareGroupState,

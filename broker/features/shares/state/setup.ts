@@ -19,7 +19,7 @@ import { ShareCoordinator } from './coordinator.ts'
 import { EndOffsets } from './end-offsets.ts'
 import type { Operation } from './operations.ts'
 import { OrderedPersister } from './ordered-persister.ts'
-import type { Persister, SharePartitionKey } from './persister.ts'
+import type { Persister, SharePartitionKey } from '../../../coordination/share-persister.ts'
 import { Routing } from './routing.ts'
 
 /**

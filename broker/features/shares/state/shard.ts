@@ -9,7 +9,7 @@ import type { Decision } from '../../../runtime/machine.ts'
 import { inSlices } from '../../../runtime/slices.ts'
 import { decide, type Facts, snapshotOf } from './decide.ts'
 import { failure, type Operation, type OperationResult } from './operations.ts'
-import type { SharePartitionKey } from './persister.ts'
+import type { SharePartitionKey } from '../../../coordination/share-persister.ts'
 import { type Change, encodeChange, type ShareState } from './records.ts'
 import { ShareStates, stateBytes } from './state.ts'
 

@@ -1,5 +1,5 @@
 // Tracks which pages of a window differ from those that the share coordinator has.
-import type { StatePages } from './stored-form.ts'
+import type { StatePages } from '../../../../protocol/cluster/share-state.ts'
 
 const REMOVED = Buffer.alloc(0)
 

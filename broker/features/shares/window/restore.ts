@@ -3,7 +3,7 @@ import { isFailure } from '../../../../protocol/failure.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import { decodePage, type ParkedKey } from './page-format.ts'
 import { BLOCKED, NEVER, type Range, type Rules, type Status, StoredState, UNDELIVERED, waiting } from './status.ts'
-import type { StateBatch, StateContent, StatePage } from './stored-form.ts'
+import type { StateBatch, StateContent, StatePage } from '../../../../protocol/cluster/share-state.ts'
 import { Window } from './window.ts'
 
 /** Without pages, offsets that are in no stored batch count as never delivered. */

@@ -11,7 +11,7 @@ import {
   type StoredStatus,
   storedStatusOf
 } from './status.ts'
-import type { Discards, StateBatch, StateContent, StateWrite } from './stored-form.ts'
+import type { Discards, StateBatch, StateContent, StateWrite } from '../../../../protocol/cluster/share-state.ts'
 import type { Summary } from './summary.ts'
 import type { Window } from './window.ts'
 

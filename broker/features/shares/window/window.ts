@@ -7,7 +7,7 @@ import type { ParkedKey } from './page-format.ts'
 import { Pages } from './pages.ts'
 import { CHUNK_RANGES, RangeList, type Wanted } from './range-list.ts'
 import { isUnlocked, NEVER, type Range, type RecordEvent, type Status } from './status.ts'
-import type { Discards } from './stored-form.ts'
+import type { Discards } from '../../../../protocol/cluster/share-state.ts'
 import type { Summary } from './summary.ts'
 
 export class Window {

@@ -2,8 +2,8 @@
 
 import { test } from 'tap'
 import { failure } from '../../../../broker/features/shares/state/operations.ts'
-import type { Persister, SharePartitionKey } from '../../../../broker/features/shares/state/persister.ts'
-import type { StateStart } from '../../../../broker/features/shares/window/stored-form.ts'
+import type { Persister, SharePartitionKey } from '../../../../broker/coordination/share-persister.ts'
+import type { StateStart } from '../../../../protocol/cluster/share-state.ts'
 import { LATEST } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { createPartitions } from '../../../../protocol/messages/create-partitions.ts'

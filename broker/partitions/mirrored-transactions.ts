@@ -1,10 +1,10 @@
 // The transactions that a mirror has copied without their markers. No coordinator of this cluster knows them, so the
 // leader ends them itself.
-import { buildMarker } from '../../../protocol/cluster/marker.ts'
-import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
-import { setBaseOffset, setPartitionLeaderEpoch } from '../../../protocol/records/batch.ts'
-import type { LeaderEpoch, TimestampMs } from '../../../protocol/types.ts'
-import type { Log } from '../../../storage/log/log.ts'
+import { buildMarker } from '../../protocol/cluster/marker.ts'
+import { MIRRORED_PRODUCER_IDS } from '../../protocol/cluster/mirror.ts'
+import { setBaseOffset, setPartitionLeaderEpoch } from '../../protocol/records/batch.ts'
+import type { LeaderEpoch, TimestampMs } from '../../protocol/types.ts'
+import type { Log } from '../../storage/log/log.ts'
 
 interface Led {
   readonly log: Log

@@ -1,5 +1,5 @@
 // The form in which the share coordinator stores a window. This file contains only types.
-import type { LeaderEpoch, Offset, TimestampMs } from '../../../../protocol/types.ts'
+import type { LeaderEpoch, Offset, TimestampMs } from '../types.ts'
 
 /** Consecutive offsets with the same state. */
 export interface StateBatch {
