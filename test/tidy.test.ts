@@ -55,6 +55,7 @@ const VAGUE = /(^|[/-])(utils?|helpers?|manager|misc|common)([-.]|$)/
 
 const sources = (tree: Tree): [string, string][] => [...tree].filter(([path]) => /\.tsx?$/.test(path))
 const folderOf = (path: string): string => path.split('/')[0] ?? ''
+const partOf = (path: string): string | undefined => path.match(/^(broker\/features|broker|storage)\/[^/]+(?=\/)/)?.[0]
 const isProduct = (path: string): boolean => !/^(test|scripts)\//.test(path)
 
 interface Import {
@@ -112,26 +113,30 @@ const ORDERS: Record<string, readonly string[]> = {
     'health',
     'partitions',
     'controller',
-    'tiering',
-    'repair',
     'coordination',
     'fetch',
-    'shares',
-    'undelete',
     'groups',
-    'group-checks',
     'transactions',
-    'schemas',
-    'backup',
-    'mirror',
-    'kafkajs',
-    'rollback',
+    // Only the parts that assemble a broker may follow.
+    'features',
     'handlers',
     'startup',
     'broker.ts',
     'metrics',
     'http',
     'start.ts'
+  ],
+  'broker/features': [
+    'tiering',
+    'repair',
+    'shares',
+    'undelete',
+    'group-checks',
+    'schemas',
+    'backup',
+    'mirror',
+    'kafkajs',
+    'rollback'
   ],
   'clients/console/api': [
     'records',
@@ -176,6 +181,17 @@ const orders: Rule = tree =>
           .map(to => `${path} imports ${to}`)
       })
   })
+
+const WRITE_PATH =
+  /^broker\/(handlers\/records\/produce|partitions\/(client-appends|produce-checks|partition\/partition)\.)/
+
+/** `Services` has the features too, so a handler could use one without an import. */
+const writePath: Rule = tree =>
+  sources(tree)
+    .filter(
+      ([path, text]) => WRITE_PATH.test(path) && /features\/|kafkajs|mirror|schemaChecks|softDeleted|backup/i.test(text)
+    )
+    .map(([path]) => `${path} names a feature; use the write rules or ProduceChecks`)
 
 /** Only the command line starts the development cluster. */
 const development: Rule = tree =>
@@ -262,14 +278,14 @@ const pureMachines: Rule = tree =>
   sources(tree)
     .filter(
       ([path]) =>
-        /^broker\/(groups|transactions(?!\/writes)|shares\/window)\//.test(path) &&
+        /^broker\/(groups|transactions(?!\/writes)|features\/shares\/window)\//.test(path) &&
         !/\/(shard|coordinator|setup)\.ts$/.test(path)
     )
     .flatMap(([path, text]) =>
       importsOf(text)
         .filter(each => each.from.startsWith('.') && !each.typeOnly)
         .map(each => resolveFrom(path, each.from))
-        .filter(to => folderOf(to) !== 'protocol' && !to.startsWith(path.split('/').slice(0, 2).join('/')))
+        .filter(to => folderOf(to) !== 'protocol' && !to.startsWith(partOf(path)!))
         .map(to => `${path} imports ${to}`)
     )
 
@@ -321,7 +337,7 @@ const noHiddenTime: Rule = tree =>
   sources(tree)
     .filter(
       ([path]) =>
-        /^(protocol|storage|replication|broker\/(coordination|groups|transactions|shares))\//.test(path) &&
+        /^(protocol|storage|replication|broker\/(coordination|groups|transactions|features\/shares))\//.test(path) &&
         path !== 'storage/files/files-node.ts'
     )
     .flatMap(([path, text]) =>
@@ -367,7 +383,7 @@ const leftovers: Rule = tree =>
 /** Each top folder, and each part of broker/ and storage/, must have a README.md. That of any folder has at most 80
  *  lines, except for the index of the manual. */
 const readmes: Rule = tree => {
-  const parts = sources(tree).flatMap(([path]) => path.match(/^(broker|storage)\/[^/]+(?=\/)/)?.[0] ?? [])
+  const parts = sources(tree).flatMap(([path]) => partOf(path) ?? [])
   const used = FOLDERS.filter(folder => [...tree.keys()].some(path => path.startsWith(`${folder}/`)))
   const described = [...tree.keys()].flatMap(path => path.match(/^.+(?=\/README\.md$)/)?.[0] ?? [])
   return [...new Set([...used, ...parts, ...described])]
@@ -398,6 +414,7 @@ const codeOnlyInFolders: Rule = tree =>
 const RULES: Record<string, Rule> = {
   layers,
   orders,
+  writePath,
   development,
   cycles,
   testCycles,
@@ -420,7 +437,8 @@ const RULES: Record<string, Rule> = {
 /** For each rule, a file that violates it. The rule must report this file. */
 const OFFENCES: Record<string, [string, string]> = {
   layers: ['storage/x.ts', "// x\nimport { a } from '../broker/broker.ts'\n"],
-  orders: ['broker/net/x.ts', "// x\nimport type { A } from '../handlers/a.ts'\n"],
+  orders: ['broker/groups/x.ts', "// x\nimport type { A } from '../features/shares/a.ts'\n"],
+  writePath: ['broker/handlers/records/produce.ts', '// x\nservices.kafkajs.admit()\n'],
   development: ['clients/x.ts', "// x\nimport { a } from './launch/dev/a.ts'\n"],
   cycles: ['storage/log/x.ts', "// x\nimport type { A } from './x.ts'\n"],
   rooms: ['broker/handlers/x.ts', "// x\nimport { readFile } from 'node:fs/promises'\n"],

@@ -1,6 +1,7 @@
 // The interface through which partition leaders and the group coordinator use the stored state of share partitions.
-import type { LeaderEpoch, Uuid } from '../../protocol/types.ts'
+
 import type { StateContent, StateStart, StateSummary, StateWrite } from '../../protocol/cluster/share-state.ts'
+import type { LeaderEpoch, Uuid } from '../../protocol/types.ts'
 
 /** A share partition: one partition of a topic, as one share group consumes it. */
 export interface SharePartitionKey {

@@ -20,7 +20,6 @@ import {
   type SpanRead
 } from '../../storage/log/log.ts'
 import type { BrokerConfig } from '../config/config.ts'
-import { isRemote, type RemoteReads } from '../features/tiering/reads/reads.ts'
 import { type ResponseMemory, SMALL_ANSWER_BYTES, SPAN_BYTES_PER_BYTE } from '../net/memory/responses.ts'
 import type { RequestContext } from '../net/request-context.ts'
 import { refusalOf } from '../partitions/epoch-check.ts'
@@ -35,6 +34,7 @@ import type { IdleTargets } from './idle-targets.ts'
 import { isServedByFollower, NO_REPLICA, nearestFollower } from './nearest-replica.ts'
 import { failed, movedToStore, nothingFrom, type Result, resultOf, unreadable } from './result.ts'
 import type { FetchTarget } from './sessions.ts'
+import { isRemote, type StoreReads } from './store-reads.ts'
 import { StoreWaits } from './store-waits.ts'
 import type { SharedRead, WokenFetches } from './woken.ts'
 
@@ -122,7 +122,7 @@ export interface FetchServices {
   readonly partitions: Partitions
   readonly wokenFetches: WokenFetches
   readonly config: BrokerConfig
-  readonly tiering: { readonly reads: RemoteReads }
+  readonly tiering: { readonly reads: StoreReads }
 }
 
 /** Returns the error code if the client may not read a topic, otherwise NONE. `name` is null if the request has an
@@ -244,7 +244,7 @@ function readOne(pass: Pass, target: FetchTarget): Result | Promise<Result> {
   const upto = readableEnd(plan, partition)
   const { fetchOffset } = target
   // The position may be from another topic of this name, so it is not checked either.
-  if (partition.clientRules.pausesReads && plan.replicaId === CONSUMER && plan.context.clientId !== REPLACING_CLIENT_ID)
+  if (partition.areReadsPaused && plan.replicaId === CONSUMER && plan.context.clientId !== REPLACING_CLIENT_ID)
     return resultOf(partition, leaderId, upto, nothingFrom(upto), null)
   if (needsLostEpochs(target, partition)) return failed(ErrorCode.OFFSET_NOT_AVAILABLE, leaderId, leaderEpoch)
   const diverging = divergence(target, partition)

@@ -1,18 +1,17 @@
 // The partitions for which one pass of a fetch has to wait for the object store.
 
-import type { Wait } from '../features/tiering/reads/parts.ts'
-import type { Loading, RemoteReads } from '../features/tiering/reads/reads.ts'
 import type { Waiters } from '../runtime/waiters.ts'
+import type { Loading, StoreReads, Wait } from './store-reads.ts'
 
 export class StoreWaits {
   readonly among: Waiters[] = []
   retryMs = Number.POSITIVE_INFINITY
   /** What the response would have of the partitions that are being loaded. */
   #comingBytes = 0
-  readonly #reads: RemoteReads
+  readonly #reads: StoreReads
   readonly #loadsEnded: number
 
-  constructor(reads: RemoteReads) {
+  constructor(reads: StoreReads) {
     this.#reads = reads
     this.#loadsEnded = reads.loadsEnded
   }

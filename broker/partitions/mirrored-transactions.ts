@@ -2,6 +2,7 @@
 // leader ends them itself.
 import { buildMarker } from '../../protocol/cluster/marker.ts'
 import { MIRRORED_PRODUCER_IDS } from '../../protocol/cluster/mirror.ts'
+import { isFailure } from '../../protocol/failure.ts'
 import { setBaseOffset, setPartitionLeaderEpoch } from '../../protocol/records/batch.ts'
 import type { LeaderEpoch, TimestampMs } from '../../protocol/types.ts'
 import type { Log } from '../../storage/log/log.ts'
@@ -9,7 +10,7 @@ import type { Log } from '../../storage/log/log.ts'
 interface Led {
   readonly log: Log
   readonly leaderEpoch: LeaderEpoch
-  appendMirrored(records: Buffer): void
+  appendWithOffsets(records: Buffer): void
 }
 
 export function openMirroredTransactions({ log: { producers } }: Pick<Led, 'log'>) {
@@ -32,6 +33,15 @@ export function abortMirroredTransactions(
     const marker = buildMarker({ producerId, producerEpoch, coordinatorEpoch, commits: false }, nowMs)
     setBaseOffset(marker, 0, partition.log.logEndOffset)
     setPartitionLeaderEpoch(marker, 0, partition.leaderEpoch)
-    partition.appendMirrored(marker)
+    partition.appendWithOffsets(marker)
+  }
+}
+
+/** Each leader does this before it appends anything else, because the markers of an earlier one may be lost. */
+export function endMirroring(partition: Led, nowMs: TimestampMs): void {
+  try {
+    abortMirroredTransactions(partition, nowMs)
+  } catch (error) {
+    if (!isFailure(error, 'ERR_LOG_OFFLINE')) throw error
   }
 }

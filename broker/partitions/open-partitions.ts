@@ -6,10 +6,11 @@ import { isFailure } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { haveMirrorsChanged, topicsAmong, writingMirrorOf } from '../../replication/metadata/mirror-state.ts'
+import { haveMirrorsChanged, topicsAmong } from '../../replication/metadata/mirror-state.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
-import { clientRulesOf, havePausesChanged } from '../../replication/metadata/replacements.ts'
+import { areReadsPaused, havePausesChanged } from '../../replication/metadata/replacements.ts'
 import { partitionsAmong, remoteLogOf, resourceOf, STORE_RESOURCE } from '../../replication/metadata/store-state.ts'
+import { writeRulesOf } from '../../replication/metadata/write-rules.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import { partitionName } from '../../storage/catalog/directory/partition-names.ts'
@@ -18,6 +19,7 @@ import type { LogConfig } from '../../storage/log/segments/config.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
+import { endMirroring } from './mirrored-transactions.ts'
 import type { IsrUpdates } from './partition/isr-updates.ts'
 import { Partition, type PartitionOptions } from './partition/partition.ts'
 
@@ -66,6 +68,7 @@ export class OpenPartitions {
       logger,
       onFailedAssertion: o.onFailedAssertion,
       onOutdated: o.onOutdated,
+      onWritable: each => endMirroring(each, clock.nowMs()),
       onHighWatermark: each => catalog.memberOf(each.log).recordHighWatermark(each.log.name, each.highWatermark),
       ...(isrUpdates
         ? {
@@ -158,8 +161,7 @@ export class OpenPartitions {
     // hidden class. With many partitions, every access to the options would then miss the inline caches.
     const partition = new Partition({ topicId, log, highWatermark, ...this.#shared })
     log.retentionGuard = (end, retry) => this.retentionGuard(partition, end, retry)
-    partition.mirrorChanged(writingMirrorOf(this.#o.metadata.image, topicId))
-    this.#applyClientRules(partition)
+    this.#applyRules(partition)
     const partitions = this.#byTopicId.get(topicId) ?? new Map<number, Partition>()
     this.#byTopicId.set(topicId, partitions.set(index, partition))
     // Applies settings that changed while the partition was being opened.
@@ -167,9 +169,11 @@ export class OpenPartitions {
     return partition
   }
 
-  #applyClientRules(partition: Partition): void {
+  #applyRules(partition: Partition): void {
     const { topicId, topicPartition } = partition
-    partition.clientRulesChanged(clientRulesOf(this.#o.metadata.image, topicId, topicPartition.topic))
+    const { image } = this.#o.metadata
+    partition.writeRules = writeRulesOf(image, topicId, topicPartition.topic, partition.writeRules)
+    partition.areReadsPaused = areReadsPaused(image, topicId, topicPartition.topic)
   }
 
   /** Updates the topics whose settings have changed, and the partitions whose remote logs, pauses or mirrors have. */
@@ -186,14 +190,10 @@ export class OpenPartitions {
       this.get(id.topicId, id.partition)?.remoteChanged(remoteLogOf(metadata.image, id))
     }
     for (const topicId of topicsAmong(configs)) {
-      const mirror = writingMirrorOf(metadata.image, topicId)
       if (metadata.image.topicsById.has(topicId))
-        for (const each of this.of(topicId)?.values() ?? []) each.mirrorChanged(mirror)
+        for (const each of this.of(topicId)?.values() ?? []) this.#applyRules(each)
     }
-    if (havePausesChanged(delta)) for (const partition of this.all()) this.#applyClientRules(partition)
-    if (!haveMirrorsChanged(configs)) return
-    for (const partition of this.all())
-      if (partition.mirror !== null) partition.mirrorChanged(writingMirrorOf(metadata.image, partition.topicId))
+    if (havePausesChanged(delta) || haveMirrorsChanged(configs)) for (const each of this.all()) this.#applyRules(each)
   }
 
   /** Updates all topics, because a changed broker setting affects every topic that does not override it. */

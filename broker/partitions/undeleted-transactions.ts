@@ -21,7 +21,7 @@ export function writeMissedMarkers(partition: Partition, image: MetadataImage, c
     setBaseOffset(marker, 0, log.logEndOffset)
     setPartitionLeaderEpoch(marker, 0, partition.leaderEpoch)
     try {
-      partition.appendMirrored(marker)
+      partition.appendWithOffsets(marker)
     } catch (error) {
       if (!isFailure(error, 'ERR_LOG_OFFLINE')) throw error
     }

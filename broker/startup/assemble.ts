@@ -21,6 +21,7 @@ import { finishRecovery } from '../controller/recovery-upkeep.ts'
 import { Registration, type RegistrationOptions } from '../controller/registration.ts'
 import { Backup } from '../features/backup/backup.ts'
 import type { Surroundings } from '../features/kafkajs/clients/surroundings.ts'
+import { RequestBatches } from '../features/kafkajs/forwarding/request-batches.ts'
 import { Kafkajs } from '../features/kafkajs/kafkajs.ts'
 import { Mirrors } from '../features/mirror/mirrors.ts'
 import { Repairs } from '../features/repair/repairs.ts'
@@ -45,6 +46,7 @@ import type { Network } from '../net/network.ts'
 import { countedReplication } from '../partitions/counted-replication.ts'
 import { logEndsOf } from '../partitions/log-ends.ts'
 import { Partitions } from '../partitions/partitions.ts'
+import type { ProduceChecks } from '../partitions/produce-checks.ts'
 import { Quotas } from '../quotas/quotas.ts'
 import { ReplicationThrottle } from '../quotas/replication.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
@@ -214,7 +216,7 @@ function healthOf(
 
 /** The workarounds for kafkajs call handlers, which in turn use all services. */
 function withKafkajs(
-  others: Omit<Services, 'kafkajs'>,
+  others: Omit<Services, 'kafkajs' | 'produceChecks'>,
   network: Network,
   { syncSpeed }: Files,
   stalls: Stalls
@@ -222,10 +224,21 @@ function withKafkajs(
   const handlers = new Map(HANDLERS.map(each => [each.api, each]))
   const handle: Surroundings['handle'] = (api, request, context) =>
     handlers.get(api)?.handle(request, context, services) as ReturnType<Surroundings['handle']>
-  const services: Services = Object.assign(others, {
-    kafkajs: new Kafkajs({ ...others, network, syncSpeed, stalls, handle })
-  })
+  const kafkajs = new Kafkajs({ ...others, network, syncSpeed, stalls, handle })
+  const services: Services = Object.assign(others, { kafkajs, produceChecks: produceChecksOf(others, kafkajs) })
   return services
+}
+
+function produceChecksOf(
+  { softDeletedTopics, schemaChecks }: Pick<Services, 'softDeletedTopics' | 'schemaChecks'>,
+  kafkajs: Kafkajs
+): ProduceChecks {
+  return {
+    hasOutdatedMetadata: (request, context) => softDeletedTopics.outdatedProducers.refuses(request, context),
+    admit: (partition, batch, context) => kafkajs.writers.admit(partition, batch, context),
+    contentCheckOf: ({ log }) => (log.config.schemaChecks === undefined ? null : schemaChecks),
+    forwardingOf: (request, context, timeoutMs) => RequestBatches.of(kafkajs.writes, request, context, timeoutMs)
+  }
 }
 
 /** The parts that copy to the object store, from other clusters, and from other replicas for a repair. */
@@ -333,7 +346,7 @@ function servicesOf(
       'measures' | 'health' | 'producerIds' | 'tiering' | 'backup' | 'mirrors' | 'repairs' | 'softDeletedTopics'
     >,
   bound: readonly BoundListener[]
-): Omit<Services, 'kafkajs'> {
+): Omit<Services, 'kafkajs' | 'produceChecks'> {
   const { catalog, controller, channel, partitions, groups, transactions, shareState, shares, measures, producerIds } =
     parts
   const { nodeId } = config

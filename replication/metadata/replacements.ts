@@ -19,26 +19,13 @@ export const NAME_REUSED = 'name-reused'
 /** Among the endings of a topic: the leader epoch in which it took over its name. */
 export const TAKEOVER_EPOCH = 'takeover-epoch'
 
-export interface ClientRules {
-  readonly isStaged: boolean
-  /** Consumers get no records. */
-  readonly pausesReads: boolean
-  /** Producers get a retriable error, unless they have an open transaction in the partition. */
-  readonly pausesWrites: boolean
-  /** -1 if the topic has not taken over its name from another one. */
-  readonly takeoverEpoch: LeaderEpoch
+export function areReadsPaused(image: MetadataImage, topicId: Uuid, name: string): boolean {
+  return isStagedName(name) || pausesOf(image, PAUSED_READS).has(topicId)
 }
 
-export const USUAL_RULES: ClientRules = { isStaged: false, pausesReads: false, pausesWrites: false, takeoverEpoch: -1 }
-
-export function clientRulesOf(image: MetadataImage, topicId: Uuid, name: string): ClientRules {
-  const isStaged = isStagedName(name)
-  const pausesReads = isStaged || pausesOf(image, PAUSED_READS).has(topicId)
+export function areWritesPaused(image: MetadataImage, topicId: Uuid): boolean {
   // The partitions of a replaced topic stay open until the broker has applied its deletion.
-  const pausesWrites = pausesOf(image, PAUSED_WRITES).has(topicId) || !image.topicsById.has(topicId)
-  const takeoverEpoch = takeoverEpochOf(image, topicId)
-  const isUsual = !pausesReads && !pausesWrites && takeoverEpoch < 0
-  return isUsual ? USUAL_RULES : { isStaged, pausesReads, pausesWrites, takeoverEpoch }
+  return pausesOf(image, PAUSED_WRITES).has(topicId) || !image.topicsById.has(topicId)
 }
 
 export function pausesOf(image: MetadataImage, kind: PauseKind): ReadonlyMap<Uuid, string> {

@@ -101,7 +101,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
   {
     name: 'new-leader-leaves-mirrored-transactions-open',
     file: 'broker/partitions/partition/partition.js',
-    find: 'if (this.#mirror === null)',
+    find: 'if (!this.isReadOnly)',
     replace: 'if (false)',
     tests: ['test/broker/features/mirror/new-leader.test.ts']
   },
@@ -136,14 +136,14 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
   {
     name: 'registry-lets-references-reach-hidden-subjects',
     file: 'broker/features/schemas/registry/routes/offered.js',
-    find: "rights.require('DESCRIBE', name);",
+    find: "permissions.require('DESCRIBE', name);",
     replace: ';',
     tests: [REGISTRY_PERMISSIONS_TEST]
   },
   {
     name: 'registry-lets-any-writer-choose-ids',
     file: 'broker/features/schemas/registry/routes/registration.js',
-    find: "situation.rights.require('ALTER_CONFIGS', '');",
+    find: "situation.permissions.require('ALTER_CONFIGS', '');",
     replace: '',
     tests: [REGISTRY_PERMISSIONS_TEST]
   },

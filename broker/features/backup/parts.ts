@@ -5,12 +5,12 @@ import type { BrokerConfig } from '../../config/config.ts'
 import type { ControllerChannel } from '../../controller/controller-channel.ts'
 import type { ProducerIds } from '../../controller/producer-ids.ts'
 import type { Link } from '../../coordination/broker-calls.ts'
+import type { Persister } from '../../coordination/share-persister.ts'
 import type { GroupCoordinator } from '../../groups/coordinator.ts'
 import type { Partitions } from '../../partitions/partitions.ts'
 import type { Clock, Random } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { TransactionCoordinator } from '../../transactions/coordinator.ts'
-import type { Persister } from '../../coordination/share-persister.ts'
 import type { Tiering } from '../tiering/tiering.ts'
 
 export interface BackupParts {

@@ -17,11 +17,11 @@ import {
 } from '../../../protocol/records/batch.ts'
 import { decodeRecords } from '../../../protocol/records/records.ts'
 import type { Offset, TopicPartition } from '../../../protocol/types.ts'
+import { isRemote } from '../../fetch/store-reads.ts'
 import type { Search } from '../../groups/troubles/examination.ts'
 import type { NextRecord } from '../../groups/troubles/facts.ts'
 import type { ReplicaLink } from '../../partitions/fetchers/leader-link.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
-import { isRemote } from '../tiering/reads/reads.ts'
 
 /** The next examination continues where this one has stopped. */
 const BATCHES_MAX = 32

@@ -106,8 +106,8 @@ export class Mirrors {
     return topic.partitions.flatMap((_, index) => {
       const { partition } = this.parts.partitions.locate(null, topic.topicId, index)
       if (partition === null) return []
-      const { highWatermark, mirrorEndOffset, epochStartOffset } = partition
-      const isOpen = highWatermark >= Math.max(mirrorEndOffset, epochStartOffset ?? 0)
+      const { highWatermark, writableFromOffset, epochStartOffset } = partition
+      const isOpen = highWatermark >= Math.max(writableFromOffset, epochStartOffset ?? 0)
       return {
         ...partition.topicPartition,
         state: isOpen ? 'open' : 'opening',

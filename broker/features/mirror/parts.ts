@@ -5,6 +5,7 @@ import type { MetadataCache } from '../../../replication/metadata/metadata-cache
 import type { BrokerConfig } from '../../config/config.ts'
 import type { ControllerChannel } from '../../controller/controller-channel.ts'
 import type { ProducerIds } from '../../controller/producer-ids.ts'
+import type { Persister } from '../../coordination/share-persister.ts'
 import type { GroupCoordinator } from '../../groups/coordinator.ts'
 import type { Network } from '../../net/network.ts'
 import type { OpenLink } from '../../partitions/fetchers/remote-end-offsets.ts'
@@ -12,7 +13,6 @@ import type { Partitions } from '../../partitions/partitions.ts'
 import type { Clock, Random } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { Measures } from '../../runtime/measures.ts'
-import type { Persister } from '../../coordination/share-persister.ts'
 import type { Tiering } from '../tiering/tiering.ts'
 
 export interface MirrorParts {

@@ -5,7 +5,7 @@ import { isTiered } from '../../../replication/controller/object-store/tiering-c
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
 import { isPromoted, mirrorsOf, promotedTopicsOf } from '../../../replication/metadata/mirror-state.ts'
 import { loweredMinIsrsOf, recoveryOffsetOf } from '../../../replication/metadata/recovery-state.ts'
-import { clientRulesOf } from '../../../replication/metadata/replacements.ts'
+import { areReadsPaused, areWritesPaused } from '../../../replication/metadata/replacements.ts'
 import { softDeletedTopics } from '../../../replication/metadata/soft-deleted-topics.ts'
 import { isRestoring } from '../../../replication/metadata/store-state.ts'
 import type { BrokerConfig } from '../../config/config.ts'
@@ -195,8 +195,7 @@ function* recovery({ image }: RollbackFacts, target: Release): Iterable<Rollback
 
 function* replacements({ image }: RollbackFacts, target: Release): Iterable<RollbackFinding> {
   for (const { topicId, name } of image.topicsById.values()) {
-    const { pausesReads, pausesWrites } = clientRulesOf(image, topicId, name)
-    if (!pausesReads && !pausesWrites) continue
+    if (!areReadsPaused(image, topicId, name) && !areWritesPaused(image, topicId)) continue
     yield {
       level: 'blocker',
       subject: { kind: 'topic', name },

@@ -2,6 +2,7 @@
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { ControllerChannel } from '../../controller/controller-channel.ts'
+import type { Persister } from '../../coordination/share-persister.ts'
 import type { Limits } from '../../limits/limits.ts'
 import type { Network } from '../../net/network.ts'
 import type { Partitions } from '../../partitions/partitions.ts'
@@ -9,7 +10,6 @@ import type { Clock } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { Measures } from '../../runtime/measures.ts'
 import type { RemoteReads } from '../tiering/reads/reads.ts'
-import type { Persister } from '../../coordination/share-persister.ts'
 
 export interface ShareParts {
   readonly config: BrokerConfig

@@ -3,12 +3,12 @@
 import { INTERNAL_TOPICS } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { LeaderEpoch, Offset } from '../../../protocol/types.ts'
+import type { SharePartitionKey } from '../../coordination/share-persister.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import type { Timer } from '../../runtime/clock.ts'
 import type { ShareParts } from './parts.ts'
 import { configuredGroups } from './settings.ts'
 import type { SharePartitions } from './share-partitions.ts'
-import type { SharePartitionKey } from '../../coordination/share-persister.ts'
 
 /** After this time the records are deleted, and the unfinished ones count as discarded. */
 export const HOLD_MS_MAX = 3_600_000
@@ -81,8 +81,8 @@ export class RetentionHolds {
   }
 
   /** The groups that may need the records. Dead letters do not expire into their own topic, which would never end. */
-  #groupsOf({ topicPartition: { topic }, mirror }: Partition): readonly string[] {
-    if (mirror !== null || INTERNAL_TOPICS.has(topic)) return []
+  #groupsOf({ topicPartition: { topic }, isReadOnly }: Partition): readonly string[] {
+    if (isReadOnly || INTERNAL_TOPICS.has(topic)) return []
     const { settingsOf } = this.#shares
     this.#groupIds ??= configuredGroups(this.#parts).filter(groupId => settingsOf(groupId).hasDeadLetters)
     return this.#groupIds.filter(groupId => settingsOf(groupId).deadLetterTopic !== topic)

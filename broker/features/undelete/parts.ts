@@ -14,11 +14,11 @@ import type { Catalogs } from '../../../storage/catalog/catalogs.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Channel } from '../../controller/channel.ts'
 import { whenShown } from '../../controller/shown.ts'
+import type { Persister } from '../../coordination/share-persister.ts'
 import type { Network } from '../../net/network.ts'
 import type { Partitions } from '../../partitions/partitions.ts'
 import type { Clock, Random } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
-import type { Persister } from '../../coordination/share-persister.ts'
 
 export interface UndeleteParts {
   readonly nodeId: BrokerId

@@ -78,7 +78,7 @@ export async function ownFacts(
   const isPaused = pausesOf(o.metadata.image, PAUSED_WRITES).has(topicId)
   const stableEnds = (topic && isPaused ? topic.partitions : []).flatMap(({ leaderEpoch }, index) => {
     const { partition } = o.partitions.locate(null, topicId, index)
-    if (partition?.leaderEpoch !== leaderEpoch || !partition.clientRules.pausesWrites) return []
+    if (partition?.leaderEpoch !== leaderEpoch || partition.writeRules.pauseReason === null) return []
     return partition.lastStableOffset === partition.logEndOffset ? [[index, partition.logEndOffset] as const] : []
   })
   return {

@@ -1,4 +1,4 @@
-// The parts of a broker that its handlers use. broker.ts creates and connects them. This file contains only types.
+// The parts of a broker that its handlers use. startup/assemble.ts creates and connects them. This file contains only types.
 
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import type { Catalogs } from '../../../storage/catalog/catalogs.ts'
@@ -24,6 +24,7 @@ import type { Health } from '../../health/health.ts'
 import type { Limits } from '../../limits/limits.ts'
 import type { WaitingRequests } from '../../limits/waiting-requests.ts'
 import type { Partitions } from '../../partitions/partitions.ts'
+import type { ProduceChecks } from '../../partitions/produce-checks.ts'
 import type { Quotas } from '../../quotas/quotas.ts'
 import type { ReplicationThrottle } from '../../quotas/replication.ts'
 import type { Clock, Random } from '../../runtime/clock.ts'
@@ -55,6 +56,7 @@ export interface Services extends TransactionServices {
   readonly channel: ControllerChannel
   /** The partitions on this broker. */
   readonly partitions: Partitions
+  readonly produceChecks: ProduceChecks
   readonly catalog: Catalogs
   readonly fetchSessions: FetchSessions
   /** Re-examines the waiting fetches that were woken during one iteration of the event loop. */

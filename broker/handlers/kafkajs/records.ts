@@ -1,4 +1,4 @@
-// What differs for kafkajs in the APIs for records and their leaders. records/produce.ts forwards the batches.
+// What differs for kafkajs in the APIs for records and their leaders. `RequestBatches` forwards the batches.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'

@@ -59,7 +59,7 @@ async function deleteBefore(
   if (located.partition === null) return refused(located.errorCode)
   const { partition } = located
   if (isInternalTopic(topic)) return refused(ErrorCode.INVALID_TOPIC_EXCEPTION)
-  if (partition.mirror !== null) return refused(ErrorCode.POLICY_VIOLATION)
+  if (partition.isReadOnly) return refused(ErrorCode.POLICY_VIOLATION)
   const { compacts, deletes } = partition.log.config
   // With cleanup.policy=compact alone, records can only be deleted by key. An empty cleanup.policy allows this request
   // (KIP-1161).

@@ -1,9 +1,7 @@
 // Whether the client of a Produce request still waits for its batches (partitions/client-appends.ts).
-import type { produce } from '../../../protocol/messages/produce.ts'
-import type { RequestOf } from '../../../protocol/schema.ts'
-import type { KafkajsContext } from '../../features/kafkajs/clients/client.ts'
 import { hasLeft } from '../../net/request-context.ts'
 import type { Sender } from '../../partitions/client-appends.ts'
+import type { Forwarding, ProduceChecks, ProduceRequest } from '../../partitions/produce-checks.ts'
 import type { MeteredContext } from '../../quotas/metered-request.ts'
 import type { Clock } from '../../runtime/clock.ts'
 
@@ -16,16 +14,18 @@ const LEAST_WAIT_MS = 1_000
 const LATE_SHARE = 0.9
 
 export class ProduceSender implements Sender {
-  readonly request: RequestOf<typeof produce>
-  readonly context: KafkajsContext & MeteredContext
+  readonly request: ProduceRequest
+  readonly context: MeteredContext
+  readonly forwarding: Forwarding | null
   protected hasTimedOut = false
   readonly #clock: Clock
   #lateMs: number | null = null
 
-  constructor(request: RequestOf<typeof produce>, context: KafkajsContext, clock: Clock) {
+  constructor(request: ProduceRequest, context: MeteredContext, clock: Clock, checks: ProduceChecks) {
     this.request = request
     this.context = context
     this.#clock = clock
+    this.forwarding = checks.forwardingOf(request, context, this.timeoutMs)
   }
 
   get connectionId(): number {
@@ -36,11 +36,9 @@ export class ProduceSender implements Sender {
     return this.context.arrivedMs ?? this.#clock.monotonicMs()
   }
 
-  /** Nobody repeats a batch with acks=0, or one that its forwarder has acknowledged. A stopping broker ends connections of
-   *  kafkajs whose batches it still stores. */
+  /** Nobody repeats a batch with acks=0. */
   get mayBeDropped(): boolean {
-    const { stamp, kafkajs } = this.context
-    return this.request.acks !== 0 && stamp?.patienceMs !== 0 && !stamp?.isAcknowledged && !kafkajs?.isEndedByStop
+    return this.request.acks !== 0 && !this.forwarding?.isLastAttempt
   }
 
   /** A program that sends and exits closes its connection at once, and does not send again. */

@@ -6,7 +6,7 @@
 import { strict as assert } from 'node:assert'
 import type { RemoteLog } from '../../../protocol/cluster/remote-log.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { isFailedAssertion, isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { isFailedAssertion, MoldauError } from '../../../protocol/failure.ts'
 import { producerId } from '../../../protocol/records/batch.ts'
 import type { BrokerId, LeaderEpoch, Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
 import type { CopySource, LogVersion } from '../../../replication/gap-rule.ts'
@@ -21,8 +21,7 @@ import {
   lowWatermark,
   step
 } from '../../../replication/leader.ts'
-import { readOnlyMessage } from '../../../replication/metadata/mirror-state.ts'
-import { type ClientRules, USUAL_RULES } from '../../../replication/metadata/replacements.ts'
+import { type AppendKind, USUAL_RULES, type WriteRules, writeRefusal } from '../../../replication/write-rules.ts'
 import type { AppendResult, Log, RemoteEnd } from '../../../storage/log/log.ts'
 import type { Clock } from '../../runtime/clock.ts'
 import type { Traffic } from '../../runtime/load.ts'
@@ -30,7 +29,6 @@ import type { Logger } from '../../runtime/logger.ts'
 import { PacedWaiters, Waiters } from '../../runtime/waiters.ts'
 import { Following } from './following.ts'
 import { type IsrProposal, inputOf, type PartitionAnswer } from './isr-updates.ts'
-import { abortMirroredTransactions } from '../mirrored-transactions.ts'
 import { OffsetWaiters, type Waiter } from './offset-waiters.ts'
 import type { FollowerRole, LeaderRole } from './roles.ts'
 
@@ -45,6 +43,8 @@ export interface PartitionOptions {
   readonly highWatermark: Offset
   readonly logger?: Logger
   readonly onHighWatermark: (partition: Partition) => void
+  /** Called before a leader takes the first append of its epoch, or the first after it was read-only. */
+  readonly onWritable: (partition: Partition) => void
   /** Called when the log of a follower has to be replaced by an empty one. */
   readonly onOutdated?: (partition: Partition) => void
   /** Called when an invariant of replication is violated. The broker must stop. */
@@ -98,10 +98,10 @@ export class Partition {
   /** Waiting followers. They are woken after each append, and when the log start offset or the leadership changes. */
   readonly followers = new Waiters()
   #commitListeners: Set<() => void> | null = null
-  #mirror: string | null = null
-  #clientRules = USUAL_RULES
-  /** Where the log ended when this leader last aborted the transactions of a mirror. */
-  mirrorEndOffset: Offset = 0
+  #writeRules = USUAL_RULES
+  #areReadsPaused = false
+  /** Where the log ended after the last call of `onWritable`. */
+  writableFromOffset: Offset = 0
   /** True once this process has been in the in-sync set with this log, which proves that the disk was not outdated. */
   wasInSync = false
 
@@ -144,35 +144,34 @@ export class Partition {
     if (this.isLeader && start > this.logStartOffset) this.deleteRecordsBefore(start)
   }
 
-  /** The name of the mirror that alone may append, or null. */
-  get mirror(): string | null {
-    return this.#mirror
+  get writeRules(): WriteRules {
+    return this.#writeRules
   }
 
-  mirrorChanged(mirror: string | null): void {
-    const isPromoted = this.#mirror !== null && mirror === null
-    this.#mirror = mirror
-    if (isPromoted && this.isLeader) this.#endMirror()
+  set writeRules(rules: WriteRules) {
+    const wasReadOnly = this.isReadOnly
+    this.#writeRules = rules
+    if (wasReadOnly && !this.isReadOnly && this.isLeader) this.#beginWrites()
   }
 
-  /** Each leader does this before it appends anything else, because the markers of an earlier one may be lost. */
-  #endMirror(): void {
-    try {
-      abortMirroredTransactions(this, this.#o.clock.nowMs())
-    } catch (error) {
-      if (!isFailure(error, 'ERR_LOG_OFFLINE')) throw error
-    }
-    this.mirrorEndOffset = this.log.logEndOffset
+  get isReadOnly(): boolean {
+    return this.#writeRules.readOnlyReason !== null
   }
 
-  get clientRules(): ClientRules {
-    return this.#clientRules
+  #beginWrites(): void {
+    this.#o.onWritable(this)
+    this.writableFromOffset = this.log.logEndOffset
   }
 
-  clientRulesChanged(rules: ClientRules): void {
-    const resumesReads = this.#clientRules.pausesReads && !rules.pausesReads
-    this.#clientRules = rules
-    if (resumesReads) this.consumers.endWaits()
+  /** While this is true, consumers get no records. */
+  get areReadsPaused(): boolean {
+    return this.#areReadsPaused
+  }
+
+  set areReadsPaused(arePaused: boolean) {
+    const resumes = this.#areReadsPaused && !arePaused
+    this.#areReadsPaused = arePaused
+    if (resumes) this.consumers.endWaits()
   }
 
   get isLeader(): boolean {
@@ -221,8 +220,8 @@ export class Partition {
   /** Sent to followers with their records. */
   get logVersion(): LogVersion {
     const { endOffset, count } = this.log.removals
-    // A mirror appends the gaps of its source, which in-sync followers must be able to pass.
-    const removalEndOffset = this.#mirror === null ? endOffset : Math.min(endOffset, this.highWatermark)
+    // A read-only copy gets the gaps of its original, which in-sync followers must be able to pass.
+    const removalEndOffset = this.isReadOnly ? Math.min(endOffset, this.highWatermark) : endOffset
     return { removalEndOffset, firstLedEpoch: this.#firstLedEpoch, removalCount: count }
   }
 
@@ -334,7 +333,7 @@ export class Partition {
     else this.#fail(ErrorCode.NOT_LEADER_OR_FOLLOWER)
     this.#step({ kind: 'synced', syncedEndOffset: this.log.syncedEndOffset })
     this.#skipMissingRecords()
-    if (this.#mirror === null) this.#endMirror()
+    if (!this.isReadOnly) this.#beginWrites()
   }
 
   /** Begins to follow another broker. Changes nothing if this broker already follows that broker in this leader
@@ -429,32 +428,29 @@ export class Partition {
    *  the file at the end of the turn. */
   appendAsLeader(records: Buffer, origin: 'client' | 'coordinator', isValid = false): AppendResult {
     assert(this.#leader !== null, 'only a leader appends')
-    if (this.#mirror !== null) {
-      const errorMessage = readOnlyMessage(this.topicPartition.topic, this.#mirror)
-      return { kind: 'refused', errorCode: ErrorCode.POLICY_VIOLATION, errorMessage, recordErrors: [] }
-    }
-    const { pausesWrites, takeoverEpoch } = this.#clientRules
-    if (pausesWrites && origin === 'client' && !this.#continuesTransaction(records)) {
-      const errorMessage = `topic ${this.topicPartition.topic} is being replaced`
-      return { kind: 'refused', errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, errorMessage, recordErrors: [] }
-    }
+    const rules = this.#writeRules
+    const refusal = rules === USUAL_RULES ? null : writeRefusal(rules, this.#kindOf(records, origin))
+    if (refusal !== null) return { kind: 'refused', recordErrors: [], ...refusal }
     const result = this.log.appendAsLeader(records, {
       leaderEpoch: this.#leaderEpoch,
       origin,
       nowMs: this.#o.clock.nowMs(),
       isValid,
-      takeoverEpoch
+      takeoverEpoch: rules.takeoverEpoch
     })
     if (result.kind === 'appended') this.#appended(result.bytes)
     return result
   }
 
-  #continuesTransaction(batch: Buffer): boolean {
-    return (this.log.producers.get(producerId(batch, 0))?.currentTxnFirstOffset ?? -1) >= 0
+  #kindOf(batch: Buffer, origin: 'client' | 'coordinator'): AppendKind {
+    if (origin === 'coordinator') return 'continuation'
+    const transactionStart = this.log.producers.get(producerId(batch, 0))?.currentTxnFirstOffset ?? -1
+    return transactionStart >= 0 ? 'continuation' : 'new'
   }
 
-  /** Appends checked batches that have their offsets and this leader epoch. Throws ERR_LOG_OFFLINE. */
-  appendMirrored(records: Buffer): void {
+  /** Appends checked batches that have their offsets and this leader epoch, whatever the write rules say. Throws
+   *  ERR_LOG_OFFLINE. */
+  appendWithOffsets(records: Buffer): void {
     assert(this.#leader !== null, 'only a leader appends')
     try {
       this.log.noteDiskUse(records.length)

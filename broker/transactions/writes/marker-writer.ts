@@ -72,7 +72,7 @@ export class MarkerWriter {
 
   #append(partition: Partition, marker: Marker, batch: Buffer, done: Verdict): void {
     const { groups, verification } = this.#parts
-    if (partition.mirror !== null) {
+    if (partition.isReadOnly) {
       // A producer may have added the partition to its transaction, but has written nothing. A marker would take one of
       // the source's offsets.
       done(marker.producerId < MIRRORED_PRODUCER_IDS ? ErrorCode.NONE : ErrorCode.POLICY_VIOLATION)

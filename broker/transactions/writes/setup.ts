@@ -1,10 +1,10 @@
 // Creates the transaction coordinator and connects it with the partition leaders on this broker and on the other
 // brokers.
 
-import type { BrokerId } from '../../../protocol/types.ts'
+import type { Marker } from '../../../protocol/cluster/marker.ts'
+import type { BrokerId, TimestampMs } from '../../../protocol/types.ts'
 import { linkTo } from '../../controller/links.ts'
 import type { ProducerIds } from '../../controller/producer-ids.ts'
-import type { SoftDeletedTopics } from '../../features/undelete/soft-deleted-topics.ts'
 import type { GroupCoordinator } from '../../groups/coordinator.ts'
 import type { Limits } from '../../limits/limits.ts'
 import type { Network } from '../../net/network.ts'
@@ -37,7 +37,10 @@ export interface TransactionOptions
   readonly network: Network
   readonly groups: GroupCoordinator
   readonly producerIds: ProducerIds
-  readonly softDeletedTopics: SoftDeletedTopics
+  readonly softDeletedTopics: {
+    /** Stores the outcome for closed logs, which take no marker. Null if there are none; false after a failure. */
+    recordOutcome(marker: Marker, topics: Iterable<string>, startMs: TimestampMs): Promise<boolean> | null
+  }
 }
 
 /** The parts that the request handlers use. */

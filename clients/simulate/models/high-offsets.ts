@@ -16,7 +16,7 @@ export async function raiseOffsets(nodes: readonly SimNode[], { clock, random }:
     const leader = nodes.map(each => each.services?.partitions.locate(topic, null, 0).partition).find(Boolean)
     if (!leader) continue
     for (let from = leader.logEndOffset; from < start; from += SPAN)
-      leader.appendMirrored(emptyBatch(from, Math.min(start, from + SPAN), leader.leaderEpoch))
+      leader.appendWithOffsets(emptyBatch(from, Math.min(start, from + SPAN), leader.leaderEpoch))
     if (leader.highWatermark < start) continue
     if (!leader.log.config.compacts) leader.deleteRecordsBefore(start)
     await leader.log.recordLogStart()

@@ -156,9 +156,12 @@ export class Node {
       measures: new Measures(),
       // No topic is tiered, so nothing reads from a store.
       tiering: { reads: null },
-      // No write is forwarded, so none can be late.
-      kafkajs: { writers: { admit: () => ErrorCode.NONE } },
-      softDeletedTopics: { outdatedProducers: { refuses: () => false } },
+      produceChecks: {
+        hasOutdatedMetadata: () => false,
+        admit: () => ErrorCode.NONE,
+        contentCheckOf: () => null,
+        forwardingOf: () => null
+      },
       authorizer: new Authorizer(parts)
     } as unknown as Services
     this.isUp = true

@@ -19,7 +19,7 @@ test('a queue reads a copy with high offsets, and its dead letter waits for the 
   await source.create('dlq.jobs', TAKES_LETTERS)
   const leader = leaderOf(source, 'jobs')
   for (let from = 0; from < 2 ** 32; from += 2 ** 30)
-    leader.appendMirrored(emptyBatch(from, from + 2 ** 30, leader.leaderEpoch))
+    leader.appendWithOffsets(emptyBatch(from, from + 2 ** 30, leader.leaderEpoch))
   await source.write('jobs', 'a=1', 'b=2')
   await target.set(WORKERS, SENDS_LETTERS)
   await pair.create()

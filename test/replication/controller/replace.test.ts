@@ -6,7 +6,8 @@ import { controllerFeatures } from '../../../replication/controller/activation.t
 import { recordFor } from '../../../replication/controller/decision.ts'
 import { decideUndeleteStep, type UndeleteStep } from '../../../replication/controller/undelete/steps.ts'
 import { NO_LEADER, recordFieldsOf } from '../../../replication/metadata/partition.ts'
-import { clientRulesOf, PAUSED_WRITES } from '../../../replication/metadata/replacements.ts'
+import { areReadsPaused, PAUSED_WRITES } from '../../../replication/metadata/replacements.ts'
+import { writeRulesOf } from '../../../replication/metadata/write-rules.ts'
 import { shows } from '../../harness/shows.ts'
 import { partition, run, withTopic } from './cluster.ts'
 
@@ -44,7 +45,8 @@ test('the staged topic takes the name with its own settings, above the epochs of
   t.strictSame([...on.image.topicsById.keys()], [stagedId])
   t.strictSame([...on.image.configs(ResourceType.TOPIC, 'a')], [['cleanup.policy', 'compact']])
   t.equal(partition(on).leaderEpoch, 6)
-  shows(t, clientRulesOf(on.image, stagedId, 'a'), { pausesReads: true, pausesWrites: false, takeoverEpoch: 6 })
+  shows(t, writeRulesOf(on.image, stagedId, 'a'), { pauseReason: null, takeoverEpoch: 6 })
+  t.ok(areReadsPaused(on.image, stagedId, 'a'))
 })
 
 test('the switch needs its own pause, which the end of an earlier one does not affect', async t => {

@@ -25,7 +25,7 @@ const BUGS: readonly Plant[] = [
   {
     name: 'mirror: a promotion leaves transactions open',
     expected: ['progress'],
-    changes: one(PARTITION, 'abortMirroredTransactions(this, this.#o.clock.nowMs())', '')
+    changes: one(PARTITION, 'this.#o.onWritable(this)', '')
   },
   {
     name: 'mirror: a promotion commits the open transactions',
@@ -48,8 +48,8 @@ const BUGS: readonly Plant[] = [
     expected: ['mirror-prefix'],
     changes: one(
       'broker/partitions/open-partitions.js',
-      'partition.mirrorChanged(writingMirrorOf(this.#o.metadata.image, topicId))',
-      'if (log.logEndOffset === 0) partition.mirrorChanged(writingMirrorOf(this.#o.metadata.image, topicId))'
+      'this.#applyRules(partition)',
+      'if (log.logEndOffset === 0) this.#applyRules(partition)'
     ),
     kinds: ['restart-all']
   },

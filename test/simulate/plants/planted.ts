@@ -234,9 +234,9 @@ export const PLANTS: readonly Plant[] = [
     kinds: ['slow-link', 'slow-disk', 'reset'],
     expected: ['acked-is-committed'],
     changes: one(
-      'broker/handlers/records/produce.js',
-      'const awaited = pending.acksOf(',
-      "if (result.kind === 'duplicate') return response;\n    const awaited = pending.acksOf("
+      'broker/handlers/records/produce-pending.js',
+      'const awaited = new Acks(',
+      "if (result.kind === 'duplicate') return response;\n    const awaited = new Acks("
     )
   },
   {
@@ -285,9 +285,9 @@ export const PLANTS: readonly Plant[] = [
     name: 'acknowledge a batch after the write',
     expected: ['acked-is-committed'],
     changes: one(
-      'broker/handlers/records/produce.js',
-      'partition.whenCommitted(result.lastOffset + 1, awaited)',
-      'partition.whenWritten(result.lastOffset + 1, awaited)'
+      'broker/handlers/records/produce-pending.js',
+      'partition.whenCommitted(endOffset, awaited)',
+      'partition.whenWritten(endOffset, awaited)'
     )
   },
   {

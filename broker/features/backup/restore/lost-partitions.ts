@@ -40,7 +40,7 @@ export class LostPartitions implements Preparation {
   isNeeded(partition: Partition): boolean {
     const { metadata, tiering } = this.#o
     // A mirror fetches its records from its source again.
-    if (partition.logEndOffset > 0 || partition.mirror !== null || !tiering.access.isNamed) return false
+    if (partition.logEndOffset > 0 || partition.isReadOnly || !tiering.access.isNamed) return false
     const id = partitionIdOf(partition)
     const copy = entryOf(metadata.image, 'compacted', id)
     const wasSaved =

@@ -6,11 +6,12 @@
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { produce } from '../../../../protocol/messages/produce.ts'
 import { BATCH_HEADER_BYTES, NO_PRODUCER_ID, producerId } from '../../../../protocol/records/batch.ts'
-import type { RequestOf, ResponseOf } from '../../../../protocol/schema.ts'
+import type { RequestOf } from '../../../../protocol/schema.ts'
 import type { LeaderEpoch, Offset, TopicPartition } from '../../../../protocol/types.ts'
 import { isActive } from '../../../../replication/controller/decision.ts'
 import { pause } from '../../../../storage/files/pause.ts'
 import type { Partition } from '../../../partitions/partition/partition.ts'
+import type { WriteResult } from '../../../partitions/produce-checks.ts'
 import type { Client } from '../clients/client.ts'
 import { PATIENCE_MS } from '../clients/order-rules.ts'
 import type { Stamper } from '../clients/stamps.ts'
@@ -19,9 +20,6 @@ import { PRODUCE_VERSION, PRODUCE_WITH_COPIES } from '../clients/versions.ts'
 import { type Copy, findCopy } from './copies.ts'
 import { OVERTAKEN } from './recent-writers.ts'
 import { retryLimitMs } from './write-rules.ts'
-
-type PartitionResponse = ResponseOf<typeof produce>['responses'][number]['partitionResponses'][number]
-export type WriteResult = Pick<PartitionResponse, 'errorCode' | 'baseOffset' | 'logAppendTimeMs' | 'logStartOffset'>
 
 export interface Write extends TopicPartition {
   readonly request: Pick<RequestOf<typeof produce>, 'transactionalId' | 'acks' | 'timeoutMs'>

@@ -101,7 +101,7 @@ export class Copies {
       for (const [index, { leader }] of topic.partitions.entries()) {
         if (leader >= 0) leaders.add(leader)
         const partition = leader === nodeId ? partitions.locate(null, topic.topicId, index).partition : null
-        if (!partition?.mirror || !this.#context.isRunning) continue
+        if (!partition?.isReadOnly || !this.#context.isRunning) continue
         const known = this.#copies.get(partition)
         if (known) known.rules = rules
         else await this.#open(partition, { sourceTopicId, createdMs, rules, deadlineMs }).catch(ignoreFailure)

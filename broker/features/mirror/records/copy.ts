@@ -9,8 +9,8 @@ import { isBug } from '../../../../protocol/failure.ts'
 import { baseOffset as baseOffsetOf } from '../../../../protocol/records/batch.ts'
 import { emptyBatch } from '../../../../protocol/records/empty-batch.ts'
 import { type LeaderEpoch, type Offset, type TimestampMs, type Uuid, ZERO_UUID } from '../../../../protocol/types.ts'
-import type { FetchedPartition } from '../../../partitions/partition/following.ts'
 import { abortMirroredTransactions, openMirroredTransactions } from '../../../partitions/mirrored-transactions.ts'
+import type { FetchedPartition } from '../../../partitions/partition/following.ts'
 import type { Partition } from '../../../partitions/partition/partition.ts'
 import type { MirrorParts } from '../parts.ts'
 import { type BatchSummary, overlapBytes, receive, SPAN_MAX, summaryOf } from './batches.ts'
@@ -117,8 +117,8 @@ export class PartitionCopy {
   }
 
   get #isWriter(): boolean {
-    const { isLeader, leaderEpoch, mirror } = this.partition
-    return isLeader && leaderEpoch === this.leaderEpoch && mirror !== null
+    const { isLeader, leaderEpoch, isReadOnly } = this.partition
+    return isLeader && leaderEpoch === this.leaderEpoch && isReadOnly
   }
 
   get stop(): Stop | null {
@@ -346,7 +346,7 @@ export class PartitionCopy {
   #fill(upto: Offset): void {
     const { partition } = this
     for (let from = partition.logEndOffset; from < upto; from += SPAN_MAX)
-      partition.appendMirrored(emptyBatch(from, Math.min(upto, from + SPAN_MAX), this.leaderEpoch))
+      partition.appendWithOffsets(emptyBatch(from, Math.min(upto, from + SPAN_MAX), this.leaderEpoch))
   }
 
   #append(records: Buffer): void {
@@ -356,7 +356,7 @@ export class PartitionCopy {
     // Followers take the start of an epoch from its first batch, and must find the same offset as the leader.
     if (!this.#hasAppended || baseOffset - partition.logEndOffset > SPAN_MAX) this.#fill(baseOffset)
     this.#hasAppended = true
-    partition.appendMirrored(records)
+    partition.appendWithOffsets(records)
     this.#uncommitted.push({ endOffset: partition.logEndOffset, bytes: records.length })
     this.#uncommittedBytes += records.length
     const counts = this.#owner.measures.topic(partition.topicPartition.topic)

@@ -1,8 +1,9 @@
 // Combines the state batches of a share partition. The result does not depend on the order of the writes, so a write
 // that is retried or arrives late cannot undo a newer write (PersisterStateBatchCombiner.java).
+
+import type { StateBatch } from '../../../../protocol/cluster/share-state.ts'
 import { firstIndexNotBefore } from '../../../../protocol/search.ts'
 import type { Offset } from '../../../../protocol/types.ts'
-import type { StateBatch } from '../../../../protocol/cluster/share-state.ts'
 
 /** Applies `changes` to `stored`, and drops the offsets below `startOffset`. The batches of `stored` and of the result
  *  ascend and do not overlap; `changes` may be in any order. */

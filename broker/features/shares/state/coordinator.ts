@@ -3,8 +3,8 @@
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import type { Uuid } from '../../../../protocol/types.ts'
 import { Coordinator } from '../../../coordination/coordinator.ts'
-import { coordinatorKeyOf, failure, type Operation, type OperationResult } from './operations.ts'
 import type { SharePartitionKey } from '../../../coordination/share-persister.ts'
+import { coordinatorKeyOf, failure, type Operation, type OperationResult } from './operations.ts'
 import { type ShareStateParts, ShareStateShard } from './shard.ts'
 
 /** The key of a record stores the length of the group id as an int16. */

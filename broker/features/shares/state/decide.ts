@@ -1,11 +1,12 @@
 // Decides on one operation on a share partition: returns the record to append, if any, and the result
 // (ShareCoordinatorShard.java).
+
+import type { StateBatch, StateContent, StateWrite } from '../../../../protocol/cluster/share-state.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import type { LeaderEpoch, Offset, TimestampMs } from '../../../../protocol/types.ts'
-import type { Decision } from '../../../runtime/machine.ts'
-import type { StateBatch, StateContent, StateWrite } from '../../../../protocol/cluster/share-state.ts'
-import { DONE, failure, type Operation, type OperationResult } from './operations.ts'
 import type { Initialization, SharePartitionKey } from '../../../coordination/share-persister.ts'
+import type { Decision } from '../../../runtime/machine.ts'
+import { DONE, failure, type Operation, type OperationResult } from './operations.ts'
 import { type Change, type ShareState, updated } from './records.ts'
 import { rewound } from './rewind.ts'
 

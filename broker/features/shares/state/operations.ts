@@ -1,8 +1,9 @@
 // The five operations on the state of a share partition, in the form that the persister, the request handlers and the
 // coordinator pass to each other.
+
+import type { StateWrite } from '../../../../protocol/cluster/share-state.ts'
 import { ErrorCode, errorMessage } from '../../../../protocol/errors.ts'
 import type { LeaderEpoch } from '../../../../protocol/types.ts'
-import type { StateWrite } from '../../../../protocol/cluster/share-state.ts'
 import type { Initialization, SharePartitionKey, StateResult } from '../../../coordination/share-persister.ts'
 
 /** `fields` are the per-partition fields of the operation's request. */

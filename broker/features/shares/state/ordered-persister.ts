@@ -1,13 +1,14 @@
 // Implements the Persister. Each share partition has at most one operation in flight, which is retried while the
 // coordinator is unavailable. Later operations on the same share partition wait, so that they take effect in order.
+
+import type { StateWrite } from '../../../../protocol/cluster/share-state.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import type { LeaderEpoch } from '../../../../protocol/types.ts'
+import type { Initialization, Persister, SharePartitionKey } from '../../../coordination/share-persister.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Logger } from '../../../runtime/logger.ts'
 import { QuietPeriods } from '../../../runtime/quiet-periods.ts'
-import type { StateWrite } from '../../../../protocol/cluster/share-state.ts'
 import { coordinatorKeyOf, failure, type Operation, type OperationResult } from './operations.ts'
-import type { Initialization, Persister, SharePartitionKey } from '../../../coordination/share-persister.ts'
 
 export interface PersisterOptions {
   readonly clock: Clock

@@ -1,6 +1,7 @@
 // Applies a write to the pages of a share partition. The coordinator looks into them only for a rewind.
-import { firstIndexNotBefore } from '../../../../protocol/search.ts'
+
 import type { StatePage, StatePages } from '../../../../protocol/cluster/share-state.ts'
+import { firstIndexNotBefore } from '../../../../protocol/search.ts'
 
 /** Ordered by id. */
 export type StoredPages = Partial<Omit<StatePages, 'pagesBase'>>

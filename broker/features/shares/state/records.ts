@@ -1,12 +1,12 @@
 // The stored state of one share partition, and its records in __share_group_state: a snapshot record has the whole
 // state, and an update record has the changes of one write.
 import { decodeShareRecord, encodeShareRecord, type ShareRecord } from '../../../../protocol/cluster/share-log.ts'
+import type { StateContent, StateWrite } from '../../../../protocol/cluster/share-state.ts'
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { Offset, TimestampMs } from '../../../../protocol/types.ts'
-import type { StateContent, StateWrite } from '../../../../protocol/cluster/share-state.ts'
+import type { SharePartitionKey } from '../../../coordination/share-persister.ts'
 import { combine } from './batches.ts'
 import { pagesAfter } from './pages.ts'
-import type { SharePartitionKey } from '../../../coordination/share-persister.ts'
 
 export interface ShareState extends StateWrite {
   readonly key: SharePartitionKey

@@ -1,10 +1,11 @@
 // The state of a share partition after a rewind: the records from an offset on count as never delivered, and the
 // earlier ones keep their state.
+
+import type { StatePage, StateWrite } from '../../../../protocol/cluster/share-state.ts'
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import { decodePage, encodeParkedKeys, encodeRanges } from '../window/page-format.ts'
 import { NEVER, StoredState } from '../window/status.ts'
-import type { StatePage, StateWrite } from '../../../../protocol/cluster/share-state.ts'
 
 type Rewound = Omit<StateWrite, 'stateEpoch' | 'leaderEpoch'>
 

@@ -11,9 +11,9 @@ import type { BrokerId } from '../../../../protocol/types.ts'
 import { NO_LEADER } from '../../../../replication/metadata/partition.ts'
 import type { ControllerChannel } from '../../../controller/controller-channel.ts'
 import { BrokerCalls, type CallOptions, type Link } from '../../../coordination/broker-calls.ts'
+import type { SharePartitionKey } from '../../../coordination/share-persister.ts'
 import type { ShareCoordinator } from './coordinator.ts'
 import { coordinatorKeyOf, DONE, type Operation, type OperationResult } from './operations.ts'
-import type { SharePartitionKey } from '../../../coordination/share-persister.ts'
 
 const APIS = {
   initialize: initializeShareGroupState,

@@ -5,11 +5,11 @@ import { type MemoryLimit, NEEDS_MORE_MEMORY } from '../../../../protocol/memory
 import { buildBatch } from '../../../../protocol/records/builder.ts'
 import type { Offset, Uuid } from '../../../../protocol/types.ts'
 import { type Load, Shard, type ShardParts, type ShardPlace } from '../../../coordination/shard.ts'
+import type { SharePartitionKey } from '../../../coordination/share-persister.ts'
 import type { Decision } from '../../../runtime/machine.ts'
 import { inSlices } from '../../../runtime/slices.ts'
 import { decide, type Facts, snapshotOf } from './decide.ts'
 import { failure, type Operation, type OperationResult } from './operations.ts'
-import type { SharePartitionKey } from '../../../coordination/share-persister.ts'
 import { type Change, encodeChange, type ShareState } from './records.ts'
 import { ShareStates, stateBytes } from './state.ts'
 

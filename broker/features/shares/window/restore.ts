@@ -1,9 +1,10 @@
 // Builds a window from the state that the share coordinator has stored.
+
+import type { StateBatch, StateContent, StatePage } from '../../../../protocol/cluster/share-state.ts'
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import { decodePage, type ParkedKey } from './page-format.ts'
 import { BLOCKED, NEVER, type Range, type Rules, type Status, StoredState, UNDELIVERED, waiting } from './status.ts'
-import type { StateBatch, StateContent, StatePage } from '../../../../protocol/cluster/share-state.ts'
 import { Window } from './window.ts'
 
 /** Without pages, offsets that are in no stored batch count as never delivered. */

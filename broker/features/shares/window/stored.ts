@@ -1,5 +1,7 @@
 // Converts the changes of a window into a write to the share coordinator. A small window is stored in Kafka's batches,
 // which every broker can read, and any other in pages.
+
+import type { Discards, StateBatch, StateContent, StateWrite } from '../../../../protocol/cluster/share-state.ts'
 import type { Offset, TimestampMs } from '../../../../protocol/types.ts'
 import {
   type Changing,
@@ -11,7 +13,6 @@ import {
   type StoredStatus,
   storedStatusOf
 } from './status.ts'
-import type { Discards, StateBatch, StateContent, StateWrite } from '../../../../protocol/cluster/share-state.ts'
 import type { Summary } from './summary.ts'
 import type { Window } from './window.ts'
 

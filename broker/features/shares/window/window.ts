@@ -1,5 +1,7 @@
 // The unfinished records of one share partition, as ascending ranges of offsets. An offset that is in no range is
 // finished or parked, and needs no memory. The last range has no end, and contains all future records.
+
+import type { Discards } from '../../../../protocol/cluster/share-state.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import { KeyOrder } from './key-order.ts'
 import { LastErrors } from './last-errors.ts'
@@ -7,7 +9,6 @@ import type { ParkedKey } from './page-format.ts'
 import { Pages } from './pages.ts'
 import { CHUNK_RANGES, RangeList, type Wanted } from './range-list.ts'
 import { isUnlocked, NEVER, type Range, type RecordEvent, type Status } from './status.ts'
-import type { Discards } from '../../../../protocol/cluster/share-state.ts'
 import type { Summary } from './summary.ts'
 
 export class Window {

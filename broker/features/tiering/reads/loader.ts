@@ -11,12 +11,13 @@ import { type ChunkRest, partLength, restAfterPart, wholeChunk } from '../../../
 import { dataKey } from '../../../../storage/remote/keys.ts'
 import { requestExtents } from '../../../../storage/remote/segment-index.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
+import type { Wait } from '../../../fetch/store-reads.ts'
 import { inNextTurn, type Timer } from '../../../runtime/clock.ts'
 import { Waiters } from '../../../runtime/waiters.ts'
 import { CachedChunk, ChunkCache, chunkAt, costOf, RESERVED_MS } from './chunk-cache.ts'
 import { Documents, folderOf, indexAt, rangeAt } from './documents.ts'
 import { Load, type PartitionReads } from './partition-reads.ts'
-import type { Need, ReadParts, Wait } from './parts.ts'
+import type { Need, ReadParts } from './parts.ts'
 import { StoreRequests } from './requests.ts'
 
 const FIRST_PAUSE_MS = 100

@@ -1,10 +1,8 @@
 // What the files of this folder use of the broker, and of each other. This file contains only types.
-import type { MoldauError } from '../../../../protocol/failure.ts'
 import type { BrokerConfig } from '../../../config/config.ts'
 import type { Partition } from '../../../partitions/partition/partition.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Logger } from '../../../runtime/logger.ts'
-import type { Waiters } from '../../../runtime/waiters.ts'
 import type { RemoteCounts } from '../counts.ts'
 import type { StoreAccess } from '../ports.ts'
 
@@ -22,13 +20,4 @@ export type TieredPartition = Pick<Partition, 'topicId' | 'topicPartition' | 'le
  *  of their arrival, and before all others. A need becomes urgent as soon as it is urgent for one reader. */
 export interface Need {
   isUrgent: boolean
-}
-
-/** The records are not here yet. The reader tries again when `waiters` are woken, or after `retryMs`. */
-export interface Wait {
-  readonly kind: 'wait'
-  readonly waiters: Waiters | null
-  readonly retryMs: number
-  /** Set if the last attempt to get these records has failed. */
-  readonly failure: MoldauError | null
 }

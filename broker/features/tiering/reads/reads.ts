@@ -4,8 +4,16 @@ import { MoldauError } from '../../../../protocol/failure.ts'
 import { memoryPool } from '../../../../protocol/memory-pool.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import { Limiter } from '../../../../storage/files/limiter.ts'
-import type { AbortedTransaction, ReadOptions, ReadResult } from '../../../../storage/log/log.ts'
+import type { ReadOptions, ReadResult } from '../../../../storage/log/log.ts'
 import { ChunkRead } from '../../../../storage/remote/chunk-read.ts'
+import {
+  isRemote,
+  type RemoteRead,
+  type RemoteReadOptions,
+  type RemoteRecords,
+  type StoreReads,
+  type Wait
+} from '../../../fetch/store-reads.ts'
 import { SampledRate } from '../../../quotas/rates.ts'
 import type { Timer } from '../../../runtime/clock.ts'
 import type { Waiting } from '../../../runtime/waiters.ts'
@@ -13,7 +21,7 @@ import { type CachedChunk, chunkAt } from './chunk-cache.ts'
 import type { Documents } from './documents.ts'
 import { Loader } from './loader.ts'
 import { PartitionReads } from './partition-reads.ts'
-import type { ReadParts, TieredPartition, Wait } from './parts.ts'
+import type { ReadParts, TieredPartition } from './parts.ts'
 import { ReadAhead } from './read-ahead.ts'
 
 /** Memory is given back when nobody has read it for this long. */
@@ -26,37 +34,7 @@ const QUOTA_WAIT_MS_MAX = 250
 const WAIT_MS_MAX = 5 * 60_000
 const NOT_ASKED: Wait = { kind: 'wait', waiters: null, retryMs: Number.POSITIVE_INFINITY, failure: null }
 
-/** Whether records that are not in the cache are loaded. */
-export type Loading = 'urgent' | 'if-room' | 'none'
-
-interface RemoteReadOptions extends ReadOptions {
-  readonly loading: Loading
-  /** A consumer reads on, and is limited by remote.log.manager.fetch.max.bytes.per.second. */
-  readonly isConsumer: boolean
-  /** Reads from the store also what is on the local disk. */
-  readonly ignoresDisk?: boolean
-}
-
-interface RemoteRecords extends ReadResult {
-  readonly kind: 'records'
-  /** In the order of their markers. */
-  readonly aborted: AbortedTransaction[]
-}
-
-/** Compaction has left no record up to `from`, which is on the local disk. */
-interface LocalOffset {
-  readonly kind: 'local'
-  readonly from: Offset
-}
-
-type RemoteRead = RemoteRecords | Wait | LocalOffset
-
-/** Whether the offset is in the log, but not on this broker's disk. */
-export function isRemote({ log }: TieredPartition, offset: Offset): boolean {
-  return offset < log.localStartOffset && offset >= log.logStartOffset
-}
-
-export class RemoteReads {
+export class RemoteReads implements StoreReads {
   readonly #parts: ReadParts
   readonly #loader: Loader
   readonly #ahead: ReadAhead
@@ -86,7 +64,6 @@ export class RemoteReads {
     return this.#loader.cache.sizeInBytes + this.#loader.documents.sizeInBytes
   }
 
-  /** Grows whenever waiting readers may be woken. */
   get loadsEnded(): number {
     return this.#loader.ended
   }
@@ -96,7 +73,6 @@ export class RemoteReads {
     return this.#loader.documents
   }
 
-  /** Returns whole batches, beginning with the first that has a record at or after `from`. Requires `isRemote`. */
   read(partition: TieredPartition, from: Offset, o: RemoteReadOptions): RemoteRead {
     const quotaMs = o.isConsumer ? this.#quotaMs() : 0
     if (quotaMs > 0) return { kind: 'wait', waiters: null, retryMs: quotaMs, failure: null }

@@ -108,5 +108,5 @@ export function leaderOf(site: Site, topic: string) {
 export function writeAt(site: Site, topic: string, baseOffset: number, key: string): void {
   const partition = leaderOf(site, topic)
   const records = [{ timestamp: Date.now(), key: Buffer.from(key), value: Buffer.from('v') }]
-  partition.appendMirrored(buildBatch({ baseOffset, partitionLeaderEpoch: partition.leaderEpoch, records }))
+  partition.appendWithOffsets(buildBatch({ baseOffset, partitionLeaderEpoch: partition.leaderEpoch, records }))
 }

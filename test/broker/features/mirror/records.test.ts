@@ -18,7 +18,7 @@ test('records keep their offsets across gaps, and the log begins where the sourc
   await source.write('cut', 'c=1', 'd=1', 'e=1')
   await source.write('emptied', 'a=1', 'b=1')
   const far = leaderOf(source, 'far')
-  for (let at = 0; at < 5; at++) far.appendMirrored(emptyBatch(at * 1e9, (at + 1) * 1e9, far.leaderEpoch))
+  for (let at = 0; at < 5; at++) far.appendWithOffsets(emptyBatch(at * 1e9, (at + 1) * 1e9, far.leaderEpoch))
   await source.write('far', 'a=1')
   await deleteBefore(source, 'cut', 3)
   await deleteBefore(source, 'emptied', 2)

@@ -29,7 +29,7 @@ test('it is no difference that the copy deletes expired records first', async t 
   await pair.source.create('orders')
   const partition = leaderOf(pair.source, 'orders')
   const records = [1, Date.now()].map(timestamp => ({ timestamp, key: null, value: null }))
-  partition.appendMirrored(buildBatch({ partitionLeaderEpoch: partition.leaderEpoch, records }))
+  partition.appendWithOffsets(buildBatch({ partitionLeaderEpoch: partition.leaderEpoch, records }))
   await pair.create()
   await pair.copied('orders', 2)
   leaderOf(pair.target, 'orders').deleteRecordsBefore(1)
@@ -47,8 +47,8 @@ test('a gap directly before an open transaction of the source is no failure', as
     records: [{ timestamp: Date.now(), key: null, value: null }]
   }
   const open = { producerId: 7, producerEpoch: 0, baseSequence: 0, transactional: true }
-  partition.appendMirrored(buildBatch(batch))
-  partition.appendMirrored(buildBatch({ ...batch, ...open, baseOffset: 5 }))
+  partition.appendWithOffsets(buildBatch(batch))
+  partition.appendWithOffsets(buildBatch({ ...batch, ...open, baseOffset: 5 }))
   await pair.create()
   await pair.copied('orders', 6)
   const { differences, unchecked, records } = await verifyMirror(pair.target.remote, 'm', {})

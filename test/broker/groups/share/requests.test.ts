@@ -1,8 +1,8 @@
 // Share groups on one broker: members, offsets, and failures of the share coordinator.
 
 import { test } from 'tap'
-import { failure } from '../../../../broker/features/shares/state/operations.ts'
 import type { Persister, SharePartitionKey } from '../../../../broker/coordination/share-persister.ts'
+import { failure } from '../../../../broker/features/shares/state/operations.ts'
 import type { StateStart } from '../../../../protocol/cluster/share-state.ts'
 import { LATEST } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'

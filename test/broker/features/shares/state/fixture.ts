@@ -1,9 +1,9 @@
 // A share coordinator with a simulated clock and one log in memory, and a short notation for state batches.
 
 import type { CoordinatorLog } from '../../../../../broker/coordination/ports.ts'
+import type { SharePartitionKey } from '../../../../../broker/coordination/share-persister.ts'
 import { ShareCoordinator } from '../../../../../broker/features/shares/state/coordinator.ts'
 import type { Operation, OperationResult } from '../../../../../broker/features/shares/state/operations.ts'
-import type { SharePartitionKey } from '../../../../../broker/coordination/share-persister.ts'
 import type { StateBatch, StateWrite } from '../../../../../protocol/cluster/share-state.ts'
 import { errorName } from '../../../../../protocol/errors.ts'
 import { MemoryLimit } from '../../../../../protocol/memory-limit.ts'
