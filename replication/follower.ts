@@ -159,7 +159,10 @@ export function endPositionOf({ status, leaderEpoch, log }: Follower): FetchPosi
 
 /** Whether a truncation to `to` may remove records that were committed. The high watermark alone cannot tell: it lags,
  *  most of all after a crash. `firstEpoch` is the epoch of the record at `to`, and `uncleanEpoch` the one that began
- *  with the last election whose leader may have lacked committed records. */
+ *  with the last election whose leader may have lacked committed records.
+ *
+ *  Example: with a high watermark of 80, a truncation to 90 removes records of epoch 5. If epoch 6 began with a clean
+ *  election, they were never committed. If it began with an unclean one, they may have been, and are quarantined. */
 export function mayTruncateCommitted(
   follower: Follower,
   to: Offset,
@@ -325,7 +328,10 @@ function isSame(now: FetchPosition, position: FetchPosition): boolean {
 /** Returns the offset to truncate to when this log diverges from the leader's. `leader` is the diverging epoch from the
  *  fetch response, with its end offset in the leader's log. If this log has that epoch too, the result is the smaller
  *  of the two end offsets. Otherwise the result is the end of the previous epoch in this log, and the next fetch checks
- *  again (KIP-279; AbstractFetcherThread.scala, getOffsetTruncationState). */
+ *  again (KIP-279; AbstractFetcherThread.scala, getOffsetTruncationState).
+ *
+ *  Example: in this log, epoch 3 ends at offset 80 and epoch 5 at 100. If the leader's epoch 5 ends at 90, the result is
+ *  90. If the leader has no epoch 5 and answers with its epoch 4, the result is 80. */
 function divergence(
   { log }: Follower,
   leader: { readonly epoch: LeaderEpoch; readonly endOffset: Offset },

@@ -2,6 +2,9 @@
 // tombstone; it does the same with a transaction and its marker. A follower that has the value and skips the offset of the
 // tombstone would keep a deleted key, or an open transaction. So it skips such offsets only if all of its records came from
 // the same version of the same log, in which the value was already gone.
+//
+// Example: key A has a value at offset 10 and a tombstone at 50. A follower stops at offset 30, and the leader then removes
+// both records. The follower's next fetch skips offset 50, so it would keep A. It replaces its log by an empty one instead.
 import { firstGap } from '../protocol/records/gaps.ts'
 import type { BrokerId, LeaderEpoch, Offset } from '../protocol/types.ts'
 

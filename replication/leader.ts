@@ -315,7 +315,11 @@ export function lowWatermark(leader: Leader): Offset {
  *  because the controller may refuse to shrink it. (2) The proposed in-sync set, because the controller may already
  *  have accepted it. (3) Followers that have caught up but are in neither set yet, because otherwise they might never
  *  reach the high watermark (Partition.scala, maybeIncrementLeaderHW). With fewer in-sync replicas than
- *  min.insync.replicas, nothing is committed (KIP-966, strict min ISR). */
+ *  min.insync.replicas, nothing is committed (KIP-966, strict min ISR).
+ *
+ *  Example: leader 1 has synced up to offset 100, follower 2 up to 90, and follower 3 up to 40. The high watermark is
+ *  40, also while the leader proposes to remove 3. When the controller has agreed, it rises to 90 with
+ *  min.insync.replicas=2, and stays at 40 with min.insync.replicas=3. */
 function advance(leader: Leader, effects: Effect[]): void {
   const to = highWatermarkOnceSynced(leader, leader.syncedEndOffset)
   if (to <= leader.highWatermark) return

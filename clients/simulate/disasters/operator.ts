@@ -1,7 +1,7 @@
 // Does what `moldau restore` and `moldau store claim` do.
 
 import type { BackupParts } from '../../../broker/features/backup/parts.ts'
-import { snapshotOfRestore } from '../../../broker/features/backup/restore/chosen-snapshot.ts'
+import { choiceOfRestore } from '../../../broker/features/backup/restore/chosen-snapshot.ts'
 import { runRestore } from '../../../broker/features/backup/restore/restore.ts'
 import type { RestoreReport } from '../../../protocol/calls/store.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
@@ -16,11 +16,11 @@ export class Operator {
   /** `check` gets the key of the restored snapshot, at the point where the command waits for the leaders. */
   async restore(site: Site, atMs: TimestampMs | undefined, check: (key: string) => Promise<void>): Promise<void> {
     const options = { from: STORE_URL, takesOver: true, acceptsLosses: false, keepsExpired: false, atMs }
-    const { groups, key } = await this.#persist(site, async parts => ({
+    const { groups, choice } = await this.#persist(site, async parts => ({
       ...((await runRestore(parts, 'topics', options, JOB)) as RestoreReport),
-      key: snapshotOfRestore(parts.metadata.image) ?? 'no cut'
+      choice: choiceOfRestore(parts.metadata.image)
     }))
-    await check(key)
+    await check(choice.kind === 'snapshot' ? choice.key : 'no snapshot')
     for (const { groupId, offsets } of groups.filter(each => GROUPS.includes(each.groupId as Group)))
       await site.clients.commit(groupId, offsets[0]!.offset)
     await this.#persist(site, parts => runRestore(parts, 'finish', options, JOB))

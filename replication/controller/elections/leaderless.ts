@@ -72,7 +72,9 @@ export function decideLeaderless(image: MetadataImage, election: Leaderless, rul
   const areEpochsKnown = logs.every(log => log.lastEpoch < partition.leaderEpoch)
   if (!choice.isInDoubt && areEpochsKnown) return [change]
   const soundEpochs = logs.filter(log => !hasDamagedEpoch(log, partition, answers)).map(log => log.lastEpoch)
-  // A leader notices and repairs a damaged epoch only while that is above its own.
+  // No epochs are skipped if the chosen log has a corrupt one. A leader recognizes that corruption only by an epoch
+  // that is higher than its own. Example: the metadata has epoch 7, and a flipped bit has turned a batch's 6 into 70.
+  // A leader in epoch 8 repairs the batch. After a skip to epoch 150, it would take the 70 for real.
   const leaderEpoch = hasDamagedEpoch(answers.get(choice.leader), partition, answers)
     ? partition.leaderEpoch
     : skipEpochs(Math.max(partition.leaderEpoch, ...soundEpochs), rules)
@@ -82,7 +84,10 @@ export function decideLeaderless(image: MetadataImage, election: Leaderless, rul
 
 /** An old disk may have cost the quorum its newest metadata, so a missing replica may have records of epochs that this
  *  controller does not know. If such an epoch were used again, that replica would not notice that its log differs. The
- *  distance is random, because the lost metadata may have skipped epochs too. */
+ *  distance is random, because the lost metadata may have skipped epochs too.
+ *
+ *  Example: the metadata has epoch 7, and an absent replica has offsets 50 to 59 from epoch 8. A new leader in epoch 8
+ *  would write other records with the same offsets and epoch. So it gets an epoch from 108 to 207. */
 function skipEpochs(from: LeaderEpoch, { random }: Rules): LeaderEpoch {
   return from + SKIPPED_EPOCHS + random.below(SKIPPED_EPOCHS)
 }
@@ -102,7 +107,10 @@ function doubtRecord(
 }
 
 /** No checksum covers the epoch of a batch. One that the metadata does not know is believed only if the log is also
- *  longer than those with known epochs. */
+ *  longer than those with known epochs.
+ *
+ *  Example: the metadata has epoch 7, and one log ends at offset 100 in epoch 6. Another log reports epoch 70. If it
+ *  ends at 120, the metadata may be outdated, and the epoch counts. If it ends at 100, the epoch is corrupt. */
 function hasDamagedEpoch(log: LogEnd | undefined, { leaderEpoch }: Partition, answers: Answers): boolean {
   if (log === undefined || log.lastEpoch < leaderEpoch) return false
   if (log.lastEpoch > leaderEpoch + EPOCHS_AHEAD_MAX) return true

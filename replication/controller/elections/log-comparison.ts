@@ -106,6 +106,12 @@ function compareEnds(a: LogEnd, b: LogEnd): number {
  *
  * A later epoch alone proves nothing. Unlike in Raft, a leader commits records of earlier epochs without appending one
  * of its own, so a former leader can have a higher last epoch and still lack committed records.
+ *
+ * Examples, for a candidate that ends at offset 100 in epoch 5, and another log that ends at 120:
+ * - Its epoch 5 reaches offset 100. It continues the candidate, and leads.
+ * - Its epoch 6 begins at 90, and its high watermark is 110. The candidate lacks committed records, so the other leads.
+ * - Its epoch 6 begins at 90, and its high watermark is 80. The candidate's offsets 90 to 99 may be committed, so the
+ *   candidate leads.
  */
 function supersedes(other: LogEnd, candidate: LogEnd): boolean {
   const { details } = other

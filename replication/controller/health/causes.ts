@@ -200,21 +200,51 @@ function blame(
     const ranked = brokers.map(broker => {
       const { brokerId, isDegraded, isController } = broker
       const own = left.filter(each => each.from === brokerId || each.brokerId === brokerId)
-      // Of the two ends of one link, prefer the one whose removal changes least.
-      const reachesAll = own.every(each => each.from !== brokerId)
-      const rank = [peersOf(brokerId, own).length, isSilent(broker), isDegraded, reachesAll, !isController, brokerId]
-      return { broker, own, rank: rank.map(Number) }
+      const suspicion: Suspicion = {
+        badPeers: peersOf(brokerId, own).length,
+        isSilent: isSilent(broker),
+        isDegraded,
+        reachesAll: own.every(each => each.from !== brokerId),
+        isController,
+        brokerId
+      }
+      return { broker, own, suspicion }
     })
-    const { broker, own } = ranked.reduce((best, each) => (isHigher(each.rank, best.rank) ? each : best))
+    const { broker, own } = ranked.reduce((best, each) =>
+      compareSuspicion(each.suspicion, best.suspicion) > 0 ? each : best
+    )
     blamed.set(broker, own)
     left = left.filter(each => !own.includes(each))
   }
   return blamed
 }
 
-function isHigher(left: readonly number[], right: readonly number[]): boolean {
-  const at = left.findIndex((value, index) => value !== right[index])
-  return at >= 0 && left[at]! > right[at]!
+interface Suspicion {
+  /** The number of brokers with which it has a bad link. */
+  readonly badPeers: number
+  readonly isSilent: boolean
+  readonly isDegraded: boolean
+  /** Its own pings succeed, and only those of others fail. */
+  readonly reachesAll: boolean
+  readonly isController: boolean
+  readonly brokerId: BrokerId
+}
+
+/**
+ * Positive if `a` is blamed first. Of the two ends of one link, that is the one whose removal changes least.
+ *
+ * Example: if the links 1-2 and 1-3 are bad, broker 1 explains both. If only 2-3 is bad, in both directions, and 3 is
+ * the active controller, then 2 is blamed.
+ */
+function compareSuspicion(a: Suspicion, b: Suspicion): number {
+  return (
+    a.badPeers - b.badPeers ||
+    Number(a.isSilent) - Number(b.isSilent) ||
+    Number(a.isDegraded) - Number(b.isDegraded) ||
+    Number(a.reachesAll) - Number(b.reachesAll) ||
+    Number(b.isController) - Number(a.isController) ||
+    a.brokerId - b.brokerId
+  )
 }
 
 /** How many of this many live brokers may be degraded at once. */

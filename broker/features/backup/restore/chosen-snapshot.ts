@@ -56,9 +56,18 @@ export function leadsUpTo(snapshot: SnapshotName, last: SnapshotName): boolean {
   return snapshot.number < last.number || snapshotKey(snapshot) === snapshotKey(last)
 }
 
-/** The key of the snapshot that the running restore has chosen. Null if it has none; undefined before its choice. */
-export function snapshotOfRestore(image: MetadataImage): string | null | undefined {
-  return restoreOf(image)?.cut
+/** What a restore brings back. The choice is stored, so that an interrupted restore continues with the same state. */
+export type RestoreChoice =
+  | { readonly kind: 'undecided' }
+  | { readonly kind: 'snapshot'; readonly key: string }
+  | { readonly kind: 'last-uploads' }
+
+export const UNDECIDED: RestoreChoice = { kind: 'undecided' }
+
+export function choiceOfRestore(image: MetadataImage): RestoreChoice {
+  const key = restoreOf(image)?.cut
+  if (key === undefined) return UNDECIDED
+  return key === null ? { kind: 'last-uploads' } : { kind: 'snapshot', key }
 }
 
 export async function openSnapshot(store: ObjectStore, name: SnapshotName): Promise<ChosenSnapshot> {

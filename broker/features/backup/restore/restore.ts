@@ -20,7 +20,7 @@ import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
 import { isWrittenBy, type SavedResource, type SavedTopic } from '../stored/cluster.ts'
 import { snapshotKey } from '../stored/snapshots.ts'
-import { snapshotOfRestore } from './chosen-snapshot.ts'
+import { choiceOfRestore, UNDECIDED } from './chosen-snapshot.ts'
 import { readGroups } from './documents.ts'
 import { EPOCH_MARGIN, firstEpochAfter, LOSS_REFUSAL, type Plan, type PlannedTopic, planRestore } from './plan.ts'
 import { readSavedState, type SavedState } from './saved-state.ts'
@@ -158,7 +158,7 @@ class Restore {
   /** The snapshot can be chosen anew until the first topic exists. */
   #read(mayChoose = false): Promise<SavedState> {
     const { image } = this.#o.metadata
-    const chosen = mayChoose && !hasTopicsOfUsers(image) ? undefined : snapshotOfRestore(image)
+    const chosen = mayChoose && !hasTopicsOfUsers(image) ? UNDECIDED : choiceOfRestore(image)
     return readSavedState(this.#source, image, this.#options, chosen)
   }
 

@@ -9,7 +9,13 @@ import type { ObjectStore } from '../../../../storage/store/store.ts'
 import { ownerOf } from '../../tiering/access/claims.ts'
 import type { SavedCluster } from '../stored/cluster.ts'
 import { listSeries, type Series, type SnapshotName, snapshotKey } from '../stored/snapshots.ts'
-import { type ChosenSnapshot, firstReadable, openSnapshot, snapshotsUpTo } from './chosen-snapshot.ts'
+import {
+  type ChosenSnapshot,
+  firstReadable,
+  openSnapshot,
+  type RestoreChoice,
+  snapshotsUpTo
+} from './chosen-snapshot.ts'
 import { type Documents, readDocuments } from './documents.ts'
 
 /** If the cluster has outlived its newest snapshot by this much, the user has to choose. */
@@ -27,12 +33,17 @@ export interface SavedState extends Documents {
   readonly refusals: readonly string[]
 }
 
-/** `chosen` is the snapshot of a restore that has begun. */
+/**
+ * Example: the snapshots are from 10:00 and 10:01, and records were uploaded until 10:02.
+ * - By default, the state of 10:01 comes back, with the newest users, ACLs and quotas.
+ * - With --at 10:00:30, the state of 10:00 comes back, with the users, ACLs and quotas of that time.
+ * - With --all-records, or if no snapshot can be read, each partition comes back up to its last upload.
+ */
 export async function readSavedState(
   store: ObjectStore,
   image: MetadataImage,
   { atMs, takesAllRecords }: RestoreOptions,
-  chosen: string | null | undefined
+  chosen: RestoreChoice
 ): Promise<SavedState> {
   const documents = await readDocuments(store, image)
   const { cluster: newest, signOfLife, version } = documents
@@ -41,13 +52,10 @@ export async function readSavedState(
   const generation = (await listSeries(store)).find(each => each.writer === newest.writer)?.generation
   const isWanted = (each: Series): boolean =>
     each.writer === newest.writer || (each.writer !== writer && each.generation !== generation)
-  const names = await snapshotsUpTo(store, chosen === undefined ? atMs : undefined, isWanted)
-  const { snapshot, damages } =
-    chosen === undefined
-      ? await firstReadable(store, names)
-      : { snapshot: await reopen(store, names, chosen), damages: [] }
+  const names = await snapshotsUpTo(store, chosen.kind === 'undecided' ? atMs : undefined, isWanted)
+  const { snapshot, damages } = await openChoice(store, names, chosen)
   const known = signOfLife.cut && !isWanted(signOfLife.cut.name) ? undefined : signOfLife.cut
-  const isNewest = atMs === undefined && chosen === undefined
+  const isNewest = atMs === undefined && chosen.kind === 'undecided'
   if (isNewest && known && !names.some(each => each.writer === known.name.writer && each.number >= known.name.number))
     damages.push(new MissingObject(store, snapshotKey(known.name)).message)
   const state = { ...documents, newest, snapshot, damages: [...documents.damages, ...damages] }
@@ -90,13 +98,14 @@ export async function readSavedState(
   }
 }
 
-async function reopen(
+async function openChoice(
   store: ObjectStore,
   names: readonly SnapshotName[],
-  key: string | null
-): Promise<ChosenSnapshot | null> {
-  if (key === null) return null
-  const name = names.find(each => snapshotKey(each) === key)
-  if (name === undefined) throw new MissingObject(store, key)
-  return await openSnapshot(store, name)
+  chosen: RestoreChoice
+): ReturnType<typeof firstReadable> {
+  if (chosen.kind === 'undecided') return await firstReadable(store, names)
+  if (chosen.kind === 'last-uploads') return { snapshot: null, damages: [] }
+  const name = names.find(each => snapshotKey(each) === chosen.key)
+  if (name === undefined) throw new MissingObject(store, chosen.key)
+  return { snapshot: await openSnapshot(store, name), damages: [] }
 }

@@ -102,9 +102,17 @@ export class Reading {
     return deleted && this.state.version(subject, version)?.id === id
   }
 
-  /** True if the writer of `record` has read `holder` and not counted it, so that clients know the id by `record`.
-   *  Redpanda does so with a record that has lost a race, and moldau 0.3.0 with all at raised offsets. And compaction may
-   *  put a skipped record before one that moldau has written again. */
+  /**
+   * Decides between two records that give one id to different schemas. The earlier one, `holder`, keeps the id, unless
+   * the writer of the later `record` has ignored it: that writer's clients use the id for the later schema.
+   *
+   * Example: offset 20 gives id 7 to schema A, and offset 25 gives it to schema B.
+   * - moldau wrote B, and another registry wrote A. B wins. moldau gives out no id that it knows, so it had skipped A.
+   *   Release 0.3.0 skips every record whose `seq` is below its offset, and compaction can remove the reason for a skip.
+   * - Redpanda wrote both, and A has `seq` 19. B wins. A was meant for offset 19 and has lost a race, after which
+   *   Redpanda uses the id again.
+   * - In all other cases A wins.
+   */
   #hasIgnored(record: LogRecord, seq: number | undefined, holder: Version): boolean {
     if (writerOf(record) !== null) return !holder.isOwnPrint
     return seq !== undefined && this.#doubtfulIds.has(idOf(holder))

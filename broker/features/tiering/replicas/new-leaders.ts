@@ -37,10 +37,8 @@ export function beginFromStore(ends: RemoteEnds, logger: Logger): Preparation {
  *  mirror fetches the marker from its source. */
 export function appendLostMarkers(ends: RemoteEnds, clock: Clock, logger: Logger): Preparation {
   return {
-    isNeeded: ({ log, remote, mirror }) =>
-      mirror === null &&
-      hasSegments(remote) &&
-      (log.producers.firstUndecidedOffset ?? remote.endOffset) < remote.endOffset,
+    isNeeded: ({ log, remote, isReadOnly }) =>
+      !isReadOnly && hasSegments(remote) && (log.producers.firstUndecidedOffset ?? remote.endOffset) < remote.endOffset,
     async run({ partition, leaderEpoch, change }) {
       const { sequence } = partition.remote
       const index = await ends.lastIndex(partition)

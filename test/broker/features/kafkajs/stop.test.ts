@@ -58,7 +58,10 @@ test('producers lose nothing, and a group moves to its new coordinator without a
     []
   )
   const { groups } = brokers.services(brokers.state(CONSUMER_OFFSETS)!.leader)
-  t.strictSame([member.joins, member.crashes, groups.historyOf('orders')], [2, 0, []])
+  t.strictSame(
+    { joins: member.joins, crashes: member.crashes, history: groups.historyOf('orders') },
+    { joins: 2, crashes: 0, history: [] }
+  )
 })
 
 test('a transactional producer does not ask a stopped broker for its coordinator', async t => {
