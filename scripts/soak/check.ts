@@ -10,7 +10,8 @@ import { listOffsets } from '../../protocol/messages/list-offsets.ts'
 import { offsetFetch } from '../../protocol/messages/offset-fetch.ts'
 import { batchesOf } from '../../protocol/records/batch.ts'
 import { decodeRecords } from '../../protocol/records/records.ts'
-import { GROUP, type Notes, producerOf, TOPIC } from './load.ts'
+import { violationsOf } from '../harness/ledger.ts'
+import { type Acked, GROUP, type Notes, producerOf, TOPIC } from './load.ts'
 
 /** Returns the record id at each offset of one partition, read from the partition's leader. */
 export async function readPartition(cluster: LocalCluster, partition: number): Promise<number[]> {
@@ -45,27 +46,20 @@ export async function readPartition(cluster: LocalCluster, partition: number): P
 }
 
 export function checkPartition(partition: number, ids: readonly number[], notes: Notes): string[] {
-  const wrong: string[] = []
-  const at = `${TOPIC}-${partition}`
-  for (const { baseOffset, firstId, count } of notes.acked[partition] ?? []) {
-    for (let i = 0; i < count; i++) {
-      const there = ids[baseOffset + i]
-      if (there !== firstId + i) wrong.push(`${at}@${baseOffset + i}: ${firstId + i} was acked, the log has ${there}`)
-    }
+  const violations = violationsOf({
+    log: ids.entries(),
+    acknowledged: recordsOf(notes.acked[partition] ?? []),
+    orderOf: id => ({ producer: producerOf(id), sequence: id }),
+    mayBeStored: id => id >= 0,
+    consumed: notes.consumed[partition] ?? new Map<number, number>()
+  })
+  return violations.map(({ text }) => `${TOPIC}-${partition}${text}`)
+}
+
+function* recordsOf(batches: readonly Acked[]): Iterable<{ value: number; position: number }> {
+  for (const { baseOffset, firstId, count } of batches) {
+    for (let index = 0; index < count; index++) yield { value: firstId + index, position: baseOffset + index }
   }
-  const last = new Map<number, number>()
-  for (const [offset, id] of ids.entries()) {
-    const producer = producerOf(id)
-    const before = last.get(producer) ?? -1
-    if (id <= before) wrong.push(`${at}@${offset}: ${id} of producer ${producer} comes after ${before}`)
-    last.set(producer, id)
-  }
-  for (const [offset, id] of notes.consumed[partition] ?? []) {
-    if (ids[offset] !== id) wrong.push(`${at}@${offset}: a consumer read ${id}, the log has ${ids[offset]}`)
-  }
-  const unread = ids.findIndex((_, offset) => notes.consumed[partition]?.has(offset) !== true)
-  if (unread >= 0) wrong.push(`${at}@${unread}: no consumer of the group has read it`)
-  return wrong
 }
 
 /** Returns the number of records that the group has not read yet, in all partitions. */

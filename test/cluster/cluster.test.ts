@@ -11,6 +11,7 @@ import { layOutAnywhere, reserveRange } from '../../clients/launch/processes/lay
 import { ErrorCode } from '../../protocol/errors.ts'
 import { produce } from '../../protocol/messages/produce.ts'
 import { buildBatch } from '../../protocol/records/builder.ts'
+import { violationsOf } from '../../scripts/harness/ledger.ts'
 import { longOnly } from '../form.ts'
 import { temporaryDirectory } from '../harness/directories.ts'
 import { until } from '../harness/waiting.ts'
@@ -71,16 +72,12 @@ async function traffic(cluster: LocalCluster, groupId: string) {
     end: async (): Promise<string[]> => {
       isStopping = true
       await sending
-      const missing = () => [...acked].filter(([value, place]) => read.get(place) !== value)
-      await until(async () => missing().length === 0, 'everything to be read').catch(() => {})
+      const ledger = { log: read, acknowledged: [...acked].map(([value, position]) => ({ value, position })) }
+      await until(async () => violationsOf(ledger, 'lost').length === 0, 'everything to be read').catch(() => {})
       await Promise.all([producer.disconnect(), consumer.disconnect()])
-      const values = [...read.values()].filter(value => value.startsWith(groupId))
-      const twice = values.filter((value, index) => values.indexOf(value) !== index && !mayBeTwice.delete(value))
-      return [
-        ...missing().map(([value, place]) => `${value} was acknowledged at ${place}, where ${read.get(place)} is`),
-        ...twice.map(value => `${value} is there twice`),
-        ...wrong
-      ]
+      const isExcused = (value = '') => !value.startsWith(groupId) || mayBeTwice.delete(value)
+      const violations = violationsOf(ledger).filter(({ kind, value }) => kind !== 'duplicated' || !isExcused(value))
+      return [...violations.map(each => each.text), ...wrong]
     }
   }
 }

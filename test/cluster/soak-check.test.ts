@@ -27,7 +27,7 @@ test('the checks at the end of a soak run find each kind of error', async t => {
   }
   t.match(change(({ ids }) => ids.splice(3)).join(), /@3: .* was acked, the log has undefined/, 'missing records')
   t.match(change(({ ids }) => ids.splice(2, 1)).join(), /@2: .* was acked, the log has 2/, 'a record at another offset')
-  t.match(change(({ ids }) => ids.push(idOf(0, 1))).join(), /@5: 1 of producer 0 comes after 2/, 'a repeated record')
+  t.match(change(({ ids }) => ids.push(idOf(0, 1))).join(), /@5: 1 is stored again/, 'a repeated record')
   t.match(
     change(({ ids }) => ids.push(idOf(1, 3))).join(),
     /@5: .* of producer 1 comes after/,

@@ -5,6 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import type { Connection } from '../../clients/connection.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
+import { onlyInOrder, violationsOf } from '../../scripts/harness/ledger.ts'
 import { BrokerProcess, type ProcessOptions } from '../harness/broker-process.ts'
 import { until } from '../harness/waiting.ts'
 import {
@@ -43,18 +44,12 @@ export interface KillReport {
   readonly violations: string[]
 }
 
-interface Acked {
-  readonly partition: number
-  readonly baseOffset: Offset
-  readonly values: readonly string[]
-}
-
 /** An idempotent producer that continues after a restart of the broker. If a batch was not answered, the producer sends
  *  it again with the same sequence number. */
 class Producer {
   readonly name: string
   readonly partition: number
-  readonly acked: Acked[] = []
+  readonly acked: { value: string; position: Offset }[] = []
   #id: { producerId: number; producerEpoch: number } | null = null
   /** The records of this producer are numbered. All records below this number were acknowledged. */
   #answeredTo = 0
@@ -89,8 +84,9 @@ class Producer {
   async #send(connection: Connection, from: number): Promise<void> {
     const records = batchFor(this.name, from, RECORDS_PER_BATCH, this.#id)
     const baseOffset = await send(connection, { topic: TOPIC, partition: this.partition, records })
-    const values = Array.from({ length: RECORDS_PER_BATCH }, (_, i) => `${this.name}:${from + i}`)
-    this.acked.push({ partition: this.partition, baseOffset, values })
+    for (let index = 0; index < RECORDS_PER_BATCH; index++) {
+      this.acked.push({ value: `${this.name}:${from + index}`, position: baseOffset + index })
+    }
     this.#answeredTo = Math.max(this.#answeredTo, from + RECORDS_PER_BATCH)
   }
 }
@@ -136,7 +132,7 @@ export async function killRounds(o: KillOptions): Promise<KillReport> {
     await o.afterKill?.()
     o.onRound?.(
       round,
-      producers.reduce((sum, each) => sum + each.acked.length, 0)
+      producers.reduce((sum, each) => sum + each.acked.length / RECORDS_PER_BATCH, 0)
     )
   }
   const broker = await BrokerProcess.start(o)
@@ -144,7 +140,7 @@ export async function killRounds(o: KillOptions): Promise<KillReport> {
     const connection = await broker.connect()
     await checkGroup(connection, group, violations)
     const stored = await checkRecords(connection, producers, violations)
-    const acked = producers.reduce((sum, each) => sum + each.acked.length * RECORDS_PER_BATCH, 0)
+    const acked = producers.reduce((sum, each) => sum + each.acked.length, 0)
     return { acked, stored, commits: group.count, violations }
   } finally {
     await broker.stop()
@@ -190,16 +186,11 @@ async function checkRecords(
   for (const producer of producers) {
     const stored = await readAll(connection, TOPIC, producer.partition)
     count += stored.size
-    for (const { baseOffset, values } of producer.acked) {
-      values.forEach((value, i) => {
-        const there = stored.get(baseOffset + i)
-        if (there !== value) violations.push(`offset ${baseOffset + i}: ${value} was acked, the log has ${there}`)
-      })
+    // The values must be the numbers from 0 on, without gaps, even if they were not acknowledged.
+    const sent = Array.from({ length: stored.size }, (_, index) => `${producer.name}:${index}`)
+    for (const { text } of violationsOf({ log: stored, acknowledged: producer.acked, ...onlyInOrder(sent) })) {
+      violations.push(`${TOPIC}-${producer.partition}${text}`)
     }
-    // The values must be the numbers from 0 on: unique, in order and without gaps.
-    const found = [...stored].sort(([a], [b]) => a - b).map(([, value]) => value)
-    const wrong = found.findIndex((value, i) => value !== `${producer.name}:${i}`)
-    if (wrong >= 0) violations.push(`${producer.name}: record ${wrong} is ${found[wrong]}`)
   }
   return count
 }

@@ -6,6 +6,7 @@
 //   TIME handled VALUE
 //   TIME joined MEMBER
 //   TIME crashed MEMBER REASON
+import { type Violation, violationsOf } from '../../harness/ledger.ts'
 
 /** From `fromMs` until before `toMs`. A record belongs to the period in which its send began. */
 export interface Period {
@@ -37,10 +38,12 @@ export interface Tally extends Counts {
 }
 
 interface SentRecord {
+  readonly value: string
   /** Counts the records in the order of their sends. */
   readonly rank: number
   readonly send: Send
-  copies: number
+  /** The partition of its first copy, once that has been read. */
+  partition?: string
   handledMs?: number
 }
 
@@ -70,6 +73,7 @@ export const NO_COUNTS: Readonly<Counts> = {
 
 const isConfirmed = (send: Send): boolean => send.endedMs !== undefined && send.failure === undefined
 const isHandled = (record: SentRecord): boolean => record.handledMs !== undefined
+const isIdempotent = ({ send }: SentRecord): boolean => IDEMPOTENT.includes(send.service)
 const isIn = ({ fromMs, toMs }: Period, ms: number): boolean => ms >= fromMs && ms < toMs
 
 export class Ledger {
@@ -77,6 +81,8 @@ export class Ledger {
   readonly #records = new Map<string, SentRecord>()
   /** The first copies of the records in each partition, in the order of the log. */
   readonly #logs = new Map<string, SentRecord[]>()
+  /** The values of all copies, in the order in which they were read. */
+  readonly #stored: string[] = []
   readonly #joins: { readonly ms: number; readonly member: string }[] = []
   readonly #crashes: { readonly ms: number; readonly reason: string }[] = []
 
@@ -100,13 +106,15 @@ export class Ledger {
   /** Takes the next committed record of a partition's log. */
   stored(partition: string, value: string): void {
     const record = this.#records.get(value)!
-    if (++record.copies > 1) return
+    this.#stored.push(value)
+    if (record.partition !== undefined) return
+    record.partition = partition
     if (!this.#logs.has(partition)) this.#logs.set(partition, [])
     this.#logs.get(partition)!.push(record)
   }
 
   storedValues(): string[] {
-    return [...this.#records].flatMap(([value, { copies }]) => (copies > 0 ? [value] : []))
+    return [...new Set(this.#stored)]
   }
 
   /** True once the whole group reads. Until then it skips records, because it begins at the ends of the logs. */
@@ -137,61 +145,66 @@ export class Ledger {
   /** `auditedMs` is when the last reading of the logs began. Sends that had not ended by then cannot be judged. */
   tally(period: Period, auditedMs: number): Tally {
     const tally: Tally = { ...NO_COUNTS, longestDelayMs: 0, slowest: '', notes: new Set() }
+    const acknowledged: SentRecord[] = []
     for (const send of this.#sends.values()) {
       if (!isIn(period, send.beganMs)) continue
       const hasEnded = send.endedMs !== undefined && send.endedMs <= auditedMs
-      if (hasEnded && isConfirmed(send)) countConfirmed(send, tally)
+      if (hasEnded && isConfirmed(send)) acknowledged.push(...send.records)
       else {
         tally.failedSends++
         tally.notes.add(`${send.service}: ${send.failure ?? 'a send has not ended'}`)
       }
-      for (const record of send.records) countCopiesAndDelay(record, tally)
+      for (const record of send.records) noteDelay(record, tally)
     }
-    const late = [...this.#logs.values()].flatMap(overtaken)
-    tally.outOfOrder = late.filter(({ send }) => isIn(period, send.beganMs)).length
+    this.#countViolations(period, acknowledged, tally)
     tally.joins = this.#joins.filter(({ ms }) => isIn(period, ms)).length
     for (const { ms, reason } of this.#crashes) if (isIn(period, ms)) tally.notes.add(`a consumer crashed: ${reason}`)
     return tally
+  }
+
+  #countViolations(period: Period, acknowledged: readonly SentRecord[], tally: Tally): void {
+    const recordOf = (value: string) => this.#records.get(value)!
+    const violations = violationsOf({
+      log: this.#stored.entries(),
+      acknowledged,
+      orderOf: value => orderOf(recordOf(value))
+    })
+    const recordsThatWere = (kind: Violation<string>['kind']) => {
+      const records = violations.filter(each => each.kind === kind).map(({ value }) => recordOf(value!))
+      return [...new Set(records)].filter(({ send }) => isIn(period, send.beganMs))
+    }
+    const countAndNote = (what: string, records: readonly SentRecord[]) => {
+      for (const { send } of records) tally.notes.add(`${send.service}: records were ${what}`)
+      return records.length
+    }
+    const duplicated = recordsThatWere('duplicated')
+    const skipped = acknowledged.filter(each => each.partition !== undefined && !isHandled(each))
+    tally.confirmed = acknowledged.length
+    tally.lost = countAndNote('lost', recordsThatWere('lost'))
+    tally.skipped = countAndNote('skipped', skipped)
+    tally.twice = duplicated.length
+    tally.twiceIdempotent = countAndNote('stored twice', duplicated.filter(isIdempotent))
+    tally.outOfOrder = recordsThatWere('reordered').length
   }
 
   #begin(name: string, beganMs: number, count: number): void {
     const send: Send = { service: name.split(':')[0]!, beganMs, records: [] }
     this.#sends.set(name, send)
     for (let index = 0; index < count; index++) {
-      const record = { rank: this.#records.size, send, copies: 0 }
+      const record = { value: `${name}:${index}`, rank: this.#records.size, send }
       send.records.push(record)
-      this.#records.set(`${name}:${index}`, record)
+      this.#records.set(record.value, record)
     }
   }
 }
 
-function countConfirmed({ service, records }: Send, tally: Tally): void {
-  tally.confirmed += records.length
-  for (const record of records) {
-    if (record.copies > 0 && isHandled(record)) continue
-    const fate = record.copies === 0 ? 'lost' : 'skipped'
-    tally[fate]++
-    tally.notes.add(`${service}: records were ${fate}`)
-  }
-}
-
-function countCopiesAndDelay({ send, copies, handledMs }: SentRecord, tally: Tally): void {
-  if (copies > 1) tally.twice++
-  if (copies > 1 && IDEMPOTENT.includes(send.service)) {
-    tally.twiceIdempotent++
-    tally.notes.add(`${send.service}: records were stored twice`)
-  }
+function noteDelay({ send, handledMs }: SentRecord, tally: Tally): void {
   if (handledMs === undefined || handledMs - send.beganMs <= tally.longestDelayMs) return
   tally.longestDelayMs = handledMs - send.beganMs
   tally.slowest = `${send.service}, sent in ${(send.endedMs ?? handledMs) - send.beganMs} ms`
 }
 
-function overtaken(log: readonly SentRecord[]): SentRecord[] {
-  const highest = new Map<string, number>()
-  return log.filter(({ rank, send }) => {
-    if (!IDEMPOTENT.includes(send.service) || !isConfirmed(send)) return false
-    const before = highest.get(send.service) ?? -1
-    highest.set(send.service, Math.max(before, rank))
-    return rank < before
-  })
+function orderOf(record: SentRecord): { producer: string; sequence: number } | undefined {
+  if (!isIdempotent(record) || !isConfirmed(record.send)) return undefined
+  return { producer: `${record.send.service} in ${record.partition}`, sequence: record.rank }
 }

@@ -1,4 +1,6 @@
 // What one client has had acknowledged, and when. Pure.
+
+import { violationsOf } from '../../harness/ledger.ts'
 import { Histogram } from '../histogram.ts'
 
 interface Acknowledgement {
@@ -54,6 +56,8 @@ export class Acknowledgements {
 
   /** `logs` has the values of each partition. */
   lostIn(logs: readonly ReadonlySet<string>[]): number {
-    return this.#ofPartitions.flatMap((all, index) => all.filter(each => !logs[index]?.has(each.value))).length
+    return this.#ofPartitions.flatMap((acknowledged, index) =>
+      violationsOf({ log: logs[index]?.entries() ?? [], acknowledged }, 'lost')
+    ).length
   }
 }

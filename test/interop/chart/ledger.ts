@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { createRequire } from 'node:module'
 import { setTimeout as pause } from 'node:timers/promises'
 import type * as kafkajs from 'kafkajs'
+import { violationsOf } from '../../../scripts/harness/ledger.ts'
 import { until } from '../frame/suite.ts'
 import { PARTITIONS } from './load.ts'
 import { CLONE, type Release, WAIT_MS } from './release.ts'
@@ -11,10 +12,9 @@ const topic = 'orders'
 const PAUSE_MS = 50
 
 export class Ledger {
-  readonly #acknowledged: string[] = []
-  /** The offset of each value. */
+  readonly #acknowledged: { value: string }[] = []
+  /** The values by `OFFSET VALUE`, so that a second delivery of a record is no duplicate. */
   readonly #consumed = new Map<string, string>()
-  readonly #storedTwice: string[] = []
   #longestPauseMs = 0
 
   /** The clients run until the process ends. */
@@ -27,8 +27,7 @@ export class Ledger {
     await consumer.subscribe({ topic, fromBeginning: true })
     await consumer.run({
       eachMessage: async ({ message: { value, offset } }) => {
-        if ((this.#consumed.get(`${value}`) ?? offset) !== offset) this.#storedTwice.push(`${value}`)
-        this.#consumed.set(`${value}`, offset)
+        this.#consumed.set(`${offset} ${value}`, `${value}`)
       }
     })
     void this.#produce(producer)
@@ -38,22 +37,20 @@ export class Ledger {
   async check(): Promise<void> {
     const before = this.#acknowledged.length
     await until('a write is acknowledged', WAIT_MS, () => this.#acknowledged.length > before || undefined)
-    const expected = [...this.#acknowledged]
-    await until(
-      'the group has every record',
-      WAIT_MS,
-      () => expected.every(each => this.#consumed.has(each)) || undefined
+    const ledger = { log: this.#consumed, acknowledged: [...this.#acknowledged] }
+    await until('the group has every record', WAIT_MS, () => violationsOf(ledger, 'lost').length === 0 || undefined)
+    assert.deepEqual(violationsOf(ledger), [])
+    console.log(
+      `# ${ledger.acknowledged.length} records so far; writes paused for at most ${Math.round(this.#longestPauseMs)} ms`
     )
-    assert.deepEqual(this.#storedTwice, [])
-    console.log(`# ${expected.length} records so far; writes paused for at most ${Math.round(this.#longestPauseMs)} ms`)
     this.#longestPauseMs = 0
   }
 
   /** `read` returns all values of the topic, one in each line. */
   async checkStored(read: () => Promise<string>): Promise<void> {
-    const expected = [...this.#acknowledged]
-    const stored = new Set((await read()).split('\n'))
-    assert.deepEqual(expected.filter(each => !stored.has(each)).slice(0, 5), [])
+    const acknowledged = [...this.#acknowledged]
+    const log = (await read()).split('\n').entries()
+    assert.deepEqual(violationsOf({ log, acknowledged }, 'lost').slice(0, 5), [])
   }
 
   async #produce(producer: kafkajs.Producer): Promise<void> {
@@ -66,7 +63,7 @@ export class Ledger {
       }))
       const written = await producer.send({ topic, messages }).catch(error => console.log(`# a write failed: ${error}`))
       if (written === undefined) continue
-      this.#acknowledged.push(...messages.map(each => each.value))
+      this.#acknowledged.push(...messages)
       this.#longestPauseMs = Math.max(this.#longestPauseMs, performance.now() - lastMs)
       lastMs = performance.now()
     }

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
 import { Kafka, type KafkaConfig, logLevel, Partitioners } from 'kafkajs'
+import { violationsOf } from '../../../scripts/harness/ledger.ts'
 import { until } from '../frame/suite.ts'
 import { type Release, WAIT_MS } from './release.ts'
 
@@ -46,9 +47,9 @@ export class Load {
       WAIT_MS,
       () => this.#counts.every((count, at) => count > before[at]!) || undefined
     )
-    const expected = [...this.acknowledged]
-    const read = new Set((await release.moldau('consume orders --exit --format %p:%o:%v\\n')).split('\n'))
-    assert.deepEqual(expected.filter(each => !read.has(each)).slice(0, 5), [])
+    const acknowledged = this.acknowledged.map(value => ({ value }))
+    const lines = (await release.moldau('consume orders --exit --format %p:%o:%v\\n')).split('\n')
+    assert.deepEqual(violationsOf({ log: lines.entries(), acknowledged }, 'lost').slice(0, 5), [])
   }
 
   /** Begins with a new client after each failure, as an application would that is restarted. */

@@ -8,6 +8,7 @@ import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { initProducerId } from '../../../protocol/messages/init-producer-id.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { onlyInOrder, violationsOf } from '../../../scripts/harness/ledger.ts'
 import { eventually } from '../../harness/waiting.ts'
 import { createTopics, sendToFirst } from '../frame/cluster-requests.ts'
 
@@ -113,8 +114,10 @@ export class Ledger {
       const writes = this.#writes.filter(each => each.topic === topic)
       for (const each of writes) if (each.isVisible === 'unknown') each.isVisible = partitions[0]!.includes(each.key)
       const expected = writes.filter(each => each.isVisible).map(each => each.key)
+      const acknowledged = expected.map(value => ({ value }))
       for (const [partition, keys] of partitions.entries()) {
-        assert.deepEqual(keys, expected, `${topic}-${partition} has [${keys}] instead of [${expected}]`)
+        const violations = violationsOf({ log: keys.entries(), acknowledged, ...onlyInOrder(expected) })
+        assert.deepEqual(violations, [], `${topic}-${partition} has [${keys}] instead of [${expected}]`)
       }
     }
   }
