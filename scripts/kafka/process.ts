@@ -1,7 +1,7 @@
 // Runs other programs with a time limit, and ends them by their process ids. Each program leads a process group, so
 // that the processes that it has started end with it.
 import { type ChildProcess, spawn } from 'node:child_process'
-import { accessSync, constants, openSync } from 'node:fs'
+import { accessSync, closeSync, constants, openSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 
 export interface Outcome {
@@ -23,6 +23,12 @@ export interface RunOptions {
   lastLine?: RegExp
 }
 
+export interface LaunchOptions extends RunOptions {
+  output?: string
+  /** Starts no process group and session. Linux can divide the CPU among sessions, which would change a measurement. */
+  sharesSession?: boolean
+}
+
 const living = new Set<ChildProcess>()
 
 /** Ends a child and all processes that it started. */
@@ -40,14 +46,15 @@ export function endAll(): void {
 }
 
 /** Starts a program that keeps running. Its output goes to the file `output`, or to a pipe if there is no such file. */
-export function launch(command: string, args: string[], options: RunOptions & { output?: string } = {}): ChildProcess {
+export function launch(command: string, args: string[], options: LaunchOptions = {}): ChildProcess {
   const output = options.output === undefined ? 'pipe' : openSync(options.output, 'a')
   const child = spawn(command, args, {
     cwd: options.cwd,
     env: { ...process.env, ...options.env },
-    detached: true,
+    detached: !options.sharesSession,
     stdio: ['pipe', output, output]
   })
+  if (output !== 'pipe') closeSync(output)
   living.add(child)
   child.once('exit', () => living.delete(child))
   child.once('error', () => living.delete(child))

@@ -1,14 +1,13 @@
 // Real node processes, each with its own process.roles. A test configures and starts them one by one.
 
-import type { ChildProcess } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { end, launch, run } from '../../scripts/kafka/process.ts'
+import { nodeCommand, ServerProcess } from '../../scripts/harness/server-process.ts'
+import { run } from '../../scripts/kafka/process.ts'
 import { keepLog } from '../harness/logs.ts'
 import { freePorts } from '../harness/ports.ts'
 import { CLI } from '../harness/processes.ts'
-import { eventually } from '../harness/waiting.ts'
+import { until } from '../harness/waiting.ts'
 import { withSlashes } from '../systems.ts'
 
 const LISTENERS = ['broker', 'controller', 'http', 'spare'] as const
@@ -19,7 +18,7 @@ const env = { NODE_OPTIONS: '', NODE_V8_COVERAGE: '', KAFKA_OPTS: '-Xmx256m -XX:
 export class RoleNodes {
   readonly home: string
   readonly #ports: readonly number[]
-  readonly #running = new Map<number, { readonly child: ChildProcess; readonly ended: Promise<unknown> }>()
+  readonly #running = new Map<number, ServerProcess>()
 
   private constructor(home: string, ports: readonly number[]) {
     this.home = home
@@ -72,17 +71,13 @@ export class RoleNodes {
     const file = this.file(nodeId)
     const output = `${file}.out`
     rmSync(output, { force: true })
-    const child = kafka
-      ? launch(kafka, ['kafka.Kafka', file], { env, output })
-      : launch(process.execPath, [...(preload ? ['--import', preload] : []), CLI, 'start', file], { env, output })
-    child.once('exit', () => keepLog(`node ${nodeId}`, readFileSync(output, 'utf8')))
-    this.#running.set(nodeId, { child, ended: once(child, 'exit') })
-    const read = (): string => {
-      const text = readFileSync(output, 'utf8')
-      if (child.exitCode !== null) throw new Error(text.slice(-3000))
-      return text
-    }
-    return await eventually(read, text => ready.test(text), { what: `node ${nodeId} is ready` })
+    const flags = preload ? ['--import', preload] : []
+    const command = nodeCommand({ kind: kafka ? 'kafka' : 'moldau', program: kafka || CLI, flags }, file)
+    const node = new ServerProcess(command, { env, output })
+    node.child.once('exit', () => keepLog(`node ${nodeId}`, node.output))
+    this.#running.set(nodeId, node)
+    await until(() => node.hasPrinted(ready), `node ${nodeId} is ready`)
+    return node.output
   }
 
   freeze(nodeId: number): void {
@@ -93,9 +88,7 @@ export class RoleNodes {
   async end(nodeId: number, signal: NodeJS.Signals): Promise<number | null> {
     const node = this.#running.get(nodeId)
     this.#running.delete(nodeId)
-    if (node) end(node.child, signal)
-    await node?.ended
-    return node?.child.exitCode ?? null
+    return (await node?.end(signal)) ?? null
   }
 
   async killAll(): Promise<void> {

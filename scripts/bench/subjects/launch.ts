@@ -6,16 +6,12 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:f
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { pause } from '../../../clients/pause.ts'
+import type { NodeProgram } from '../../harness/server-process.ts'
 import { CannotRun, type Lives } from '../workload.ts'
 
 /** How to start brokers of one kind. */
-export interface Launch {
-  readonly kind: 'moldau' | 'kafka'
-  /** moldau's program file, or the program that starts Apache Kafka. */
-  readonly program: string
+export interface Launch extends Required<NodeProgram> {
   readonly settings: readonly string[]
-  /** Options for node. Only used for moldau. */
-  readonly flags: readonly string[]
 }
 
 export const SAME_FOR_BOTH = ['group.initial.rebalance.delay.ms=0']

@@ -1,11 +1,11 @@
 // Nodes of moldau or Apache Kafka, each with a file of settings and an environment of its own.
-import { type ChildProcess, spawn } from 'node:child_process'
-import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
+import { nodeCommand, ServerProcess } from '../../harness/server-process.ts'
 import { kafkaJars } from '../../kafka/java-program.ts'
 import { run } from '../../kafka/process.ts'
 import { SHORT_LIVED_JVM } from '../../kafka/tools.ts'
-import { atWorst, ended, type Launch } from './launch.ts'
+import { atWorst, type Launch } from './launch.ts'
 
 const CLUSTER_ID = 'aGFsZi1icm9rZW4tbm9kZQ'
 /** As in Kafka's own start script. */
@@ -25,7 +25,7 @@ export interface NodeProcessesOptions {
 
 export class NodeProcesses {
   readonly #o: NodeProcessesOptions
-  readonly #processes = new Map<number, ChildProcess>()
+  readonly #processes = new Map<number, ServerProcess>()
   #classPath = ''
 
   constructor(options: NodeProcessesOptions) {
@@ -33,7 +33,7 @@ export class NodeProcesses {
   }
 
   get pids(): number[] {
-    return [...this.#processes.values()].flatMap(({ pid }) => pid ?? [])
+    return [...this.#processes.values()].flatMap(({ child }) => child.pid ?? [])
   }
 
   async startAll(): Promise<void> {
@@ -48,32 +48,28 @@ export class NodeProcesses {
   }
 
   start(id: number): void {
-    const { launch, commandOn, environmentOf } = this.#o
+    const { launch, logs, commandOn, environmentOf } = this.#o
+    const file = this.#fileOf(id)
     const command =
       launch.kind === 'kafka'
-        ? ['java', ...JVM, '-cp', this.#classPath, 'kafka.Kafka']
-        : [process.execPath, launch.program, 'start']
-    const [program = '', ...words] = commandOn(id, [...command, this.#fileOf(id)])
-    const output = openSync(this.#logOf(id), 'a')
-    const env = { ...process.env, ...environmentOf(id) }
-    const child = spawn(program, words, { env, stdio: ['ignore', output, output] })
-    closeSync(output)
-    child.once(
-      'exit',
-      atWorst(() => child.kill('SIGKILL'))
-    )
-    this.#processes.set(id, child)
+        ? ['java', ...JVM, '-cp', this.#classPath, 'kafka.Kafka', file]
+        : nodeCommand(launch, file)
+    const output = join(logs, `${id}.log`)
+    const node = new ServerProcess(commandOn(id, command), { env: environmentOf(id), output, sharesSession: true })
+    const forget = atWorst(() => node.child.kill('SIGKILL'))
+    node.child.once('exit', forget)
+    this.#processes.set(id, node)
   }
 
   async kill(id: number): Promise<void> {
-    const child = this.#processes.get(id)
+    const node = this.#processes.get(id)
     this.#processes.delete(id)
-    if (child !== undefined) await ended(child, 'SIGKILL')
+    await node?.end('SIGKILL')
   }
 
   /** Returns the function that resumes the node. */
   freeze(id: number): () => void {
-    const child = this.#processes.get(id)
+    const child = this.#processes.get(id)?.child
     child?.kill('SIGSTOP')
     return () => child?.kill('SIGCONT')
   }
@@ -81,16 +77,12 @@ export class NodeProcesses {
   /** One line for each node that has ended by itself. */
   get deaths(): string[] {
     return [...this.#processes]
-      .filter(([, child]) => child.exitCode !== null || child.signalCode !== null)
-      .map(([id]) => `node ${id} has ended: ${readFileSync(this.#logOf(id), 'utf8').trim().split('\n').at(-1)}`)
+      .filter(([, node]) => !node.isRunning)
+      .map(([id, node]) => `node ${id} has ended: ${node.output.trim().split('\n').at(-1)}`)
   }
 
   #fileOf(id: number): string {
     return join(this.#o.directory, `${id}.properties`)
-  }
-
-  #logOf(id: number): string {
-    return join(this.#o.logs, `${id}.log`)
   }
 
   async #format(id: number): Promise<void> {

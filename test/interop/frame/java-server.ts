@@ -1,9 +1,7 @@
 // A Java program that reads a file of properties and runs until it is ended. It can be started again.
-import type { ChildProcess } from 'node:child_process'
-import { once } from 'node:events'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { delimiter } from 'node:path'
-import { end, launch } from '../../../scripts/kafka/process.ts'
+import { ServerProcess } from '../../../scripts/harness/server-process.ts'
 import { SHORT_LIVED_JVM } from '../../../scripts/kafka/tools.ts'
 import { until } from './suite.ts'
 
@@ -21,8 +19,7 @@ export function writeProperties(file: string, properties: Properties): string {
 export class JavaServer {
   readonly #words: string[]
   readonly #output: string
-  #child: ChildProcess | undefined
-  #ended: Promise<unknown> = Promise.resolve()
+  #process: ServerProcess | undefined
 
   /** The output goes to a file beside `file`. */
   constructor(classPath: readonly string[], mainClass: string, file: string) {
@@ -31,24 +28,22 @@ export class JavaServer {
   }
 
   start(): void {
-    this.#child = launch('java', this.#words, { output: this.#output })
-    this.#ended = once(this.#child, 'exit')
+    this.#process = new ServerProcess(['java', ...this.#words], { output: this.#output })
   }
 
   async stop(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
-    if (this.#child !== undefined) end(this.#child, signal)
-    await this.#ended
+    await this.#process?.end(signal)
   }
 
   /** Waits for something that the program does. A failure shows the end of the program's output. */
   async until<T>(what: string, ask: () => Promise<T | undefined> | T | undefined): Promise<T> {
     try {
       return await until(what, LIMIT_MS, () => {
-        if (this.#child?.exitCode !== null) throw new Error(`${what}: the program has ended`)
+        if (!this.#process?.isRunning) throw new Error(`${what}: the program has ended`)
         return ask()
       })
     } catch (cause) {
-      throw new Error(`${(cause as Error).message}\n${readFileSync(this.#output, 'utf8').slice(-3000)}`, { cause })
+      throw new Error(`${(cause as Error).message}\n${this.#process?.output.slice(-3000)}`, { cause })
     }
   }
 }

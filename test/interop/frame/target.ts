@@ -1,12 +1,11 @@
 // Starts the broker that is tested. It is a moldau process from the build, or an Apache Kafka, with which the suites
 // themselves can be checked. It can also be any running broker, given by its address. Brokers that are started here use
 // a temporary folder, and are ended by their process ids.
-import type { ChildProcess } from 'node:child_process'
-import { once } from 'node:events'
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CONTROLLER_STEP, reserveRange } from '../../../clients/launch/processes/layout.ts'
-import { end, launch, run } from '../../../scripts/kafka/process.ts'
+import { nodeCommand, ServerProcess } from '../../../scripts/harness/server-process.ts'
+import { run } from '../../../scripts/kafka/process.ts'
 import { freePorts } from '../../harness/ports.ts'
 import { CLI } from '../../harness/processes.ts'
 import { Links } from './links.ts'
@@ -62,8 +61,7 @@ class MoldauNode implements Node {
   readonly #file: string
   readonly #output: string
   readonly #sets: string[]
-  #process: ChildProcess | null = null
-  #ended: Promise<unknown> = Promise.resolve()
+  #process: ServerProcess | undefined
 
   constructor(folder: string, properties: Record<string, string>, settings: Record<string, string>) {
     mkdirSync(folder, { recursive: true })
@@ -79,30 +77,20 @@ class MoldauNode implements Node {
 
   /** Resolves when the process reports that it is ready. */
   async start(): Promise<void> {
-    // The file may already contain the output of an earlier start, which is ignored.
-    const before = existsSync(this.#output) ? readFileSync(this.#output, 'utf8').length : 0
-    const broker = launch(process.execPath, [CLI, 'start', this.#file, ...this.#sets], { output: this.#output })
-    this.#process = broker
-    this.#ended = once(broker, 'exit')
-    await until('moldau is ready', 30_000, () => {
-      const text = readFileSync(this.#output, 'utf8').slice(before)
-      if (text.includes('ready')) return true
-      if (broker.exitCode === null && broker.signalCode === null) return undefined
-      throw new Error(`moldau ended with status ${broker.exitCode}:\n${text}`)
-    })
+    const command = [...nodeCommand({ kind: 'moldau', program: CLI }, this.#file), ...this.#sets]
+    const node = new ServerProcess(command, { output: this.#output })
+    this.#process = node
+    await until('moldau is ready', 30_000, () => node.hasPrinted(/ready/) || undefined)
   }
 
   async stop(): Promise<void> {
-    if (this.#process === null) return
-    end(this.#process, 'SIGTERM')
-    const timer = setTimeout(() => this.#process && end(this.#process), 20_000)
-    await this.#ended
+    const timer = setTimeout(() => void this.kill(), 20_000)
+    await this.#process?.end('SIGTERM')
     clearTimeout(timer)
   }
 
   async kill(): Promise<void> {
-    if (this.#process !== null) end(this.#process)
-    await this.#ended
+    await this.#process?.end('SIGKILL')
   }
 }
 

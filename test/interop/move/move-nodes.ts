@@ -1,10 +1,9 @@
 // A cluster whose directories Apache Kafka formats. Apache Kafka and moldau run its nodes in turns, with the same settings.
 import assert from 'node:assert/strict'
-import type { ChildProcess } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { end, launch, run } from '../../../scripts/kafka/process.ts'
+import { nodeCommand, ServerProcess } from '../../../scripts/harness/server-process.ts'
+import { run } from '../../../scripts/kafka/process.ts'
 import { SHORT_LIVED_JVM } from '../../../scripts/kafka/tools.ts'
 import { freePorts } from '../../harness/ports.ts'
 import { CLI, LATE_SYNCS } from '../../harness/processes.ts'
@@ -32,13 +31,6 @@ export interface Layout {
 /** Returns the port that a node advertises for the port on which it listens. */
 export type Advertise = (nodeId: number, port: number) => Promise<number>
 
-interface Running {
-  readonly program: Program
-  readonly child: ChildProcess
-  readonly ended: Promise<unknown>
-  readonly output: string
-}
-
 export function propertiesText(settings: Record<string, string>): string {
   return Object.entries(settings)
     .map(([key, value]) => `${key}=${value}\n`)
@@ -54,7 +46,7 @@ export class MovedNodes {
   /** The ports of all nodes, for each node in the order of LISTENERS. */
   #ports: number[] = []
   #advertised: number[] = []
-  readonly #running = new Map<number, Running>()
+  readonly #running = new Map<number, { program: Program; server: ServerProcess }>()
 
   constructor(program: string, home: string, layout: Layout) {
     this.ids = layout.roles.map((_, index) => index + 1)
@@ -165,28 +157,22 @@ export class MovedNodes {
   startNode(nodeId: number, program: Program): void {
     const file = this.#fileOf(nodeId)
     const output = `${file}.${program}.out`
-    const nodeOptions = this.#layout.hasSlowSyncs ? LATE_SYNCS : []
-    const child =
-      program === 'kafka'
-        ? launch(this.#program, ['kafka.Kafka', file], { env: this.#env, output })
-        : launch(process.execPath, [...nodeOptions, CLI, 'start', file], { output })
-    this.#running.set(nodeId, { program, child, ended: once(child, 'exit'), output })
+    const flags = this.#layout.hasSlowSyncs ? LATE_SYNCS : []
+    const isKafka = program === 'kafka'
+    const command = nodeCommand({ kind: program, program: isKafka ? this.#program : CLI, flags }, file)
+    const server = new ServerProcess(command, { env: isKafka ? this.#env : {}, output })
+    this.#running.set(nodeId, { program, server })
   }
 
   async endNode(nodeId: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     const node = this.#running.get(nodeId)
-    if (node === undefined) return
     this.#running.delete(nodeId)
-    end(node.child, signal)
-    await node.ended
+    await node?.server.end(signal)
   }
 
   /** Throws the last output of a node that has ended by itself. */
   checkRunning(): void {
-    for (const [nodeId, { program, child, output }] of this.#running) {
-      if (child.exitCode === null && child.signalCode === null) continue
-      throw new Error(`${program} has ended on node ${nodeId}:\n${readFileSync(output, 'utf8').slice(-3000)}`)
-    }
+    for (const { server } of this.#running.values()) server.checkRunning()
   }
 
   /** Starts all nodes. Resolves when every broker answers and all replicas are in sync. */

@@ -2,11 +2,11 @@
 // without any setting of moldau's own. The same files start moldau and Apache Kafka.
 
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { issue } from '../../../clients/admin/secure/authority.ts'
-import { end, launch, run } from '../../../scripts/kafka/process.ts'
+import { type NodeProgram, nodeCommand, ServerProcess } from '../../../scripts/harness/server-process.ts'
+import { run } from '../../../scripts/kafka/process.ts'
 import type { Tools } from '../../../scripts/kafka/tools.ts'
 import { authority, HOSTS, PLAIN_MODULE, SCRAM_MODULE } from '../../broker/security/login-fixture.ts'
 import { freePorts } from '../../harness/ports.ts'
@@ -125,9 +125,9 @@ export async function withCluster(
   const cluster: Cluster = { ...setup, count, isKafka, addresses }
   const program = isKafka ? setup.tools.program : process.execPath
   const format = [isKafka ? 'kafka.tools.StorageTool' : CLI, 'format', '-t', 'c2VjdXJpdHktaW50ZXJvcA']
-  const start = isKafka ? ['kafka.Kafka'] : [CLI, 'start']
+  const nodeProgram: NodeProgram = isKafka ? { kind: 'kafka', program } : { kind: 'moldau', program: CLI }
   const env = { KAFKA_OPTS: `-Xmx512m -XX:TieredStopAtLevel=1 -D${ALLOWED_URLS}=${setup.keysUrl}` }
-  const kills: (() => Promise<unknown>)[] = []
+  const nodes: ServerProcess[] = []
   const startNode = async (index: number): Promise<void> => {
     const folder = join(setup.folder, `node-${index + 1}-of-${count}`)
     const file = join(folder, 'server.properties')
@@ -136,16 +136,11 @@ export async function withCluster(
     writeFileSync(file, serverProperties(cluster, index, join(folder, 'data')))
     const user = 'SCRAM-SHA-512=[name=admin,password=admin-secret]'
     await succeed(program, [...format, '-c', file, '--add-scram', user], folder)
-    const node = launch(program, [...start, file], { output, env })
-    const ended = once(node, 'exit')
-    kills.push(() => {
-      end(node)
-      return ended
-    })
+    const node = new ServerProcess(nodeCommand(nodeProgram, file), { output, env })
+    nodes.push(node)
     await until('the node is ready', 60_000, async () => {
-      const text = readFileSync(output, 'utf8')
-      assert.equal(node.exitCode, null, text)
-      if (!isKafka) return text.includes('ready') || undefined
+      if (!isKafka) return node.hasPrinted(/ready/) || undefined
+      node.checkRunning()
       // Kafka may be configured to log only warnings, so its output does not show when it is ready. A successful TLS
       // handshake does.
       const { stdout } = await run('openssl', ['s_client', '-connect', `${addresses('LOGIN')[index]}`])
@@ -156,6 +151,6 @@ export async function withCluster(
     await Promise.all(Array.from({ length: count }, (_, index) => startNode(index)))
     await use(cluster)
   } finally {
-    await Promise.all(kills.map(kill => kill()))
+    await Promise.all(nodes.map(node => node.end('SIGKILL')))
   }
 }
