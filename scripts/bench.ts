@@ -29,7 +29,6 @@ import {
   type Subject
 } from './bench/subjects/subject.ts'
 import { benchTurns } from './bench/turns/command.ts'
-import { downloadProgram } from './kafka/downloads.ts'
 import { findKafka, KAFKA_PREREQUISITES } from './kafka/launcher.ts'
 
 if (process.argv[2] === 'cluster' || process.argv[2] === 'goals') {
@@ -158,11 +157,6 @@ const options: RunOptions = {
 }
 
 if (!(options.warmMemoryBytes >= 0)) failWith(`--warm-memory takes a number of gigabytes, not ${values['warm-memory']}`)
-
-// MirrorMaker is downloaded first, because the network namespace reaches no other machine.
-const isMirrorChosen =
-  positionals.length === 0 && rowsOf(ROWS, values.only, ALIASES).some(row => row.group === 'mirror')
-if (isMirrorChosen) await downloadProgram('connect')
 
 // A network namespace would not reach a broker that already runs.
 const hasRunningBroker = values.bootstrap !== undefined || /:\d+$/.test(values.against ?? '')

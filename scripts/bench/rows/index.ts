@@ -5,16 +5,11 @@ import { CORES } from './cores.ts'
 import { setUpFetch } from './fetch.ts'
 import { setUpJoin } from './groups.ts'
 import { liveCrash, liveLightTraffic, livePartitions, liveStart } from './lives.ts'
-import { MIRROR } from './mirror.ts'
-import { MIRROR_LINK } from './mirror-link.ts'
 import { in16k, in64k, setUpIdempotent, setUpProduce, single } from './produce.ts'
 import { QUEUES } from './queues.ts'
-import { SCHEMAS } from './schemas.ts'
 import { SECURITY } from './security.ts'
 import { type SmallShape, setUpSmall } from './small.ts'
 import { setUpFanOut, setUpOneBusy } from './tail.ts'
-import { TENFOLD } from './tenfold.ts'
-import { TIERING } from './tiering.ts'
 import { TRANSACTIONS } from './transactions.ts'
 
 const MB = 1 << 20
@@ -368,12 +363,7 @@ export const ROWS: readonly Row[] = [
   ...COMPRESSED,
   ...QUEUES,
   ...SECURITY,
-  ...SCHEMAS,
-  ...CORES,
-  ...TIERING,
-  ...MIRROR,
-  ...MIRROR_LINK,
-  ...TENFOLD
+  ...CORES
 ]
 
 /** Alternative names for benchmark rows. */
