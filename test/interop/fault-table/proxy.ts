@@ -8,6 +8,7 @@ import { pause } from '../../../storage/files/pause.ts'
 import type { Fault } from './faults.ts'
 import type { Injector } from './injector.ts'
 import { errorResponse, needsResponse, type Request, withoutTransactionVersion } from './responses.ts'
+import { frameSplitter } from '../../../scripts/harness/proxy.ts'
 
 /** Below and above the default `requestTimeout`. */
 const SLOW_MS = 8000
@@ -27,7 +28,7 @@ export class ProxySocket extends Duplex {
   readonly #broker: ByteStream
   readonly #o: ProxyOptions
   readonly #receivers: ((response: Buffer) => void)[] = []
-  readonly #split = splitter(frame => this.#onRequest(frame))
+  readonly #split = frameSplitter(frame => this.#onRequest(frame))
   #toBroker: Promise<unknown> = Promise.resolve()
   #toClient: Promise<unknown> = Promise.resolve()
   #dropsRequests = false
@@ -40,7 +41,7 @@ export class ProxySocket extends Duplex {
     broker.on('connect', () => this.destroyed || this.emit('connect'))
     broker.on(
       'data',
-      splitter(frame => this.#receivers.shift()!(frame))
+      frameSplitter(frame => this.#receivers.shift()!(frame))
     )
     broker.on('error', error => this.destroy(error))
     // The last responses must first pass their promises.
@@ -129,16 +130,4 @@ export class ProxySocket extends Duplex {
 /** Metadata has errors only for the topics that the request names. */
 function hasErrorField({ api, body }: Request): boolean {
   return api.name !== 'Metadata' || (Array.isArray(body.topics) && body.topics.length > 0)
-}
-
-function splitter(onFrame: (frame: Buffer) => void): (bytes: Buffer) => void {
-  let rest = Buffer.alloc(0)
-  return bytes => {
-    rest = Buffer.concat([rest, bytes])
-    while (rest.length >= 4 && rest.length >= 4 + rest.readInt32BE(0)) {
-      const frame = rest.subarray(0, 4 + rest.readInt32BE(0))
-      rest = rest.subarray(frame.length)
-      onFrame(frame)
-    }
-  }
 }

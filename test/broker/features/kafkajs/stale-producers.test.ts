@@ -1,6 +1,5 @@
 // Producers that could notice a stop in the middle of a send.
 
-import net from 'node:net'
 import { join } from 'node:path'
 import kafkajs, { type Kafka } from 'kafkajs'
 import { type Test, test } from 'tap'
@@ -8,22 +7,17 @@ import type { RunningBroker } from '../../../../clients/index.ts'
 import { longOnly } from '../../../form.ts'
 import { startBroker } from '../../../harness/brokers.ts'
 import { temporaryDirectory } from '../../../harness/directories.ts'
-import { freePorts, listen } from '../../../harness/ports.ts'
+import { freePorts } from '../../../harness/ports.ts'
 import { Brokers, SPREAD, toEach, valuesOf } from './fixture.ts'
+import { TcpProxy } from '../../../../scripts/harness/proxy.ts'
 
 const HOST = '127.0.0.1'
 
 /** Accepts connections also while the broker's port is closed, and then ends them. */
-async function startProxy(t: Test, brokerPort: number): Promise<number> {
-  const server = net.createServer(near => {
-    const far = net.connect(brokerPort, HOST)
-    near.on('error', () => far.destroy())
-    far.on('error', () => near.resume().end())
-    near.pipe(far).pipe(near)
-  })
-  t.teardown(() => void server.close())
-  await listen(server)
-  return (server.address() as net.AddressInfo).port
+function startProxy(t: Test, port: number): Promise<number> {
+  const proxy = new TcpProxy({ target: { host: HOST, port } })
+  t.teardown(() => proxy.close())
+  return proxy.listen()
 }
 
 /** Three brokers with the topic 'orders'. */
