@@ -1,22 +1,22 @@
 // Tests the ledger of `npm run failover`, its verdict, and one event with real processes.
 import { resolve } from 'node:path'
 import { test } from 'tap'
-import { Ledger, NO_COUNTS } from '../../scripts/bench/application/ledger.ts'
+import { Reports, NO_COUNTS } from '../../scripts/bench/application/reports.ts'
 import { isWrong, resultTable, sumOf } from '../../scripts/bench/application/results.ts'
 import type { Result } from '../../scripts/bench/application/round.ts'
 import { TestProgram } from '../harness/processes.ts'
 
 const ALWAYS = { fromMs: 0, toMs: 1000 }
 
-function ledgerOf(lines: readonly string[], log: readonly string[] = []): Ledger {
-  const ledger = new Ledger()
-  for (const line of lines) ledger.report(line)
-  for (const value of log) ledger.stored('orders-0', value)
-  return ledger
+function reportsOf(lines: readonly string[], log: readonly string[] = []): Reports {
+  const reports = new Reports()
+  for (const line of lines) reports.report(line)
+  for (const value of log) reports.stored('orders-0', value)
+  return reports
 }
 
 const resultOf = (changes: Partial<Result>): Result => ({
-  ...new Ledger().tally(ALWAYS, 0),
+  ...new Reports().tally(ALWAYS, 0),
   event: { name: 'kill', isPlanned: false },
   where: 'node 1',
   client: 'moldau/kafkajs',
@@ -33,14 +33,14 @@ const failover = (words: string) =>
 
 test('the ledger tells lost records from skipped ones, and takes the delay to the first handler', async t => {
   const lines = ['10 sending plain:0 4', '20 confirmed plain:0', '50 handled plain:0:1', '90 handled plain:0:1']
-  const ledger = ledgerOf([...lines, '60 joined first'], ['plain:0:0', 'plain:0:1', 'plain:0:1'])
-  const tally = ledger.tally(ALWAYS, 100)
+  const reports = reportsOf([...lines, '60 joined first'], ['plain:0:0', 'plain:0:1', 'plain:0:1'])
+  const tally = reports.tally(ALWAYS, 100)
   t.strictSame(sumOf([tally]), { ...NO_COUNTS, confirmed: 4, lost: 2, skipped: 1, twice: 1, joins: 1 })
   t.equal(tally.longestDelayMs, 40)
-  t.strictSame(sumOf([ledger.tally({ fromMs: 0, toMs: 10 }, 100)]), NO_COUNTS)
-  t.equal(ledger.awaitsHandler(ALWAYS), false, 'the group has passed the skipped record')
-  ledger.stored('quiet-0', 'plain:0:2')
-  t.equal(ledger.awaitsHandler(ALWAYS), true)
+  t.strictSame(sumOf([reports.tally({ fromMs: 0, toMs: 10 }, 100)]), NO_COUNTS)
+  t.equal(reports.awaitsHandler(ALWAYS), false, 'the group has passed the skipped record')
+  reports.stored('quiet-0', 'plain:0:2')
+  t.equal(reports.awaitsHandler(ALWAYS), true)
 })
 
 test('the ledger finds doubled and overtaken records of an idempotent producer, and excuses a failed send', async t => {
@@ -49,21 +49,26 @@ test('the ledger finds doubled and overtaken records of an idempotent producer, 
     `5 ${end} idempotent:${n}`,
     `6 handled idempotent:${n}:0`
   ])
-  const ledger = ledgerOf(
+  const reports = reportsOf(
     lines,
     [2, 1, 0, 2].map(n => `idempotent:${n}:0`)
   )
   const found = { confirmed: 2, failedSends: 1, twice: 1, twiceIdempotent: 1, outOfOrder: 1 }
-  t.strictSame(sumOf([ledger.tally(ALWAYS, 100)]), { ...NO_COUNTS, ...found })
+  t.strictSame(sumOf([reports.tally(ALWAYS, 100)]), { ...NO_COUNTS, ...found })
 })
 
 test('an application flows when its earlier sends have ended, and a later one was handled whole', async t => {
-  const ledger = ledgerOf(['1 sending rare:0 1', '20 sending plain:1 2', '21 handled plain:1:0', '22 confirmed rare:0'])
-  t.equal(ledger.flowsSince(10), false)
-  ledger.report('23 handled plain:1:1')
-  t.equal(ledger.flowsSince(10), true)
-  ledger.report('2 sending rare:2 1')
-  t.equal(ledger.flowsSince(10), false)
+  const reports = reportsOf([
+    '1 sending rare:0 1',
+    '20 sending plain:1 2',
+    '21 handled plain:1:0',
+    '22 confirmed rare:0'
+  ])
+  t.equal(reports.flowsSince(10), false)
+  reports.report('23 handled plain:1:1')
+  t.equal(reports.flowsSince(10), true)
+  reports.report('2 sending rare:2 1')
+  t.equal(reports.flowsSince(10), false)
 })
 
 test('a loss is wrong, except for unchanged kafkajs in an event that is not planned', async t => {

@@ -1,4 +1,4 @@
-// One running application with topics and a group of its own: starts its process, fills its ledger, and reads its
+// One running application with topics and a group of its own: starts its process, collects its reports, and reads its
 // topics back. The process gets the brokers, the application's name and the pause between sends as arguments, and
 // these commands as lines:
 //   rare               the service that sends rarely sends now
@@ -15,7 +15,7 @@ import { untilDone } from '../client/preparation.ts'
 import { atWorst, ended } from '../subjects/launch.ts'
 import type { Nodes } from '../workload.ts'
 import type { Client } from './clients.ts'
-import { Ledger, type Period, type Tally } from './ledger.ts'
+import { Reports, type Period, type Tally } from './reports.ts'
 
 /** Longer than a transaction's time-out, and than two of kafkajs's requests to a silent broker. */
 const FLOW_LIMIT_MS = 90_000
@@ -34,7 +34,7 @@ export class Application {
   readonly quiet = `${this.#name}-quiet`
   readonly #topics = [this.orders, `${this.#name}-payments`, this.quiet]
   readonly #nodes: Nodes
-  readonly #ledger = new Ledger()
+  readonly #reports = new Reports()
   /** The offset up to which each partition was read back. */
   readonly #audited = new Map<string, number>()
   #auditedMs = 0
@@ -58,8 +58,8 @@ export class Application {
       atWorst(() => child.kill('SIGKILL'))
     )
     child.stdin.on('error', () => {}) // The next wait reports that the process has ended.
-    onLines(child, line => this.#ledger.report(line))
-    if (!(await this.#becomes(() => this.#ledger.isWarm, FLOW_LIMIT_MS))) {
+    onLines(child, line => this.#reports.report(line))
+    if (!(await this.#becomes(() => this.#reports.isWarm, FLOW_LIMIT_MS))) {
       throw new Error(`the application with ${this.client.name} did not begin to work`)
     }
   }
@@ -75,27 +75,27 @@ export class Application {
 
   /** Waits until what is sent from `ms` on reaches the handlers. Returns false if that takes too long. */
   flowsSince(ms: number): Promise<boolean> {
-    return this.#becomes(() => this.#ledger.flowsSince(ms), FLOW_LIMIT_MS)
+    return this.#becomes(() => this.#reports.flowsSince(ms), FLOW_LIMIT_MS)
   }
 
   /** Waits until the fate of each record of the period is known. */
   async settle(period: Period): Promise<void> {
     // The line about the period's last send may be on its way.
     await pause(POLL_MS)
-    await this.#becomes(() => this.#ledger.haveSendsEnded(period.toMs), FLOW_LIMIT_MS)
+    await this.#becomes(() => this.#reports.haveSendsEnded(period.toMs), FLOW_LIMIT_MS)
     await this.#audit()
-    await this.#becomes(() => !this.#ledger.awaitsHandler(period), STRAGGLER_LIMIT_MS)
+    await this.#becomes(() => !this.#reports.awaitsHandler(period), STRAGGLER_LIMIT_MS)
   }
 
   tally(period: Period): Tally {
-    return this.#ledger.tally(period, this.#auditedMs)
+    return this.#reports.tally(period, this.#auditedMs)
   }
 
   /** Reads the logs again from their start, and throws if an event has removed records of an earlier one. */
   async checkNothingVanished(): Promise<void> {
     const values = new Set<string>()
     await this.#read(new Map(), async (_partition, value) => void values.add(value))
-    const count = this.#ledger.storedValues().filter(each => !values.has(each)).length
+    const count = this.#reports.storedValues().filter(each => !values.has(each)).length
     if (count > 0) throw new Error(`${count} records of ${this.client.name} were in the logs, and are gone`)
   }
 
@@ -123,8 +123,8 @@ export class Application {
     const beganMs = Date.now()
     await this.#read(this.#audited, async (partition, value) => {
       // A record can arrive before the line about its send.
-      await this.#becomes(() => this.#ledger.knows(value), FLOW_LIMIT_MS)
-      this.#ledger.stored(partition, value)
+      await this.#becomes(() => this.#reports.knows(value), FLOW_LIMIT_MS)
+      this.#reports.stored(partition, value)
     })
     this.#auditedMs = beganMs
   }

@@ -3,7 +3,7 @@
 import { tableText } from '../../../clients/commands/base/print.ts'
 import { STOCK } from '../client/names.ts'
 import { figureOf } from '../summary.ts'
-import { type Counts, NO_COUNTS } from './ledger.ts'
+import { type Counts, NO_COUNTS } from './reports.ts'
 import type { Result } from './round.ts'
 
 const WORDS: Readonly<Record<keyof Counts, string>> = {

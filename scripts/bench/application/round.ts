@@ -7,7 +7,7 @@ import type { Nodes } from '../workload.ts'
 import { Application } from './application.ts'
 import type { Client } from './clients.ts'
 import type { Event, Times } from './events.ts'
-import type { Tally } from './ledger.ts'
+import type { Tally } from './reports.ts'
 
 export interface Round {
   readonly events: readonly Event[]

@@ -1,5 +1,5 @@
 # An idempotent producer and a group of two with librdkafka, otherwise on its default settings.
-# scripts/bench/application/application.ts describes the arguments, and ledger.ts beside it the output.
+# scripts/bench/application/application.ts describes the arguments, and reports.ts beside it the output.
 import itertools
 import os
 import sys

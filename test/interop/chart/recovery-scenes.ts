@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { succeeds } from './control-plane.ts'
-import { Ledger, scenesBeside } from './ledger.ts'
+import { Application, scenesBeside } from './application.ts'
 import { PARTITIONS } from './load.ts'
 import { CLONE, Release, type Stage } from './release.ts'
 
@@ -10,12 +10,12 @@ const RUNBOOK = `${CLONE}/docs/troubleshooting/lost-majority.md`
 
 export async function playRecovered(stage: Stage): Promise<void> {
   const release = new Release(stage, 'recovered', { topics: [{ name: 'orders', partitions: PARTITIONS }] })
-  const ledger = new Ledger()
-  const scene = scenesBeside(release, ledger)
+  const application = new Application()
+  const scene = scenesBeside(release, application)
   await scene('three brokers take records', async () => {
     await stage.plane.addNamespace(release.namespace)
     await release.setValues({})
-    await ledger.start(release.bootstrap)
+    await application.start(release.bootstrap)
   })
   await scene('two volumes are lost, and the runbook brings the cluster back', async () => {
     await release.replace([1, 2], { withVolume: true })

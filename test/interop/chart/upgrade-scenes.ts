@@ -5,7 +5,7 @@ import { VERSION } from '../../../broker/version.ts'
 import { NEWEST_RELEASE } from '../frame/cache.ts'
 import { until } from '../frame/suite.ts'
 import { succeeds } from './control-plane.ts'
-import { Ledger, scenesBeside } from './ledger.ts'
+import { Application, scenesBeside } from './application.ts'
 import { PARTITIONS } from './load.ts'
 import { PREVIOUS_CHART, Release, type Stage, WAIT_MS } from './release.ts'
 
@@ -16,12 +16,12 @@ const OTHER_CLUSTER = { settings: { 'moldau.cluster.id': 'b3RoZXItY2x1c3Rlci1pZA
 
 export async function playUpgraded(stage: Stage): Promise<void> {
   const release = new Release(stage, 'upgraded', { topics })
-  const ledger = new Ledger()
-  const scene = scenesBeside(release, ledger)
+  const application = new Application()
+  const scene = scenesBeside(release, application)
   await scene(`the chart and the image of ${NEWEST_RELEASE}`, async () => {
     await stage.plane.addNamespace(release.namespace)
     await succeeds(release.tryValues({}, ['--wait'], PREVIOUS_CHART))
-    await ledger.start(release.bootstrap)
+    await application.start(release.bootstrap)
   })
   await scene('a mistyped setting changes no pod', () => checkRefused(release, MISTYPED, /compression.type=zstandard/))
   await scene('a new pod crashes, an old one is killed, and a rollback returns to the old chart', async () => {
@@ -67,15 +67,15 @@ export async function playMistaken(stage: Stage): Promise<void> {
     jobs: { awaitRollout: true },
     resources: { limits: { cpu: 1 } }
   })
-  const ledger = new Ledger()
-  const scene = scenesBeside(release, ledger)
+  const application = new Application()
+  const scene = scenesBeside(release, application)
   await scene('under a quota, an upgrade repairs an install in which all pods crash', async () => {
     await stage.plane.addNamespace(release.namespace)
     await succeeds(release.tool('kubectl', 'create', 'quota', 'team', '--hard=limits.cpu=5,limits.memory=5Gi'))
     await succeeds(release.tryValues(MISTYPED, ['--no-hooks']))
     await release.logged(0, 'zstandard')
     await release.setValues({ settings: {} })
-    await ledger.start(release.bootstrap)
+    await application.start(release.bootstrap)
   })
   await scene('whatever a start refuses changes no pod', async () => {
     await checkRefused(release, { settings: { 'moldau.topics.file': '/none' } }, /no such file/)

@@ -11,17 +11,17 @@ import { Disks, whyNoDisks } from '../frame/disks.ts'
 import { expectNoWarning } from '../frame/health.ts'
 import type { Node, Suite } from '../frame/suite.ts'
 import { startBroker } from '../frame/target.ts'
-import { Ledger } from './ledger.ts'
+import { Writer } from './writer.ts'
 
 const ROUNDS = 4
 const LIMIT_MS = 180_000
-/** Five appends of the ledger fill one of the two files. */
+/** Five appends of the writer fill one of the two files. */
 const JOURNAL_BYTES = 4 * 1024 * 1024
 const FAST_DISK = new URL('fast-disk.js', import.meta.url)
 
 interface Stage {
   readonly node: Node
-  readonly ledger: Ledger
+  readonly writer: Writer
   /** Gets records in every round. */
   readonly oldTopic: string
   /** From 0 to 1: how far the interrupted work should get. */
@@ -29,17 +29,17 @@ interface Stage {
   cutPower(): Promise<void>
 }
 
-async function write({ ledger, oldTopic }: Stage): Promise<void> {
-  for (const topic of [await ledger.addTopic(), oldTopic]) {
-    await ledger.append(topic)
-    await ledger.transact(topic, 'abort')
-    await ledger.transact(topic, 'commit')
+async function write({ writer, oldTopic }: Stage): Promise<void> {
+  for (const topic of [await writer.addTopic(), oldTopic]) {
+    await writer.append(topic)
+    await writer.transact(topic, 'abort')
+    await writer.transact(topic, 'commit')
   }
 }
 
 async function writeAndLeaveOpen(stage: Stage): Promise<void> {
   await write(stage)
-  await stage.ledger.transact(stage.oldTopic, 'leave open')
+  await stage.writer.transact(stage.oldTopic, 'leave open')
 }
 
 async function durationOf(work: () => Promise<void>): Promise<number> {
@@ -49,14 +49,14 @@ async function durationOf(work: () => Promise<void>): Promise<number> {
 }
 
 async function appendUntil(
-  { node, ledger, oldTopic }: Stage,
+  { node, writer, oldTopic }: Stage,
   what: string,
   holds: (journalFile: Buffer) => boolean
 ): Promise<void> {
   const files = JOURNAL_FILES.map(name => join(node.dataDirectory, name))
   for (let count = 0; !files.some(file => existsSync(file) && holds(readFileSync(file))); count++) {
     assert(count < 200, `the journal has no ${what}`)
-    await ledger.append(oldTopic)
+    await writer.append(oldTopic)
   }
 }
 
@@ -83,8 +83,8 @@ const SCENES: Record<string, (stage: Stage) => Promise<void>> = {
     await stage.cutPower()
     await Promise.allSettled([writing])
   },
-  async 'after the first records of a topic'({ ledger, cutPower }) {
-    await ledger.append(await ledger.addTopic())
+  async 'after the first records of a topic'({ writer, cutPower }) {
+    await writer.append(await writer.addTopic())
     await cutPower()
   },
   async 'after a switch of journal files and a direct write'(stage) {
@@ -111,7 +111,7 @@ const SCENES: Record<string, (stage: Stage) => Promise<void>> = {
     await writeAndLeaveOpen(stage)
     await stage.node.stop()
     await stage.node.start()
-    if (stage.progress >= 0.5) await stage.ledger.append(stage.oldTopic)
+    if (stage.progress >= 0.5) await stage.writer.append(stage.oldTopic)
     await stage.cutPower()
   }
 }
@@ -123,13 +123,13 @@ async function play(scene: (stage: Stage) => Promise<void>, folder: string, disk
   try {
     const node = broker.nodes[0]!
     const cutPower = () => disks.cutPower(disk, () => node.kill())
-    const ledger = new Ledger(broker.bootstrap)
-    await ledger.open()
-    const oldTopic = await ledger.addTopic()
+    const writer = new Writer(broker.bootstrap)
+    await writer.open()
+    const oldTopic = await writer.addTopic()
     for (let round = 0; round < ROUNDS; round++) {
-      await scene({ node, ledger, oldTopic, progress: round / ROUNDS, cutPower })
+      await scene({ node, writer, oldTopic, progress: round / ROUNDS, cutPower })
       await node.start()
-      await ledger.verify()
+      await writer.verify()
     }
     await expectNoWarning(broker)
   } finally {

@@ -1,5 +1,5 @@
 // An idempotent producer and a group of two with franz-go on its default settings.
-// scripts/bench/application/application.ts describes the arguments, and ledger.ts beside it the output.
+// scripts/bench/application/application.ts describes the arguments, and reports.ts beside it the output.
 package main
 
 import (

@@ -7,7 +7,7 @@ import { fetch } from '../../../../protocol/messages/fetch.ts'
 import { listOffsets } from '../../../../protocol/messages/list-offsets.ts'
 import { metadata } from '../../../../protocol/messages/metadata.ts'
 import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
-import type { Relay } from '../../../../scripts/bench/subjects/relay.ts'
+import type { Relay } from './relay.ts'
 import { until } from '../../../harness/waiting.ts'
 import { Pair, type Site, writeAt } from './fixture.ts'
 

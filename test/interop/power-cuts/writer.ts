@@ -40,7 +40,7 @@ interface Write {
   isVisible: boolean | 'unknown'
 }
 
-export class Ledger {
+export class Writer {
   readonly #bootstrap: string
   readonly #topics: string[] = []
   readonly #writes: Write[] = []

@@ -11,7 +11,7 @@ import { CLONE, type Release, WAIT_MS } from './release.ts'
 const topic = 'orders'
 const PAUSE_MS = 50
 
-export class Ledger {
+export class Application {
   readonly #acknowledged: { value: string }[] = []
   /** The values by `OFFSET VALUE`, so that a second delivery of a record is no duplicate. */
   readonly #consumed = new Map<string, string>()
@@ -70,12 +70,12 @@ export class Ledger {
   }
 }
 
-/** Returns a function that plays a scene, and then checks the ledger. */
-export function scenesBeside(release: Release, ledger: Ledger) {
+/** Returns a function that plays a scene, and then checks the application. */
+export function scenesBeside(release: Release, application: Application) {
   return (name: string, body: () => Promise<unknown>): Promise<void> =>
     release.scene(name, async () => {
       await body()
-      await ledger.check()
-      await ledger.checkStored(() => release.moldau('consume orders --exit'))
+      await application.check()
+      await application.checkStored(() => release.moldau('consume orders --exit'))
     })
 }

@@ -1,8 +1,8 @@
 // A link to one broker that counts its bytes, and can change the responses. Metadata names the relay as that broker.
-import { decodeResponse, encodeResponse, parseRequestHeader, type RequestHeader } from '../../../protocol/frame.ts'
-import { metadata } from '../../../protocol/messages/metadata.ts'
-import type { Api, ResponseDraft, ResponseOf } from '../../../protocol/schema.ts'
-import { type Rewriters, TcpProxy } from '../../harness/proxy.ts'
+import { decodeResponse, encodeResponse, parseRequestHeader, type RequestHeader } from '../../../../protocol/frame.ts'
+import { metadata } from '../../../../protocol/messages/metadata.ts'
+import type { Api, ResponseDraft, ResponseOf } from '../../../../protocol/schema.ts'
+import { type Rewriters, TcpProxy } from '../../../../scripts/harness/proxy.ts'
 
 const HOST = '127.0.0.1'
 const SIZE_BYTES = 4

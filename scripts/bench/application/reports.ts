@@ -76,7 +76,7 @@ const isHandled = (record: SentRecord): boolean => record.handledMs !== undefine
 const isIdempotent = ({ send }: SentRecord): boolean => IDEMPOTENT.includes(send.service)
 const isIn = ({ fromMs, toMs }: Period, ms: number): boolean => ms >= fromMs && ms < toMs
 
-export class Ledger {
+export class Reports {
   readonly #sends = new Map<string, Send>()
   readonly #records = new Map<string, SentRecord>()
   /** The first copies of the records in each partition, in the order of the log. */
