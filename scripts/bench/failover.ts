@@ -1,46 +1,37 @@
 // `npm run failover` with options: an ordinary application goes through many events, with each client on each subject.
 
-import { existsSync } from 'node:fs'
-import { resolve } from 'node:path'
-import { parseArgs } from 'node:util'
 import { findKafka, KAFKA_PREREQUISITES } from '../kafka/launcher.ts'
-import { countFrom, readOptions } from '../soak/options.ts'
 import { CLIENT_NAMES, clientOf } from './application/clients.ts'
 import { type Event, SERIES } from './application/events.ts'
 import { isWrong, resultTable, resultText } from './application/results.ts'
 import { playRound, type Result, type Round, USUAL_PAUSE_MS } from './application/round.ts'
 import { NAMESPACE_SET_UP } from './application/vanishing.ts'
 import { OWN, STOCK } from './client/names.ts'
-import { elapsed, failWith } from './command.ts'
 import { isInOwnNamespace, restartInNamespace } from './namespace.ts'
-import { kafkaClusterOf, moldauClusterOf } from './subjects/cluster.ts'
+import { kafkaClusterOf, moldauClusterOf, programIn } from './subjects/cluster.ts'
 import { atWorst } from './subjects/launch.ts'
 import type { Subject } from './subjects/subject.ts'
+import { command, elapsed } from './command.ts'
+import { count, failWith, text, SET, type Values } from './options.ts'
 
 const OPTIONS = {
-  events: { type: 'string', default: 'planned,kill,silent' },
-  count: { type: 'string', default: '30' },
-  clients: { type: 'string' },
-  subjects: { type: 'string', default: 'moldau' },
-  clusters: { type: 'string', default: '1' },
-  pause: { type: 'string', default: String(USUAL_PAUSE_MS) },
-  set: { type: 'string', multiple: true },
-  help: { type: 'boolean', short: 'h', default: false }
-} as const
+  events: text('NAME,NAME:N', 'the events; N replaces --count', 'planned,kill,silent'),
+  count: count('events for each name, without those that change the cluster back', 30),
+  clients: text(
+    'NAME,NAME',
+    `${CLIENT_NAMES.join(', ')}: an application with each, at the same time\n` +
+      `(${OWN}, and in planned events also ${STOCK})`
+  ),
+  subjects: text('NAME,NAME', 'moldau, kafka, or the build directory of another moldau; one after the other', 'moldau'),
+  clusters: count('clusters of a subject that share the events and run side by side', 1),
+  pause: count('the mean pause of a service between its sends, in milliseconds', USUAL_PAUSE_MS),
+  set: { ...SET, help: 'a broker setting; may be repeated' }
+}
 
-const HELP = `npm run failover                 a short demonstration
-npm run failover -- [options]    a measurement
+const USAGE = `npm run failover                 a short demonstration
+npm run failover -- [options]    a measurement`
 
-  --events NAME,NAME:N    the events (planned,kill,silent); N replaces --count
-  --count N               events for each name (30), without those that change the cluster back
-  --clients NAME,NAME     ${CLIENT_NAMES.join(', ')}: an application with each, at the same time
-                          (default: ${OWN}, and in planned events also ${STOCK})
-  --subjects NAME,NAME    moldau (default), kafka, or the build directory of another moldau; one after the other
-  --clusters N            clusters of a subject that share the events and run side by side (1)
-  --pause MS              the mean pause of a service between its sends (${USUAL_PAUSE_MS})
-  --set KEY=VALUE         a broker setting
-
-  restart                 a graceful shutdown and restart, node after node; then topic elect
+const NOTES = `  restart                 a graceful shutdown and restart, node after node; then topic elect
   move                    topic move takes partitions off their leader; then it moves them back
   drain                   cluster drain; then cluster balance
   add-partitions          topic alter adds a partition, and a new service writes to it
@@ -59,22 +50,20 @@ const EVENTS_IN_A_ROUND = 6
 const SETTINGS = ['offsets.topic.num.partitions=3', 'transaction.state.log.num.partitions=3']
 
 /** Returns the events of each round. */
-function eventsOf(word: string, usualCount: string): Event[][] {
-  const [name = '', count = usualCount] = word.split(':')
+function eventsOf(word: string, usualCount: number): Event[][] {
+  const [name = '', ownCount] = word.split(':')
   const series = SERIES.get(name) ?? failWith(`no event is called ${name}; --help lists them`)
-  const length = readOptions(() => countFrom('count', count))
+  const length = ownCount === undefined ? usualCount : OPTIONS.count.read([ownCount], 'count')
   const all = Array.from({ length }, (_, index) => series[index % series.length]!)
   return Array.from({ length: Math.ceil(length / EVENTS_IN_A_ROUND) }, () => all.splice(0, EVENTS_IN_A_ROUND))
 }
 
 function clusterMakerOf(name: string, kafka: string | undefined, settings: readonly string[]): () => Subject {
-  if (name === 'moldau') return () => moldauClusterOf(name, settings)
   if (name === 'kafka') {
     const program = kafka ?? failWith(KAFKA_PREREQUISITES)
     return () => kafkaClusterOf(name, program, settings)
   }
-  const program = resolve(name, 'bin/moldau.cjs')
-  if (!existsSync(program)) failWith(`--subjects takes moldau, kafka or a build directory, not ${name}`)
+  const program = programIn(name)
   return () => moldauClusterOf(name, settings, program)
 }
 
@@ -113,18 +102,11 @@ async function measure(name: string, newCluster: () => Subject, rounds: Round[],
   return isComplete && !results.some(isWrong)
 }
 
-/** Returns the exit code. */
-export async function measureFailover(args: string[]): Promise<number> {
-  const { values } = readOptions(() => parseArgs({ args, options: OPTIONS }))
-  if (values.help) {
-    console.log(HELP)
-    return 0
-  }
-  const clusters = readOptions(() => countFrom('clusters', values.clusters))
-  const pauseMs = readOptions(() => countFrom('pause', values.pause))
+async function run(values: Values<typeof OPTIONS>): Promise<number> {
+  const { clusters, pause: pauseMs } = values
   const plan = values.events.split(',').flatMap(word => eventsOf(word, values.count))
   const kafka = findKafka()
-  const settings = [...SETTINGS, ...(values.set ?? [])]
+  const settings = [...SETTINGS, ...values.set]
   const subjects = new Map(values.subjects.split(',').map(name => [name, clusterMakerOf(name, kafka, settings)]))
   const names = values.clients?.split(',') ?? [STOCK, OWN]
   for (const name of names) if (!CLIENT_NAMES.includes(name)) failWith(`no client is called ${name}; --help lists them`)
@@ -144,3 +126,5 @@ export async function measureFailover(args: string[]): Promise<number> {
   }
   return code
 }
+
+export const measureFailover = command({ usage: USAGE, options: OPTIONS, notes: NOTES, run })

@@ -2,6 +2,7 @@
 import { type RowResult, short } from './report.ts'
 import { rateOf } from './summary.ts'
 import type { Row } from './workload.ts'
+import { linesOf } from './table.ts'
 
 /** The names of the subjects. */
 export const MOLDAU = 'moldau'
@@ -61,10 +62,6 @@ function medianOf({ row, figures }: RowResult, subject: string, figure: string):
   return figures.get(subject)?.[name]?.median ?? Number.NaN
 }
 
-function tableOf(head: readonly string[], lines: readonly (readonly string[])[]): string {
-  return [head, head.map(() => '---'), ...lines].map(cells => `| ${cells.join(' | ')} |`).join('\n')
-}
-
 /** Each limit of the rows that were run, and whether it is met. */
 export function limitsTableOf(results: readonly RowResult[]): string {
   const lines = LIMITS.flatMap(({ row, figure, subject, against, is, limit }) => {
@@ -76,7 +73,7 @@ export function limitsTableOf(results: readonly RowResult[]): string {
     const of = against === undefined ? subject : `${subject} / ${against}`
     return [[row, figure, of, `${is} ${limit}`, short(reached), verdict]]
   })
-  return tableOf(['row', 'figure', 'of', 'goal', 'reached', 'verdict'], lines)
+  return linesOf(['row', 'figure', 'of', 'goal', 'reached', 'verdict'], lines, true).join('\n')
 }
 
 /** Both flush policies of moldau beside the defaults of Apache Kafka. */
@@ -94,5 +91,9 @@ export function comparisonTableOf(results: readonly RowResult[]): string {
         shown.map(({ name }) => short(medianOf(result, subject, name) / medianOf(result, KAFKA, name))).join('; ')
       return [result.row.name, ...[MOLDAU, PAGE_CACHE, KAFKA].map(figures), ...[MOLDAU, PAGE_CACHE].map(ratios)]
     })
-  return tableOf(['row', MOLDAU, PAGE_CACHE, KAFKA, `${MOLDAU} / ${KAFKA}`, `${PAGE_CACHE} / ${KAFKA}`], lines)
+  return linesOf(
+    ['row', MOLDAU, PAGE_CACHE, KAFKA, `${MOLDAU} / ${KAFKA}`, `${PAGE_CACHE} / ${KAFKA}`],
+    lines,
+    true
+  ).join('\n')
 }

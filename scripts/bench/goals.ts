@@ -2,46 +2,43 @@
 // defaults and with `page-cache`, Apache Kafka with its defaults. The rows with three brokers share one cluster of each
 // subject, and the other rows one broker, so that most of the warm-up is needed only once.
 import { resolve } from 'node:path'
-import { parseArgs } from 'node:util'
 import { findKafka, KAFKA_PREREQUISITES } from '../kafka/launcher.ts'
-import { failWith, listOf, progress, rowsOf, WARM_OPTIONS, warmOptionsOf } from './command.ts'
 import { congestionControl, restartWithReno } from './congestion-control.ts'
 import { comparisonTableOf, KAFKA, LIMITS, limitsTableOf, MOLDAU, OTHER_BUILD, PAGE_CACHE } from './goals-report.ts'
 import { jsonOf, notesOf, type RowResult, tableOf } from './report.ts'
 import { clusterRows } from './rows/cluster.ts'
-import { ROWS } from './rows/index.ts'
+import { listByGroup, ROWS, rowsOf } from './rows/index.ts'
 import { type RunOptions, runRow } from './run.ts'
 import { kafkaClusterOf, moldauClusterOf } from './subjects/cluster.ts'
 import { DEFAULT_DIRECTORY, floorOf, kafkaOf, moldauOf, type Subject } from './subjects/subject.ts'
 import type { Durability, Row } from './workload.ts'
+import { command } from './command.ts'
+import {
+  count,
+  failWith,
+  flag,
+  number,
+  text,
+  JSON_OUTPUT,
+  SET,
+  SYSTEM_NETWORK,
+  type Values,
+  WARM_LIMIT
+} from './options.ts'
 
 const OPTIONS = {
-  only: { type: 'string' },
-  seconds: { type: 'string', default: '2' },
-  rounds: { type: 'string', default: '3' },
-  ...WARM_OPTIONS,
-  'warm-memory': { type: 'string', default: '0.7' },
-  set: { type: 'string', multiple: true },
-  against: { type: 'string' },
-  'without-kafka': { type: 'boolean', default: false },
-  'system-network': { type: 'boolean', default: false },
-  json: { type: 'boolean', default: false },
-  help: { type: 'boolean', short: 'h', default: false }
-} as const
-
-const HELP = `npm run bench -- goals [options]
-
-  --only NAME,NAME      run only these rows or groups
-  --seconds N --rounds N   seconds per round, and rounds (2, 3); large batches get twice the rounds, a quarter as long
-  --warm N              warm up for a fixed time, instead of until the CPU cost has stopped falling
-  --warm-limit N        the longest warm-up of a new process, in seconds (240); a quarter of it for its later rows
-  --warm-memory GB      before each round with large batches, write and delete a file of this size (0.7)
-  --set KEY=VALUE       a setting of moldau; may be repeated
-  --against DIRECTORY   also measure this other build of moldau, in each row
-  --without-kafka       measure only moldau and the floors (processes that only move the bytes)
-  --system-network      keep the system's congestion control, instead of Reno for all
-  --json                print all figures as JSON instead of the tables in Markdown
-`
+  only: text('NAME,NAME', 'run only these rows or groups'),
+  seconds: number('duration of a round; a quarter of it for large batches', 2),
+  rounds: count('rounds of each row; twice as many for large batches', 3),
+  warm: number('warm up for a fixed time, instead of until the CPU cost has stopped falling'),
+  'warm-limit': WARM_LIMIT,
+  'warm-memory': number('before each round with large batches, write and delete a file of N gigabytes', 0.7),
+  set: SET,
+  against: text('DIR', 'also measure this other build of moldau, in each row'),
+  'without-kafka': flag('measure only moldau and the floors (processes that only move the bytes)'),
+  'system-network': SYSTEM_NETWORK,
+  json: JSON_OUTPUT
+}
 
 /** In the order of the limits, which replace the rows' own goals. Single records come first, because they warm up the code for requests soonest. */
 function rowsWithGoals(): Row[] {
@@ -120,31 +117,40 @@ async function runAll(rows: readonly Row[], subjects: readonly Subject[], option
   return results
 }
 
-export async function benchGoals(args: string[]): Promise<void> {
-  const { values } = parseArgs({ args, options: OPTIONS })
-  if (values.help) return console.log(`${HELP}\n${listOf(rowsWithGoals())}`)
+async function run(values: Values<typeof OPTIONS>): Promise<number> {
   const rows = rowsOf(rowsWithGoals(), values.only)
   const options: RunOptions = {
-    seconds: Number(values.seconds),
-    rounds: Number(values.rounds),
-    ...warmOptionsOf(values),
-    warmMemoryBytes: Number(values['warm-memory']) * 1e9,
+    seconds: values.seconds,
+    rounds: values.rounds,
+    warmSeconds: values.warm ?? null,
+    warmLimitSeconds: values['warm-limit'],
+    warmMemoryBytes: values['warm-memory'] * 1e9,
     idleSeconds: 2,
     crashBytes: 0,
-    directory: DEFAULT_DIRECTORY,
-    progress
+    directory: DEFAULT_DIRECTORY
   }
   const kafka = values['without-kafka'] ? undefined : (findKafka() ?? failWith(KAFKA_PREREQUISITES))
   if (!values['system-network']) await restartWithReno(kafka)
-  const { set = [] } = values
+  const { set } = values
   const peers = { kafka, otherBuild: values.against }
   const inGroup = (group: string) => rows.filter(each => each.group === group)
   const results = [
     ...(await runAll(inGroup('three-nodes'), clustersOf(set, peers), options)),
     ...(await runAll(inGroup('one-node'), brokersOf(set, peers), options))
   ]
-  if (values.json) return console.log(jsonOf(results, [...new Set(results.flatMap(each => [...each.figures.keys()]))]))
+  if (values.json) {
+    console.log(jsonOf(results, [...new Set(results.flatMap(each => [...each.figures.keys()]))]))
+    return 0
+  }
   const versions = [`Node ${process.version}`, ...(kafka === undefined ? [] : [`Kafka ${process.env.KAFKA_VERSION}`])]
   const setting = `${versions.join(', ')}, congestion control ${congestionControl()}`
   console.log([setting, comparisonTableOf(results), limitsTableOf(results), notesOf(results)].join('\n\n'))
+  return 0
 }
+
+export const benchGoals = command({
+  usage: 'npm run bench -- goals [options]',
+  options: OPTIONS,
+  notes: listByGroup(rowsWithGoals()),
+  run
+})

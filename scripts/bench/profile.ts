@@ -105,9 +105,8 @@ async function profiled(row: Row, build: string, place: SubjectOptions, options:
   const flags = ['--cpu-prof', `--cpu-prof-dir=${directory}`, `--cpu-prof-interval=${INTERVAL_MICROS}`]
   const subject = subjectOf(build, { ...place, nodeFlags: flags })
   let fromMicros = 0
-  const progress = (text: string) => {
-    if (/: round /.test(text)) fromMicros = Number(process.hrtime.bigint() / 1000n)
-    options.progress(text)
+  const onRound = () => {
+    fromMicros = Number(process.hrtime.bigint() / 1000n)
   }
   // A row may start two brokers, each writing a profile. The pid identifies the profile of the measured broker.
   let pid: number | undefined
@@ -116,7 +115,7 @@ async function profiled(row: Row, build: string, place: SubjectOptions, options:
     pid = found?.pids[0]
     return found
   }
-  const result = await runRow(row, [{ ...subject, place: placeOf }], { ...options, progress })
+  const result = await runRow(row, [{ ...subject, place: placeOf }], { ...options, onRound })
   await subject.end()
   for (const note of result.notes) console.error(`${row.name}: ${note}`)
   const file = readdirSync(directory).find(each => each.endsWith('.cpuprofile') && each.includes(`.${pid}.0.`))

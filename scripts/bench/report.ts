@@ -1,6 +1,7 @@
 // Prints results as a table, as JSON, or as markdown for the documents. The figures come from summary.ts.
 import { costOf, type Figure, type Figures, rateOf, ratiosOf, verdictOf } from './summary.ts'
 import type { Row } from './workload.ts'
+import { linesOf } from './table.ts'
 
 export interface RowResult {
   readonly row: Row
@@ -85,21 +86,13 @@ function cellsOf({ row }: RowResult, figures: Figures): string[] {
 const HEAD = ['row', 'broker', 'rate', 'CPU', 'p50 ms', 'p99', 'p99.9', 'peak MB', 'disk/B', 'cores', 'load', 'more']
 
 export function tableOf(results: readonly RowResult[]): string {
-  const lines: string[][] = [HEAD]
+  const lines: string[][] = []
   for (const result of results) {
     for (const [name, figures] of result.figures) lines.push([result.row.name, name, ...cellsOf(result, figures)])
     const ratios = ratiosBetween(result)
     if (ratios !== null) lines.push(['', 'ratio', ...ratioCells(result.row, ratios, firstOf(result))])
   }
-  const widths = HEAD.map((_, column) => Math.max(...lines.map(line => (line[column] ?? '').length)))
-  return lines
-    .map(line =>
-      line
-        .map((cell, column) => (column === 11 ? cell : cell.padEnd(widths[column] ?? 0)))
-        .join('  ')
-        .trimEnd()
-    )
-    .join('\n')
+  return linesOf(HEAD, lines, false).join('\n')
 }
 
 function ratioCells(row: Row, ratios: Record<string, number>, own: Figures): string[] {
@@ -191,17 +184,16 @@ export function markdownOf(results: readonly RowResult[], names: readonly string
       const label = result.row.goal?.label ?? result.row.name
       const keys = result.row.ratios ?? { rate: rateOf(result.row), cpu: costOf(result.row) }
       const goal = verdict === null ? 'reported' : `${verdict.isMet ? 'met' : 'not met'} (${verdict.limits.join(', ')})`
-      const cells = [
+      return [
         label,
         ...subjects.map(name => reached(result.row, result.figures.get(name))),
         times(keys.rate),
         times(keys.cpu),
         goal
       ]
-      return `| ${cells.join(' | ')} |`
     })
   const head = ['workload', ...subjects, 'rate (or time), ratio', 'CPU, ratio', 'goal']
-  return [`| ${head.join(' | ')} |`, `${'|---'.repeat(head.length)}|`, ...lines].join('\n')
+  return linesOf(head, lines, true).join('\n')
 }
 
 /** Returns notes about the rows that were skipped or shortened. */

@@ -1,7 +1,6 @@
 // Runs benchmark rows on subjects (the brokers that are measured). Each row is first set up and warmed up on every
-// subject. Then the subjects are measured in turn for several rounds, in the order A B B A. So a slow phase of the
-// machine affects all subjects, and none of them always comes first. A row that fails is left out, and the reason is
-// printed.
+// subject. Then the subjects are measured in turn for several rounds. A row that fails is left out, and the reason
+// is printed.
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { Loader } from './load/loader.ts'
@@ -12,6 +11,7 @@ import type { RowResult } from './report.ts'
 import type { Subject } from './subjects/subject.ts'
 import { type Figures, summaryOf } from './summary.ts'
 import { CannotRun, type Measured, NO_WORK, type Nodes, type Row } from './workload.ts'
+import { announce, inRounds, progress } from './command.ts'
 
 export interface RunOptions {
   readonly seconds: number
@@ -27,7 +27,8 @@ export interface RunOptions {
   readonly warmMemoryBytes: number
   /** The directory for the data of the brokers. */
   readonly directory: string
-  readonly progress: (text: string) => void
+  /** Called before each measured round. */
+  readonly onRound?: () => void
 }
 
 const VIRTUAL_MACHINE_FACTOR = 3
@@ -63,7 +64,7 @@ async function warm(
     return []
   }
   const measureCost = async () => {
-    options.progress(`${row.name}: ${subject.name} warms up`)
+    progress(`${row.name}: ${subject.name} warms up`)
     const result = await measure(1)
     return result.cpuSeconds / result[row.unit]
   }
@@ -85,7 +86,7 @@ function liverOf(row: Row, subject: Subject, options: RunOptions): Runner | stri
   const { launch } = subject
   if (launch === null) return subject.isFloor ? '' : NOT_STARTED
   const { directory, idleSeconds, crashBytes, warmMemoryBytes } = options
-  const loader = new Loader(text => options.progress(`${row.name}: ${subject.name}: ${text}`))
+  const loader = new Loader(text => progress(`${row.name}: ${subject.name}: ${text}`))
   return {
     subject,
     measure: () => loader.live(row.name, { launch, directory, idleSeconds, crashBytes, warmMemoryBytes }),
@@ -130,7 +131,7 @@ async function runnerOf(row: Row, subject: Subject, options: RunOptions): Promis
   const place = await subject.place(row).catch(reasonOf)
   if (place === null || typeof place === 'string') return place ?? ''
   if (row.secured !== undefined && place.secured === undefined) return NOT_STARTED
-  const loader = new Loader(options.progress)
+  const loader = new Loader(progress)
   try {
     await loader.setUp(row.name, place)
     const measure = (seconds: number) => loader.measure(seconds)
@@ -158,7 +159,7 @@ export async function runRow(row: Row, subjects: readonly Subject[], options: Ru
   const results = new Map<string, Measured[]>()
   const runners: Runner[] = []
   for (const subject of subjects) {
-    options.progress(`${row.name}: ${subject.name} is made ready`)
+    progress(`${row.name}: ${subject.name} is made ready`)
     const runner = await runnerOf(row, subject, options)
     if (typeof runner !== 'string') runners.push(runner)
     else if (runner !== '') notes.push(`${subject.name} ${runner}`)
@@ -166,20 +167,18 @@ export async function runRow(row: Row, subjects: readonly Subject[], options: Ru
   const rounds = Math.min(options.rounds, row.mostRounds ?? options.rounds)
   if (rounds < options.rounds) notes.push(`cut short: ${rounds} of ${options.rounds} rounds`)
   const failed = new Set<Runner>()
-  for (let round = 1; round <= rounds; round++) {
-    const inOrder = round % 2 === 1 ? runners : [...runners].reverse()
-    for (const runner of inOrder.filter(each => !failed.has(each))) {
-      const { name } = runner.subject
-      options.progress(`${row.name}: round ${round} of ${rounds}, ${name}`)
-      try {
-        const result = await runner.measure(options.seconds)
-        results.set(name, [...(results.get(name) ?? []), result])
-      } catch (error) {
-        failed.add(runner)
-        results.delete(name)
-        notes.push(`${name} ${reasonOf(error)}`)
-        runner.kill()
-      }
+  for (const [runner] of inRounds(rounds, runners, each => `${row.name}: ${each.subject.name}`)) {
+    if (failed.has(runner)) continue
+    const { name } = runner.subject
+    options.onRound?.()
+    try {
+      const result = await runner.measure(options.seconds)
+      results.set(name, [...(results.get(name) ?? []), result])
+    } catch (error) {
+      failed.add(runner)
+      results.delete(name)
+      notes.push(`${name} ${reasonOf(error)}`)
+      runner.kill()
     }
   }
   for (const runner of runners.filter(each => !failed.has(each))) {
@@ -191,4 +190,24 @@ export async function runRow(row: Row, subjects: readonly Subject[], options: Ru
   for (const each of runners) notes.push(...(each.notes?.() ?? []).map(note => `${each.subject.name} ${note}`))
   const figures = new Map<string, Figures>([...results].map(([name, each]) => [name, summaryOf(each)]))
   return { row, figures, notes }
+}
+
+/** Runs the rows, and then ends the subjects. */
+export async function runRows(
+  rows: readonly Row[],
+  subjects: readonly Subject[],
+  optionsOf: (row: Row) => RunOptions
+): Promise<RowResult[]> {
+  const results: RowResult[] = []
+  try {
+    for (const [index, row] of rows.entries()) {
+      const result = await runRow(row, subjects, optionsOf(row))
+      results.push(result)
+      announce(`${row.name} is done, ${index + 1} of ${rows.length}`)
+      for (const note of result.notes) process.stderr.write(`  ${row.name}: ${note}\n`)
+    }
+  } finally {
+    for (const each of subjects) await each.end()
+  }
+  return results
 }

@@ -1,5 +1,6 @@
 // Durable writes that bypass the page cache (O_DIRECT with O_DSYNC). They save the kernel a copy, and the work of marking
 // pages dirty and writing them back. Positions, lengths and the memory have to be aligned to pages.
+// Segments do not use them, because each append would then be limited to the disk's throughput.
 import assert from 'node:assert/strict'
 import fs from 'node:fs'
 import { FUSE } from './block-size.ts'

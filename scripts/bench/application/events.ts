@@ -7,7 +7,7 @@ import { pause } from '../../../clients/pause.ts'
 import { reassign } from '../../../clients/remote/reassignments.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
 import { untilDone, untilInSync } from '../client/preparation.ts'
-import { OWN_PROGRAM } from '../subjects/cluster.ts'
+import { programIn } from '../subjects/cluster.ts'
 import type { Nodes } from '../workload.ts'
 import { type Application, bootstrapOf } from './application.ts'
 import { dropPacketsOf } from './vanishing.ts'
@@ -40,7 +40,7 @@ const COMMAND_LIMIT_MS = 120_000
 const AT_ONCE = '--measure 0s --throttle off'
 
 async function moldau(nodes: Nodes, words: string): Promise<void> {
-  const all = [OWN_PROGRAM, ...words.split(' '), '--bootstrap', bootstrapOf(nodes)]
+  const all = [programIn(), ...words.split(' '), '--bootstrap', bootstrapOf(nodes)]
   const attempt = () =>
     promisify(execFile)(process.execPath, all, { timeout: COMMAND_LIMIT_MS }).catch((error: { stderr?: string }) => {
       // The controller learns of the end of a cordon with the broker's next heartbeat.

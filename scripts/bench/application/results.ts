@@ -1,10 +1,10 @@
 // Judges, adds up and words the results of events.
 
-import { tableText } from '../../../clients/commands/base/print.ts'
 import { STOCK } from '../client/names.ts'
 import { figureOf } from '../summary.ts'
 import { type Counts, NO_COUNTS } from './reports.ts'
 import type { Result } from './round.ts'
+import { linesOf } from '../table.ts'
 
 const WORDS: Readonly<Record<keyof Counts, string>> = {
   confirmed: 'confirmed',
@@ -54,11 +54,11 @@ export function resultTable(results: readonly Result[]): string {
   const rows = distinct(each => each.client).flatMap(client =>
     distinct(each => each.event.name).flatMap(event => {
       const own = results.filter(each => each.client === client && each.event.name === event)
-      return own.length === 0 ? [] : [[client, event, own.length, ...cellsOf(own)]]
+      return own.length === 0 ? [] : [[client, event, own.length, ...cellsOf(own)].map(String)]
     })
   )
   const times = ['delay', 'failover', 'delay - failover', 'stop']
-  return tableText(['client', 'event', 'events', ...Object.values(WORDS), ...times], rows)
+  return linesOf(['client', 'event', 'events', ...Object.values(WORDS), ...times], rows, false).join('\n')
 }
 
 function cellsOf(results: readonly Result[]): (string | number)[] {

@@ -2,7 +2,6 @@
 import { Kafka, logLevel } from '../../../clients/kafkajs/index.ts'
 import { pause } from '../../../clients/pause.ts'
 import { OWN, STOCK } from '../client/names.ts'
-import { announce, chosen, failWith, valuesOf } from '../command.ts'
 import { clientOf, entryOf } from '../node-clients/command.ts'
 import { moldauClusterOf } from '../subjects/cluster.ts'
 import { SAME_FOR_BOTH } from '../subjects/launch.ts'
@@ -10,13 +9,14 @@ import { linesOf } from '../table.ts'
 import { PARTITIONS } from './consumers.ts'
 import { Deploy, type Outcome } from './deploy.ts'
 import type { Task } from './program.ts'
+import { announce, command } from '../command.ts'
+import { chosen, listOf, text, MARKDOWN, ONLY, type Values } from '../options.ts'
 
 const OPTIONS = {
-  only: { type: 'string' },
-  packages: { type: 'string', default: '.' },
-  markdown: { type: 'boolean', default: false },
-  help: { type: 'boolean', short: 'h', default: false }
-} as const
+  only: ONLY,
+  packages: text('DIR', 'the directory in which the clients of the last two rows are installed', '.'),
+  markdown: MARKDOWN
+}
 
 const ROWS = [
   { name: 'consumer', client: OWN, api: 'kafkajs', groupProtocol: 'consumer' },
@@ -29,13 +29,7 @@ const ROWS = [
 const SEND_INTERVAL_MS = 100
 const HEAD = ['client', 'protocol', 'steady s', 'stays s', 'moves s', 'moved', 'repeated', 'overlapping', 'skipped']
 
-const HELP = `npm run bench -- deploy [options]
-
-  --only NAME,NAME      run only these rows
-  --packages DIR        the directory in which the clients of the last two rows are installed
-  --markdown            print Markdown instead of a table
-
-Needs Linux. A fourth member joins a group with ${PARTITIONS} partitions, and each member is then replaced. A row takes one to two minutes.
+const NOTES = `Needs Linux. A fourth member joins a group with ${PARTITIONS} partitions, and each member is then replaced. A row takes one to two minutes.
 
   steady s              the longest pause between two handlers of a partition, before the first change
   stays s, moves s      the same in the whole run, within one member and between two members
@@ -43,7 +37,7 @@ Needs Linux. A fourth member joins a group with ${PARTITIONS} partitions, and ea
   repeated, skipped     records that were handled again, or never
   overlapping           handlers that began during another handler of their partition
 
-${ROWS.map(({ name, client, groupProtocol }) => `  ${name.padEnd(21)} ${client}, ${groupProtocol} protocol`).join('\n')}`
+${listOf(ROWS.map(({ name, client, groupProtocol }) => ({ name, what: `${client}, ${groupProtocol} protocol` })))}`
 
 async function measure(task: Task): Promise<Outcome> {
   const { brokers, topic } = task
@@ -74,15 +68,8 @@ function cellsOf({ steadyMs, stayingMs, movingMs, movedByJoin, repeated, overlap
   return [...seconds, ...[movedByJoin, repeated, overlapping, skipped].map(String)]
 }
 
-/** Returns the exit status. */
-export async function benchDeploy(args: string[]): Promise<number> {
-  const values = valuesOf(args, OPTIONS)
-  if (values.help) {
-    console.log(HELP)
-    return 0
-  }
+async function run(values: Values<typeof OPTIONS>): Promise<number> {
   const rows = chosen('row', ROWS, values.only)
-  if (process.platform !== 'linux') failWith('deploy needs Linux')
   const cluster = moldauClusterOf('moldau', SAME_FOR_BOTH)
   const body: string[][] = []
   let status = 0
@@ -109,3 +96,11 @@ export async function benchDeploy(args: string[]): Promise<number> {
     await cluster.end()
   }
 }
+
+export const benchDeploy = command({
+  usage: 'npm run bench -- deploy [options]',
+  options: OPTIONS,
+  notes: NOTES,
+  needsLinux: true,
+  run
+})

@@ -1,11 +1,8 @@
 // `npm run bench -- half-broken`: its options and subjects. It reports times, and judges only lost records.
-import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { parseArgs } from 'node:util'
 import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
-import { announce, failWith, progress } from '../command.ts'
 import { isInOwnNamespace, restartInNamespace } from '../namespace.ts'
-import { OWN_PROGRAM } from '../subjects/cluster.ts'
+import { programIn } from '../subjects/cluster.ts'
 import type { Launch } from '../subjects/launch.ts'
 import { DEFAULT_DIRECTORY } from '../subjects/subject.ts'
 import { CannotRun } from '../workload.ts'
@@ -13,36 +10,24 @@ import { MACHINES_SET_UP } from './machines.ts'
 import { type PlayOptions, play } from './play.ts'
 import { isWrong, type Result, tableOf } from './results.ts'
 import { SCENES, type Scene } from './scenes.ts'
+import { announce, command, progress } from '../command.ts'
+import { chosen, listOf, number, text, JSON_OUTPUT, MARKDOWN, SET, type Values } from '../options.ts'
 
 const OPTIONS = {
-  only: { type: 'string' },
-  subjects: { type: 'string', default: 'moldau,kafka' },
-  seconds: { type: 'string', default: '45' },
-  minutes: { type: 'string', default: '10' },
-  warm: { type: 'string', default: '10' },
-  'sync-ms': { type: 'string', default: '2' },
-  set: { type: 'string', multiple: true },
-  directory: { type: 'string', default: DEFAULT_DIRECTORY },
-  logs: { type: 'string' },
-  json: { type: 'boolean', default: false },
-  markdown: { type: 'boolean', default: false },
-  help: { type: 'boolean', short: 'h', default: false }
-} as const
+  only: text('NAME,NAME', 'run only these scenarios; "faults" selects all but busy'),
+  subjects: text('NAME,NAME', 'moldau, kafka, or a directory with another build of moldau', 'moldau,kafka'),
+  seconds: number('duration of a fault', 45),
+  minutes: number('duration of the scenario busy', 10),
+  warm: number('seconds of writes before a fault', 10),
+  'sync-ms': number('added to each fsync of a healthy disk in the scenarios about disks; 0 adds nothing', 2),
+  set: SET,
+  directory: text('DIR', "the directory for the brokers' data during the run", DEFAULT_DIRECTORY),
+  logs: text('DIR', 'keep the output of the nodes there'),
+  json: JSON_OUTPUT,
+  markdown: MARKDOWN
+}
 
-const HELP = `npm run bench -- half-broken [options]
-
-  --only NAME,NAME      run only these scenarios; "faults" selects all but busy
-  --subjects NAME,NAME  moldau, kafka, or a directory with another build of moldau (moldau,kafka)
-  --seconds N           duration of a fault (45)
-  --minutes N           duration of the scenario busy (10)
-  --warm N              seconds of writes before a fault (10)
-  --sync-ms N           added to each fsync of a healthy disk in the scenarios about disks (2); 0 leaves the disk as it is
-  --set KEY=VALUE       a setting of moldau; may be repeated
-  --directory DIR       the directory for the brokers' data during the run
-  --logs DIR            keep the output of the nodes there
-  --json, --markdown    print JSON or Markdown instead of a table
-
-Each scenario gets three new nodes with default settings, each in a network namespace. Two clients write to six partitions
+const NOTES = `Each scenario gets three new nodes with default settings, each in a network namespace. Two clients write to six partitions
 with acks=all: one that asks all nodes for the metadata every 50 ms, and kafkajs with its defaults.
 
   no writes, kafkajs    each client's longest time without an acknowledgement from one partition
@@ -51,18 +36,11 @@ with acks=all: one that asks all nodes for the metadata every 50 ms, and kafkajs
   doctor                its first line, 10 s into the fault
 
 Disk faults delay fsyncs, and need a C compiler. Apache Kafka fsyncs only its metadata before it acknowledges.
-`
+
+${listOf(SCENES)}`
 
 const NO_NAMESPACES =
   'this system allows no network namespaces with a bridge (it needs Linux, unshare, nsenter, ip and tc)'
-
-function scenesOf(only: string | undefined): readonly Scene[] {
-  const names = only?.split(',') ?? SCENES.map(each => each.name)
-  const isOf = (scene: Scene, name: string) => scene.name === name || (name === 'faults' && !scene.isLoaded)
-  const unknown = names.find(name => !SCENES.some(scene => isOf(scene, name)))
-  if (unknown !== undefined) failWith(`no scene is called ${unknown}; --help lists them`)
-  return SCENES.filter(scene => names.some(name => isOf(scene, name)))
-}
 
 /** Returns why the subject is skipped, if it is. */
 function launchOf(name: string, settings: readonly string[]): Launch | string {
@@ -71,9 +49,7 @@ function launchOf(name: string, settings: readonly string[]): Launch | string {
     if (program === undefined) return KAFKA_PREREQUISITES
     return { kind: 'kafka', program, settings: [], flags: [] }
   }
-  const program = name === 'moldau' ? OWN_PROGRAM : resolve(name, 'bin/moldau.cjs')
-  if (!existsSync(program)) failWith(`--subjects takes moldau, kafka or a directory with a build, not ${name}`)
-  return { kind: 'moldau', program, settings, flags: [] }
+  return { kind: 'moldau', program: programIn(name), settings, flags: [] }
 }
 
 async function outcomeOf(scene: Scene, launch: Launch | string, options: Omit<PlayOptions, 'launch'>) {
@@ -84,18 +60,10 @@ async function outcomeOf(scene: Scene, launch: Launch | string, options: Omit<Pl
   )
 }
 
-/** Returns the exit status. */
-export async function benchHalfBroken(args: string[]): Promise<number> {
-  const { values } = parseArgs({ args, options: OPTIONS })
-  if (values.help) {
-    console.log(`${HELP}\n${SCENES.map(({ name, what }) => `  ${name.padEnd(24)} ${what}`).join('\n')}`)
-    return 0
-  }
-  const [seconds, minutes, warm, syncMs] = (['seconds', 'minutes', 'warm', 'sync-ms'] as const).map(flag =>
-    Number(values[flag]) >= 0 ? Number(values[flag]) : failWith(`--${flag} takes a number, not ${values[flag]}`)
-  ) as [number, number, number, number]
-  const scenes = scenesOf(values.only)
-  const subjects = values.subjects.split(',').map(name => [name, launchOf(name, values.set ?? [])] as const)
+async function run(values: Values<typeof OPTIONS>): Promise<number> {
+  const { seconds, minutes, warm, 'sync-ms': syncMs } = values
+  const scenes = chosen('scene', SCENES, values.only, scene => (scene.isLoaded ? [] : ['faults']))
+  const subjects = values.subjects.split(',').map(name => [name, launchOf(name, values.set)] as const)
   const hasKafka = subjects.some(([name]) => name === 'kafka')
   if (!isInOwnNamespace()) await restartInNamespace(MACHINES_SET_UP, hasKafka ? findKafka() : undefined)
   const results: Result[] = []
@@ -116,3 +84,10 @@ export async function benchHalfBroken(args: string[]): Promise<number> {
   console.log(values.json ? JSON.stringify(results, null, 2) : tableOf(results, values.markdown))
   return results.some(isWrong) ? 1 : 0
 }
+
+export const benchHalfBroken = command({
+  usage: 'npm run bench -- half-broken [options]',
+  options: OPTIONS,
+  notes: NOTES,
+  run
+})

@@ -9,12 +9,11 @@ import { SERIES } from '../application/events.ts'
 import { countsText, isWrong, resultText, sumOf } from '../application/results.ts'
 import { playRound, type Result, USUAL_PAUSE_MS } from '../application/round.ts'
 import { OWN, STOCK } from '../client/names.ts'
-import { announce, failWith, numberOf, valuesOf } from '../command.ts'
 import { restartWithReno } from '../congestion-control.ts'
 import { clientOf } from '../node-clients/command.ts'
 import { measureRow, type Plan } from '../node-clients/measure.ts'
 import { tableOf as detailsOf } from '../node-clients/results.ts'
-import { ROUND_OPTIONS, roundHelpOf, roundPlanOf } from '../node-clients/round-options.ts'
+import { ROUND_OPTIONS, roundPlanOf } from '../node-clients/round-options.ts'
 import { ROWS } from '../node-clients/rows.ts'
 import { kafkaClusterOf, moldauClusterOf } from '../subjects/cluster.ts'
 import { SAME_FOR_BOTH } from '../subjects/launch.ts'
@@ -22,26 +21,23 @@ import { figureOf } from '../summary.ts'
 import type { Nodes } from '../workload.ts'
 import { chartOf } from './chart.ts'
 import { brokerLinesOf, COLUMNS, type Line, tableOf } from './figures.ts'
+import { announce, command } from '../command.ts'
+import { count, failWith, number, text, type Values } from '../options.ts'
 
 const OPTIONS = {
-  goals: { type: 'string' },
-  chart: { type: 'string' },
+  goals: text(
+    'FILE',
+    'add rows for one node from this output of `npm run --silent bench -- goals --json`,\n' +
+      'which must be from the same machine and version, without --set'
+  ),
+  chart: text('FILE', 'draw the table as an SVG image'),
   ...ROUND_OPTIONS,
-  rounds: { type: 'string', default: '5' },
-  seconds: { type: 'string', default: '1.5' },
-  crashes: { type: 'string', default: '3' },
-  help: { type: 'boolean', short: 'h', default: false }
-} as const
+  rounds: count(ROUND_OPTIONS.rounds.help, 5),
+  seconds: number(ROUND_OPTIONS.seconds.help, 1.5, { least: 0.01 }),
+  crashes: count('how many times a node of each cluster is killed', 3)
+}
 
-const HELP = `npm run bench -- headline [options]
-
-  --goals FILE          add rows for one node from this output of \`npm run --silent bench -- goals --json\`,
-                        which must be from the same machine and version, without --set
-  --chart FILE          draw the table as an SVG image
-${roundHelpOf(OPTIONS)}
-  --crashes N           how many times a node of each cluster is killed (3)
-
-Prints medians for three columns: ${COLUMNS.join(', ')}.
+const NOTES = `Prints medians for three columns: ${COLUMNS.join(', ')}.
 Needs Linux. A run takes about 20 minutes.`
 
 /** By the name of the row in `clients`. */
@@ -108,23 +104,15 @@ function readBrokerLines(file: string): Line[] {
   }
 }
 
-/** Returns the exit status. */
-export async function benchHeadline(args: string[]): Promise<number> {
-  const values = valuesOf(args, OPTIONS)
-  if (values.help) {
-    console.log(HELP)
-    return 0
-  }
+async function run(values: Values<typeof OPTIONS>): Promise<number> {
   const plan: Plan = {
     ...roundPlanOf(values),
     idleConsumers: 0,
     idleSeconds: 0,
     profileDirectory: undefined
   }
-  const crashes = numberOf(values, 'crashes', 1)
   const brokerLines = values.goals === undefined ? [] : readBrokerLines(values.goals)
   if (!existsSync(dirname(values.chart ?? '.'))) failWith(`the directory of ${values.chart} does not exist`)
-  if (process.platform !== 'linux') failWith('headline needs Linux')
   const program = findKafka() ?? failWith(KAFKA_PREREQUISITES)
   await restartWithReno(program)
   const subjects = [kafkaClusterOf('kafka', program, []), moldauClusterOf('moldau', SAME_FOR_BOTH)] as const
@@ -133,7 +121,7 @@ export async function benchHeadline(args: string[]): Promise<number> {
     const moldau = await subjects[1].nodes!()
     const lines = await throughputLines(kafka, moldau, plan)
     const notes: string[] = []
-    const pause = await pauseLine(kafka, moldau, crashes, notes)
+    const pause = await pauseLine(kafka, moldau, values.crashes, notes)
     const isComplete = !pause.values.includes(Number.NaN)
     if (isComplete) lines.push(pause)
     lines.push(...brokerLines)
@@ -149,3 +137,11 @@ export async function benchHeadline(args: string[]): Promise<number> {
     for (const each of subjects) await each.end()
   }
 }
+
+export const benchHeadline = command({
+  usage: 'npm run bench -- headline [options]',
+  options: OPTIONS,
+  notes: NOTES,
+  needsLinux: true,
+  run
+})

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ClusterAdmin, type Topic, tearDown, untilInSync } from '../client/preparation.ts'
-import { announce, progress } from '../command.ts'
+import { announce, inRounds, progress } from '../command.ts'
 import { warmUpBrokers } from '../load/warm-up.ts'
 import { type CpuProfile, printSelfTimes, selfTimes } from '../profile.ts'
 import { flushFileSystem, type RunOptions } from '../run.ts'
@@ -84,15 +84,12 @@ async function withWarmClient(
 async function inTurns(row: Row, tasks: readonly Task[], plan: Plan): Promise<Result[]> {
   const runs = tasks.map(task => ({ task, rounds: [] as Round[], failure: undefined as string | undefined }))
   for (const run of runs) run.failure = await warmBrokers(run.task, plan)
-  for (let index = 0; index < plan.rounds; index++) {
-    for (const run of index % 2 === 0 ? runs : runs.toReversed()) {
-      progress(`${row.name}: round ${index + 1} of ${run.task.client.name}`)
-      run.failure ??= await withWarmClient(run.task, plan, async client => {
-        const round = await client.run({ seconds: plan.seconds })
-        if (round !== undefined) run.rounds.push(round)
-        if (index === 0) await profile(client, row, plan)
-      })
-    }
+  for (const [run, number] of inRounds(plan.rounds, runs, each => `${row.name}: ${each.task.client.name}`)) {
+    run.failure ??= await withWarmClient(run.task, plan, async client => {
+      const round = await client.run({ seconds: plan.seconds })
+      if (round !== undefined) run.rounds.push(round)
+      if (number === 1) await profile(client, row, plan)
+    })
   }
   return runs.map(({ task, rounds, failure }) => ({ row, client: task.client.name, rounds, failure }))
 }

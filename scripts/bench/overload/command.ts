@@ -1,22 +1,22 @@
 // `npm run bench -- overload`: three brokers with a CPU limit get more sends than they can handle.
-import { resolve } from 'node:path'
 import { OWN, STOCK } from '../client/names.ts'
-import { announce, chosen, failWith, numberOf, valuesOf } from '../command.ts'
 import { linesOf } from '../table.ts'
 import { Cluster, PARTITIONS } from './cluster.ts'
 import { limitCpu } from './cpu-limit.ts'
 import { PRODUCERS, Producers } from './producers.ts'
 import { failOverAtLimit, offer, offerUntil, PATIENCE_SECONDS, type Step, saturate } from './steps.ts'
+import { programIn } from '../subjects/cluster.ts'
+import { announce, command } from '../command.ts'
+import { chosen, count, failWith, number, text, BUILD, MARKDOWN, type Values } from '../options.ts'
 
 const OPTIONS = {
-  only: { type: 'string' },
-  cores: { type: 'string', default: '0.25' },
-  seconds: { type: 'string', default: '20' },
-  'in-flight': { type: 'string', default: '5' },
-  build: { type: 'string', default: resolve(import.meta.dirname, '../../..') },
-  markdown: { type: 'boolean', default: false },
-  help: { type: 'boolean', short: 'h', default: false }
-} as const
+  only: text('NAME', `use only the timeouts of this client: ${STOCK} or ${OWN}`),
+  cores: number('the CPU limit of each broker', 0.25, { least: 0.05 }),
+  seconds: number('the length of a step; the highest load lasts three steps', 20, { least: 1 }),
+  'in-flight': count('requests in flight on each connection', 5),
+  build: BUILD,
+  markdown: MARKDOWN
+}
 
 const CLIENTS = [
   { name: STOCK, version: 7, connectMs: 1000, requestMs: 30_000, deliveryMs: 30_000 },
@@ -25,16 +25,7 @@ const CLIENTS = [
 
 const HEAD = ['load', 'offered/s', 'acknowledged/s', 'of the peak', 'expired', 'p50 s', 'p99 s']
 
-const HELP = `npm run bench -- overload [options]
-
-  --only NAME           use only the timeouts of this client: ${CLIENTS.map(each => each.name).join(' or ')}
-  --cores N             the CPU limit of each broker (${OPTIONS.cores.default})
-  --seconds N           the length of a step (${OPTIONS.seconds.default}); the highest load lasts three steps
-  --in-flight N         requests in flight on each connection (${OPTIONS['in-flight'].default})
-  --build DIR           the build of moldau to measure (default: the build that contains this script)
-  --markdown            print Markdown instead of a table
-
-Needs Linux and the permission to create control groups. ${PRODUCERS} producers send single records to ${PARTITIONS} partitions, at 0.5, 1, 2
+const NOTES = `Needs Linux and the permission to create control groups. ${PRODUCERS} producers send single records to ${PARTITIONS} partitions, at 0.5, 1, 2
 and 5 times the capacity, and then at 0.5 again. At the end, the controller is killed while all brokers are at max.connections.
 Each client takes about four minutes.`
 
@@ -88,20 +79,11 @@ async function measure(
   ]
 }
 
-/** Returns the exit status. */
-export async function benchOverload(args: string[]): Promise<number> {
-  const values = valuesOf(args, OPTIONS)
-  if (values.help) {
-    console.log(HELP)
-    return 0
-  }
-  const cores = numberOf(values, 'cores', 0.05)
-  const seconds = numberOf(values, 'seconds', 1)
-  const inFlight = numberOf(values, 'in-flight', 1)
-  if (process.platform !== 'linux') failWith('overload needs Linux')
+async function run(values: Values<typeof OPTIONS>): Promise<number> {
+  const { cores, seconds, 'in-flight': inFlight } = values
   for (const client of chosen('client', CLIENTS, values.only)) {
     announce(`measuring with the timeouts of ${client.name}`)
-    const cluster = await Cluster.start(resolve(values.build, 'bin/moldau.cjs'))
+    const cluster = await Cluster.start(programIn(values.build))
     const producers = new Producers(cluster, { ...client, inFlight })
     // Under the limit, the brokers would take minutes to warm up.
     await saturate(producers, seconds)
@@ -119,3 +101,11 @@ export async function benchOverload(args: string[]): Promise<number> {
   }
   return 0
 }
+
+export const benchOverload = command({
+  usage: 'npm run bench -- overload [options]',
+  options: OPTIONS,
+  notes: NOTES,
+  needsLinux: true,
+  run
+})

@@ -4,9 +4,8 @@ import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
 import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
 import { which } from '../../kafka/process.ts'
-import { announce, chosen, failWith, numberOf, progress, valuesOf } from '../command.ts'
 import { isInOwnNamespace, restartInNamespace } from '../namespace.ts'
-import { OWN_PROGRAM } from '../subjects/cluster.ts'
+import { programIn } from '../subjects/cluster.ts'
 import type { Launch } from '../subjects/launch.ts'
 import { withCluster } from './cluster.ts'
 import { LINK_SET_UP } from './link.ts'
@@ -14,37 +13,31 @@ import { DISKS, ROUND_TRIP_MS, STRETCH, SYNC_MS } from './machine.ts'
 import { KAFKA_FLUSH, measureRow, type Plan, warmNewCluster } from './measure.ts'
 import { type Result, tableOf } from './results.ts'
 import { ROWS, type Row } from './rows.ts'
-
-const OPTIONS = {
-  only: { type: 'string' },
-  subjects: { type: 'string', default: 'moldau,page-cache,kafka,kafka-flush' },
-  client: { type: 'string', default: 'kafkajs' },
-  disks: { type: 'string' },
-  warm: { type: 'string', default: '2' },
-  rounds: { type: 'string', default: '2' },
-  seconds: { type: 'string', default: '2' },
-  proxy: { type: 'boolean', default: false },
-  markdown: { type: 'boolean', default: false },
-  help: { type: 'boolean', short: 'h', default: false }
-} as const
+import { announce, command, progress } from '../command.ts'
+import { chosen, count, failWith, flag, listOf, number, text, MARKDOWN, ONLY, type Values } from '../options.ts'
 
 const JVM_FACTOR = 6
+
+const OPTIONS = {
+  only: ONLY,
+  subjects: text(
+    'NAME,NAME',
+    'moldau, page-cache (moldau without fsyncs), kafka, kafka-flush (flush.messages=1), or a\n' +
+      'directory with another build of moldau',
+    'moldau,page-cache,kafka,kafka-flush'
+  ),
+  client: text('NAME', 'kafkajs, moldau/kafkajs, or a directory with another build of moldau', 'kafkajs'),
+  disks: text('NAME,NAME', 'unlimited, gp3 (both); gp3 takes 3,000 operations and 125 MiB in a stretched second'),
+  warm: number(`seconds of load before each row; ${JVM_FACTOR} times as long for Apache Kafka`, 2),
+  rounds: count('rounds of each row, subject and disk', 2),
+  seconds: number('duration of a round', 2, { least: 0.1 }),
+  proxy: flag('delay streams in a TCP proxy instead of packets; needs no network namespace'),
+  markdown: MARKDOWN
+}
+
 const TIMES = `Time is stretched ${STRETCH} times: a sync takes ${SYNC_MS} ms, and a round trip ${ROUND_TRIP_MS} ms.`
 
-const HELP = `npm run bench -- rented [options]
-
-  --only NAME,NAME      run only these rows
-  --subjects NAME,NAME  moldau, page-cache (moldau without fsyncs), kafka, kafka-flush (flush.messages=1), or a directory
-                        with another build of moldau (the first four)
-  --client NAME         kafkajs (default), moldau/kafkajs, or a directory with another build of moldau
-  --disks NAME,NAME     unlimited, gp3 (both); gp3 takes 3,000 operations and 125 MiB in a stretched second
-  --warm N              seconds of load before each row (2); ${JVM_FACTOR} times as long for Apache Kafka
-  --rounds N            rounds of each row, subject and disk (2)
-  --seconds N           duration of a round (2)
-  --proxy               delay streams in a TCP proxy instead of packets; needs no network namespace
-  --markdown            print Markdown instead of a table
-
-${TIMES}
+const NOTES = `${TIMES}
 Needs Linux, a C compiler and 4 GB in /dev/shm. A full run takes about 10 minutes.
 
   floors                the median, divided by the floor: two measured round trips and one fsync
@@ -52,7 +45,7 @@ Needs Linux, a C compiler and 4 GB in /dev/shm. A full run takes about 10 minute
   syncs                 fsyncs of all three nodes, per send
   disk/B                the bytes that a node writes for each byte of the values
 
-${ROWS.map(({ name, what }) => `  ${name.padEnd(21)} ${what}`).join('\n')}`
+${listOf(ROWS)}`
 
 /** A cluster, and the subjects that it plays. */
 interface Run {
@@ -67,20 +60,19 @@ function libraryOf(name: string): Plan['library'] {
   return existsSync(file) ? require(file) : failWith(`no client or directory with a build is called ${name}`)
 }
 
-function planOf(values: ReturnType<typeof valuesOf<typeof OPTIONS>>): Plan {
+function planOf(values: Values<typeof OPTIONS>): Plan {
   return {
     subjects: [...new Set(values.subjects.split(','))],
     library: libraryOf(values.client),
     disks: chosen('disk', DISKS, values.disks),
-    warmSeconds: numberOf(values, 'warm', 0),
-    rounds: numberOf(values, 'rounds', 1),
-    seconds: numberOf(values, 'seconds', 0.1)
+    warmSeconds: values.warm,
+    rounds: values.rounds,
+    seconds: values.seconds
   }
 }
 
 function moldauOf(name: string): Launch {
-  const program = name === 'moldau' || name === 'page-cache' ? OWN_PROGRAM : resolve(name, 'bin/moldau.cjs')
-  if (!existsSync(program)) failWith(`no subject or directory with a build is called ${name}; --help lists them`)
+  const program = programIn(name === 'page-cache' ? 'moldau' : name)
   const policy = name === 'page-cache' ? ['moldau.log.flush.policy=page-cache'] : []
   return { kind: 'moldau', program, settings: ['moldau.http.listener=off', ...policy], flags: [] }
 }
@@ -116,16 +108,10 @@ async function measureAll(runs: readonly Run[], rows: readonly Row[], isProxy: b
   return { results, failures }
 }
 
-/** Returns the exit status. */
-export async function benchRented(args: string[]): Promise<number> {
-  const values = valuesOf(args, OPTIONS)
-  if (values.help) {
-    console.log(HELP)
-    return 0
-  }
+async function run(values: Values<typeof OPTIONS>): Promise<number> {
   const rows = chosen('row', ROWS, values.only)
   const runs = runsOf(planOf(values))
-  if (process.platform !== 'linux' || which('cc') === undefined) failWith('rented needs Linux and a C compiler (cc)')
+  if (which('cc') === undefined) failWith('rented needs a C compiler (cc)')
   if (!values.proxy && !isInOwnNamespace()) {
     await restartInNamespace(LINK_SET_UP, runs.find(({ launch }) => launch.kind === 'kafka')?.launch.program)
     failWith('this system allows no network namespace with a TUN device (it needs unshare and ip); --proxy needs none')
@@ -135,3 +121,11 @@ export async function benchRented(args: string[]): Promise<number> {
   console.log([tableOf(results, values.markdown), '', method, ...failures].join('\n'))
   return failures.length > 0 ? 1 : 0
 }
+
+export const benchRented = command({
+  usage: 'npm run bench -- rented [options]',
+  options: OPTIONS,
+  notes: NOTES,
+  needsLinux: true,
+  run
+})

@@ -3,7 +3,7 @@ import type Kafkajs from 'kafkajs'
 import { pause } from '../../../clients/pause.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { ask } from '../client/preparation.ts'
-import { progress } from '../command.ts'
+import { inRounds, progress } from '../command.ts'
 import { compilersOf, withPriority } from '../compilers.ts'
 import { Histogram } from '../histogram.ts'
 import { warmMemory } from '../load/warm-memory.ts'
@@ -92,13 +92,11 @@ export function measureRow(cluster: Cluster, row: Row, plan: Plan): Promise<Resu
     if (hasFlush) await setFlush(clients, false)
     const loops = await row.loopsOf(clients)
     await warm(cluster, row, loops, plan.warmSeconds)
-    for (let round = 1; round <= Math.min(plan.rounds, row.mostRounds ?? Infinity); round++) {
-      for (const result of round % 2 === 1 ? results : results.toReversed()) {
-        progress(`${row.name}: round ${round}, ${result.subject}, ${result.disk.name}`)
-        cluster.disks.limit(result.disk)
-        if (hasFlush) await setFlush(clients, result.subject === KAFKA_FLUSH)
-        await addRound(result, cluster, loops, plan.seconds)
-      }
+    const rounds = Math.min(plan.rounds, row.mostRounds ?? Infinity)
+    for (const [result] of inRounds(rounds, results, each => `${row.name}: ${each.subject}, ${each.disk.name}`)) {
+      cluster.disks.limit(result.disk)
+      if (hasFlush) await setFlush(clients, result.subject === KAFKA_FLUSH)
+      await addRound(result, cluster, loops, plan.seconds)
     }
     return results
   })

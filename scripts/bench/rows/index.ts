@@ -11,6 +11,7 @@ import { SECURITY } from './security.ts'
 import { type SmallShape, setUpSmall } from './small.ts'
 import { setUpFanOut, setUpOneBusy } from './tail.ts'
 import { TRANSACTIONS } from './transactions.ts'
+import { chosen, listOf } from '../options.ts'
 
 const MB = 1 << 20
 /** About what a batch adds to each record. Real batches do not end at page boundaries, which makes writes dearer. */
@@ -368,3 +369,21 @@ export const ROWS: readonly Row[] = [
 
 /** Alternative names for benchmark rows. */
 export const ALIASES: Readonly<Record<string, string>> = { 'fetch-tail': 'fetch-1m' }
+
+/** The rows that `--only` selects. */
+export function rowsOf(rows: readonly Row[], only: string | undefined): Row[] {
+  return chosen('row or group', rows, only, row => [
+    row.group,
+    ...Object.keys(ALIASES).filter(alias => ALIASES[alias] === row.name),
+    ...(row.goal === undefined ? [] : ['table'])
+  ])
+}
+
+/** For `--help`. */
+export function listByGroup(rows: readonly Row[]): string {
+  const described = rows.map(row =>
+    row.durability === 'page-cache' ? row : { ...row, what: `${row.what} [${row.durability}]` }
+  )
+  const groups = [...new Set(rows.map(each => each.group))]
+  return groups.map(group => `${group}:\n${listOf(described.filter(each => each.group === group))}`).join('\n')
+}

@@ -1,5 +1,5 @@
 // Subjects with three brokers, of moldau or of Apache Kafka. The brokers start when the first row needs them.
-import { rmSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere, reserveRange } from '../../../clients/launch/processes/layout.ts'
@@ -8,9 +8,16 @@ import { untilInSync } from '../client/preparation.ts'
 import type { Nodes } from '../workload.ts'
 import { atWorst, freshDirectory, KafkaHome } from './launch.ts'
 import { DEFAULT_DIRECTORY, type Subject } from './subject.ts'
+import { failWith } from '../options.ts'
 
 const COUNT = 3
-export const OWN_PROGRAM = resolve(import.meta.dirname, '../../../bin/moldau.cjs')
+const OWN_PROGRAM = resolve(import.meta.dirname, '../../../bin/moldau.cjs')
+
+/** `build` is `moldau` for this build, or the directory of another one. */
+export function programIn(build = 'moldau'): string {
+  const program = build === 'moldau' ? OWN_PROGRAM : resolve(build, 'bin/moldau.cjs')
+  return existsSync(program) ? program : failWith(`no subject or directory with a build is called ${build}; see --help`)
+}
 
 /** Scans the brokers' log output, and collects the brokers that were fenced although no fault was injected into
  *  them. */

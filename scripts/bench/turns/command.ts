@@ -1,55 +1,40 @@
 // `npm run bench -- turns`: the longest turn of the event loop during requests that take much work.
-import { join, resolve } from 'node:path'
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere } from '../../../clients/launch/processes/layout.ts'
 import { pause } from '../../../clients/pause.ts'
 import { ClusterAdmin } from '../client/preparation.ts'
-import { numberOf, progress, valuesOf } from '../command.ts'
 import { lookAtTurns, turnMs } from '../load/turns.ts'
-import { OWN_PROGRAM } from '../subjects/cluster.ts'
+import { programIn } from '../subjects/cluster.ts'
 import { atWorst, freshDirectory } from '../subjects/launch.ts'
 import { DEFAULT_DIRECTORY } from '../subjects/subject.ts'
 import { linesOf } from '../table.ts'
 import { runSteps } from './steps.ts'
+import { command, progress } from '../command.ts'
+import { count, BUILD, MARKDOWN, type Values } from '../options.ts'
 
 const OPTIONS = {
-  brokers: { type: 'string', default: '3' },
-  partitions: { type: 'string', default: '2000' },
-  build: { type: 'string' },
-  markdown: { type: 'boolean', default: false },
-  help: { type: 'boolean', short: 'h', default: false }
-} as const
+  brokers: count('broker 1 leads all partitions, and the others follow', 3),
+  partitions: count('partitions of the large topic', 2000),
+  build: BUILD,
+  markdown: MARKDOWN
+}
 
-const HELP = `npm run bench -- turns [options]
-
-  --brokers N           broker 1 leads all partitions, and the others follow (3)
-  --partitions N        partitions of the large topic (2000)
-  --build DIR           the build of moldau to measure (default: the build that contains this script)
-  --markdown            print Markdown instead of a table
-
-The brokers are new, so their code is not optimized yet. Each figure is the upper bound, in milliseconds of CPU time, of
+const NOTES = `The brokers are new, so their code is not optimized yet. Each figure is the upper bound, in milliseconds of CPU time, of
 the highest bucket of moldau_loop_turn_cpu_seconds that a step has reached.`
 
 /** For the work that follows a response. */
 const SETTLE_MS = 1500
 const PAUSE_MS = 500
 
-/** Returns the exit status. */
-export async function benchTurns(args: string[]): Promise<number> {
-  const values = valuesOf(args, OPTIONS)
-  if (values.help) {
-    console.log(HELP)
-    return 0
-  }
-  const brokers = numberOf(values, 'brokers', 1)
-  const partitions = numberOf(values, 'partitions', 1)
+async function run(values: Values<typeof OPTIONS>): Promise<number> {
+  const { brokers, partitions } = values
   const directory = freshDirectory(DEFAULT_DIRECTORY)
   const set = ['log.cleaner.backoff.ms=500', 'moldau.disk.shared=true']
   const nodes = await layOutAnywhere({ directory, brokers, set, withConsole: true })
   const cleaned = new Set<number>()
   const cluster = new LocalCluster({
     nodes,
-    command: [process.execPath, values.build ? join(resolve(values.build), 'bin', 'moldau.cjs') : OWN_PROGRAM],
+    command: [process.execPath, programIn(values.build)],
     onLine: (nodeId, line) => {
       if (line.includes('"log-cleaned"')) cleaned.add(nodeId)
     },
@@ -84,3 +69,5 @@ export async function benchTurns(args: string[]): Promise<number> {
   )
   return 0
 }
+
+export const benchTurns = command({ usage: 'npm run bench -- turns [options]', options: OPTIONS, notes: NOTES, run })
