@@ -1,4 +1,4 @@
-// A small S3 server on loopback, with one bucket in memory. It checks signatures with code of its own, and can be slow or
+// A small S3 server on loopback, with one bucket in memory. It checks signatures with code of its own, and can
 // answer wrongly, which real servers cannot be made to do.
 import { createHash, createHmac } from 'node:crypto'
 import { once } from 'node:events'
@@ -24,10 +24,6 @@ export interface MockS3 {
   readonly secrets: Map<string, string>
   /** By method; listings count as LIST. */
   readonly requests: Record<string, number>
-  /** Of objects, in the answers to GETs. */
-  sentBytes: number
-  /** Added to each request. */
-  delayMs: number
   pageSize: number
   /** Sees each request first. Returns true if it has dealt with it. */
   intercept: (request: SeenRequest, response: ServerResponse) => boolean
@@ -40,7 +36,7 @@ export interface MockS3 {
 
 const BUCKET = 'bucket'
 
-export async function startMockS3(options: { delayMs?: number; tls?: https.ServerOptions } = {}): Promise<MockS3> {
+export async function startMockS3(options: { tls?: https.ServerOptions } = {}): Promise<MockS3> {
   const server = options.tls ? https.createServer(options.tls) : http.createServer()
   await listen(server)
   const endpoint = `${options.tls ? 'https' : 'http'}://127.0.0.1:${(server.address() as AddressInfo).port}`
@@ -49,8 +45,6 @@ export async function startMockS3(options: { delayMs?: number; tls?: https.Serve
     objects: new Map(),
     secrets: new Map([[TEST_KEYS.accessKeyId, TEST_KEYS.secretAccessKey]]),
     requests: {},
-    sentBytes: 0,
-    delayMs: options.delayMs ?? 0,
     pageSize: 1000,
     intercept: () => false,
     url: (prefix = 'prefix') => `s3://${BUCKET}/${prefix}?endpoint=${endpoint}`,
@@ -73,9 +67,7 @@ export async function startMockS3(options: { delayMs?: number; tls?: https.Serve
       const request = { method, headers, url: new URL(incoming.url ?? '', endpoint), body: Buffer.concat(pieces) }
       const kind = request.url.searchParams.has('list-type') ? 'LIST' : method
       mock.requests[kind] = (mock.requests[kind] ?? 0) + 1
-      const serve = () => mock.intercept(request, response) || answer(mock, request, response)
-      if (mock.delayMs > 0) setTimeout(serve, mock.delayMs)
-      else serve()
+      if (!mock.intercept(request, response)) answer(mock, request, response)
     })
   })
   return mock
@@ -114,7 +106,6 @@ function send(mock: MockS3, key: string, { headers }: SeenRequest, response: Ser
   if (object === undefined) return refuse(response, 404, 'NoSuchKey')
   const [, first, last = 0] = /^bytes=(\d+)-(\d+)$/.exec(headers.range ?? '')?.map(Number) ?? []
   const bytes = first === undefined ? object : object.subarray(first, last + 1)
-  mock.sentBytes += bytes.length
   if (first === undefined) return response.end(bytes)
   if (first >= object.length) return refuse(response, 416, 'InvalidRange')
   const range = `bytes ${first}-${first + bytes.length - 1}/${object.length}`
