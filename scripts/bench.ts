@@ -4,12 +4,27 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { benchCluster } from './bench/cluster.ts'
+import { command } from './bench/command.ts'
 import { restartWithReno } from './bench/congestion-control.ts'
 import { benchDeploy } from './bench/deploy/command.ts'
 import { benchGoals } from './bench/goals.ts'
 import { benchHalfBroken } from './bench/half-broken/command.ts'
 import { benchHeadline } from './bench/headline/command.ts'
 import { benchClients } from './bench/node-clients/command.ts'
+import {
+  BUILD,
+  failWith,
+  flag,
+  JSON_OUTPUT,
+  listOf,
+  MARKDOWN,
+  number,
+  SET,
+  SYSTEM_NETWORK,
+  text,
+  type Values,
+  WARM_LIMIT
+} from './bench/options.ts'
 import { benchOverload } from './bench/overload/command.ts'
 import { profile } from './bench/profile.ts'
 import { benchQueues } from './bench/queues/command.ts'
@@ -29,21 +44,6 @@ import {
 } from './bench/subjects/subject.ts'
 import { benchTurns } from './bench/turns/command.ts'
 import { findKafka, KAFKA_PREREQUISITES } from './kafka/launcher.ts'
-import { command } from './bench/command.ts'
-import {
-  failWith,
-  flag,
-  listOf,
-  number,
-  text,
-  BUILD,
-  JSON_OUTPUT,
-  MARKDOWN,
-  SET,
-  SYSTEM_NETWORK,
-  type Values,
-  WARM_LIMIT
-} from './bench/options.ts'
 
 const COMMANDS = [
   { name: 'headline', run: benchHeadline, what: "measure the README's table, and draw its chart" },

@@ -1,27 +1,27 @@
 // `npm run bench -- cluster`: the options and the subjects of the rows with three brokers (rows/cluster.ts).
 import { findKafka, KAFKA_PREREQUISITES } from '../kafka/launcher.ts'
+import { command } from './command.ts'
 import { restartWithReno } from './congestion-control.ts'
+import {
+  count,
+  failWith,
+  JSON_OUTPUT,
+  MARKDOWN,
+  number,
+  parse,
+  SET,
+  SYSTEM_NETWORK,
+  text,
+  type Values,
+  WARM_LIMIT
+} from './options.ts'
 import { joined, type RowResult, reportOf } from './report.ts'
 import { clusterRows } from './rows/cluster.ts'
+import { listByGroup, rowsOf } from './rows/index.ts'
 import { type RunOptions, runRows } from './run.ts'
 import { kafkaClusterOf, moldauClusterOf } from './subjects/cluster.ts'
 import { DEFAULT_DIRECTORY, type Subject } from './subjects/subject.ts'
 import type { Row } from './workload.ts'
-import { listByGroup, rowsOf } from './rows/index.ts'
-import { command } from './command.ts'
-import {
-  parse,
-  count,
-  failWith,
-  number,
-  text,
-  JSON_OUTPUT,
-  MARKDOWN,
-  SET,
-  SYSTEM_NETWORK,
-  type Values,
-  WARM_LIMIT
-} from './options.ts'
 
 const OPTIONS = {
   only: text('NAME,NAME', 'run only these rows or groups'),

@@ -7,12 +7,12 @@ import { isWrong, resultTable, resultText } from './application/results.ts'
 import { playRound, type Result, type Round, USUAL_PAUSE_MS } from './application/round.ts'
 import { NAMESPACE_SET_UP } from './application/vanishing.ts'
 import { OWN, STOCK } from './client/names.ts'
+import { command, elapsed } from './command.ts'
 import { isInOwnNamespace, restartInNamespace } from './namespace.ts'
+import { count, failWith, SET, text, type Values } from './options.ts'
 import { kafkaClusterOf, moldauClusterOf, programIn } from './subjects/cluster.ts'
 import { atWorst } from './subjects/launch.ts'
 import type { Subject } from './subjects/subject.ts'
-import { command, elapsed } from './command.ts'
-import { count, failWith, text, SET, type Values } from './options.ts'
 
 const OPTIONS = {
   events: text('NAME,NAME:N', 'the events; N replaces --count', 'planned,kill,silent'),

@@ -1,8 +1,8 @@
 // The goals of moldau's speed, and the tables of `npm run bench -- goals` that compare the results with them.
 import { type RowResult, short } from './report.ts'
 import { rateOf } from './summary.ts'
-import type { Row } from './workload.ts'
 import { linesOf } from './table.ts'
+import type { Row } from './workload.ts'
 
 /** The names of the subjects. */
 export const MOLDAU = 'moldau'

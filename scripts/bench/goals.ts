@@ -3,8 +3,21 @@
 // subject, and the other rows one broker, so that most of the warm-up is needed only once.
 import { resolve } from 'node:path'
 import { findKafka, KAFKA_PREREQUISITES } from '../kafka/launcher.ts'
+import { command } from './command.ts'
 import { congestionControl, restartWithReno } from './congestion-control.ts'
 import { comparisonTableOf, KAFKA, LIMITS, limitsTableOf, MOLDAU, OTHER_BUILD, PAGE_CACHE } from './goals-report.ts'
+import {
+  count,
+  failWith,
+  flag,
+  JSON_OUTPUT,
+  number,
+  SET,
+  SYSTEM_NETWORK,
+  text,
+  type Values,
+  WARM_LIMIT
+} from './options.ts'
 import { jsonOf, notesOf, type RowResult, tableOf } from './report.ts'
 import { clusterRows } from './rows/cluster.ts'
 import { listByGroup, ROWS, rowsOf } from './rows/index.ts'
@@ -12,19 +25,6 @@ import { type RunOptions, runRow } from './run.ts'
 import { kafkaClusterOf, moldauClusterOf } from './subjects/cluster.ts'
 import { DEFAULT_DIRECTORY, floorOf, kafkaOf, moldauOf, type Subject } from './subjects/subject.ts'
 import type { Durability, Row } from './workload.ts'
-import { command } from './command.ts'
-import {
-  count,
-  failWith,
-  flag,
-  number,
-  text,
-  JSON_OUTPUT,
-  SET,
-  SYSTEM_NETWORK,
-  type Values,
-  WARM_LIMIT
-} from './options.ts'
 
 const OPTIONS = {
   only: text('NAME,NAME', 'run only these rows or groups'),

@@ -1,7 +1,7 @@
 // Prints results as a table, as JSON, or as markdown for the documents. The figures come from summary.ts.
 import { costOf, type Figure, type Figures, rateOf, ratiosOf, verdictOf } from './summary.ts'
-import type { Row } from './workload.ts'
 import { linesOf } from './table.ts'
+import type { Row } from './workload.ts'
 
 export interface RowResult {
   readonly row: Row

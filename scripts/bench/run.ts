@@ -3,6 +3,7 @@
 // is printed.
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
+import { announce, inRounds, progress } from './command.ts'
 import { Loader } from './load/loader.ts'
 import { measured, NOT_MEASURED } from './load/measure.ts'
 import { warmMemory } from './load/warm-memory.ts'
@@ -11,7 +12,6 @@ import type { RowResult } from './report.ts'
 import type { Subject } from './subjects/subject.ts'
 import { type Figures, summaryOf } from './summary.ts'
 import { CannotRun, type Measured, NO_WORK, type Nodes, type Row } from './workload.ts'
-import { announce, inRounds, progress } from './command.ts'
 
 export interface RunOptions {
   readonly seconds: number

@@ -1,7 +1,7 @@
 // Tests the ledger of `npm run failover`, its verdict, and one event with real processes.
 import { resolve } from 'node:path'
 import { test } from 'tap'
-import { Reports, NO_COUNTS } from '../../scripts/bench/application/reports.ts'
+import { NO_COUNTS, Reports } from '../../scripts/bench/application/reports.ts'
 import { isWrong, resultTable, sumOf } from '../../scripts/bench/application/results.ts'
 import type { Result } from '../../scripts/bench/application/round.ts'
 import { TestProgram } from '../harness/processes.ts'

@@ -15,7 +15,7 @@ import { untilDone } from '../client/preparation.ts'
 import { atWorst, ended } from '../subjects/launch.ts'
 import type { Nodes } from '../workload.ts'
 import type { Client } from './clients.ts'
-import { Reports, type Period, type Tally } from './reports.ts'
+import { type Period, Reports, type Tally } from './reports.ts'
 
 /** Longer than a transaction's time-out, and than two of kafkajs's requests to a silent broker. */
 const FLOW_LIMIT_MS = 90_000

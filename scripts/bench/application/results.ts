@@ -2,9 +2,9 @@
 
 import { STOCK } from '../client/names.ts'
 import { figureOf } from '../summary.ts'
+import { linesOf } from '../table.ts'
 import { type Counts, NO_COUNTS } from './reports.ts'
 import type { Result } from './round.ts'
-import { linesOf } from '../table.ts'
 
 const WORDS: Readonly<Record<keyof Counts, string>> = {
   confirmed: 'confirmed',

@@ -2,15 +2,15 @@
 import { Kafka, logLevel } from '../../../clients/kafkajs/index.ts'
 import { pause } from '../../../clients/pause.ts'
 import { OWN, STOCK } from '../client/names.ts'
+import { announce, command } from '../command.ts'
 import { clientOf, entryOf } from '../node-clients/command.ts'
+import { chosen, listOf, MARKDOWN, ONLY, text, type Values } from '../options.ts'
 import { moldauClusterOf } from '../subjects/cluster.ts'
 import { SAME_FOR_BOTH } from '../subjects/launch.ts'
 import { linesOf } from '../table.ts'
 import { PARTITIONS } from './consumers.ts'
 import { Deploy, type Outcome } from './deploy.ts'
 import type { Task } from './program.ts'
-import { announce, command } from '../command.ts'
-import { chosen, listOf, text, MARKDOWN, ONLY, type Values } from '../options.ts'
 
 const OPTIONS = {
   only: ONLY,

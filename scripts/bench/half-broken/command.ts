@@ -1,7 +1,9 @@
 // `npm run bench -- half-broken`: its options and subjects. It reports times, and judges only lost records.
 import { resolve } from 'node:path'
 import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
+import { announce, command, progress } from '../command.ts'
 import { isInOwnNamespace, restartInNamespace } from '../namespace.ts'
+import { chosen, JSON_OUTPUT, listOf, MARKDOWN, number, SET, text, type Values } from '../options.ts'
 import { programIn } from '../subjects/cluster.ts'
 import type { Launch } from '../subjects/launch.ts'
 import { DEFAULT_DIRECTORY } from '../subjects/subject.ts'
@@ -10,8 +12,6 @@ import { MACHINES_SET_UP } from './machines.ts'
 import { type PlayOptions, play } from './play.ts'
 import { isWrong, type Result, tableOf } from './results.ts'
 import { SCENES, type Scene } from './scenes.ts'
-import { announce, command, progress } from '../command.ts'
-import { chosen, listOf, number, text, JSON_OUTPUT, MARKDOWN, SET, type Values } from '../options.ts'
 
 const OPTIONS = {
   only: text('NAME,NAME', 'run only these scenarios; "faults" selects all but busy'),

@@ -5,7 +5,20 @@ import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
 import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
 import { OWN, STOCK } from '../client/names.ts'
+import { announce, command } from '../command.ts'
 import { restartWithReno } from '../congestion-control.ts'
+import {
+  chosen,
+  count,
+  failWith,
+  listOf,
+  MARKDOWN,
+  number,
+  ONLY,
+  SYSTEM_NETWORK,
+  text,
+  type Values
+} from '../options.ts'
 import { kafkaClusterOf, moldauClusterOf } from '../subjects/cluster.ts'
 import { SAME_FOR_BOTH } from '../subjects/launch.ts'
 import type { Client } from './library.ts'
@@ -13,19 +26,6 @@ import { type Cluster, measureRow, type Plan } from './measure.ts'
 import { type Result, tableOf } from './results.ts'
 import { ROUND_OPTIONS, roundPlanOf } from './round-options.ts'
 import { PARTITIONS_PER_IDLE_CONSUMER, ROWS, type Row } from './rows.ts'
-import { announce, command } from '../command.ts'
-import {
-  chosen,
-  count,
-  failWith,
-  listOf,
-  number,
-  text,
-  MARKDOWN,
-  ONLY,
-  SYSTEM_NETWORK,
-  type Values
-} from '../options.ts'
 
 const OPTIONS = {
   only: ONLY,

@@ -1,6 +1,7 @@
 // The options for the warm-up and the rounds, which `clients` and `headline` share.
-import type { Plan } from './measure.ts'
+
 import { count, number, type Values, WARM_LIMIT } from '../options.ts'
+import type { Plan } from './measure.ts'
 
 export const ROUND_OPTIONS = {
   warm: number(

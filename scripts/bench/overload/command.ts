@@ -1,13 +1,13 @@
 // `npm run bench -- overload`: three brokers with a CPU limit get more sends than they can handle.
 import { OWN, STOCK } from '../client/names.ts'
+import { announce, command } from '../command.ts'
+import { BUILD, chosen, count, failWith, MARKDOWN, number, text, type Values } from '../options.ts'
+import { programIn } from '../subjects/cluster.ts'
 import { linesOf } from '../table.ts'
 import { Cluster, PARTITIONS } from './cluster.ts'
 import { limitCpu } from './cpu-limit.ts'
 import { PRODUCERS, Producers } from './producers.ts'
 import { failOverAtLimit, offer, offerUntil, PATIENCE_SECONDS, type Step, saturate } from './steps.ts'
-import { programIn } from '../subjects/cluster.ts'
-import { announce, command } from '../command.ts'
-import { chosen, count, failWith, number, text, BUILD, MARKDOWN, type Values } from '../options.ts'
 
 const OPTIONS = {
   only: text('NAME', `use only the timeouts of this client: ${STOCK} or ${OWN}`),

@@ -1,4 +1,7 @@
 // `npm run bench -- queues`: what a worker of `moldau/queue` gets from three nodes.
+
+import { command, inRounds, progress } from '../command.ts'
+import { chosen, count, listOf, MARKDOWN, ONLY, text, type Values } from '../options.ts'
 import { short } from '../report.ts'
 import { moldauClusterOf, programIn } from '../subjects/cluster.ts'
 import { SAME_FOR_BOTH } from '../subjects/launch.ts'
@@ -6,8 +9,6 @@ import { figureOf } from '../summary.ts'
 import { linesOf } from '../table.ts'
 import { CONCURRENCY, ROWS } from './rows.ts'
 import { type Round, Run } from './run.ts'
-import { command, inRounds, progress } from '../command.ts'
-import { chosen, count, listOf, text, MARKDOWN, ONLY, type Values } from '../options.ts'
 
 const OPTIONS = {
   only: ONLY,

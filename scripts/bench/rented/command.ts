@@ -4,7 +4,9 @@ import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
 import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
 import { which } from '../../kafka/process.ts'
+import { announce, command, progress } from '../command.ts'
 import { isInOwnNamespace, restartInNamespace } from '../namespace.ts'
+import { chosen, count, failWith, flag, listOf, MARKDOWN, number, ONLY, text, type Values } from '../options.ts'
 import { programIn } from '../subjects/cluster.ts'
 import type { Launch } from '../subjects/launch.ts'
 import { withCluster } from './cluster.ts'
@@ -13,8 +15,6 @@ import { DISKS, ROUND_TRIP_MS, STRETCH, SYNC_MS } from './machine.ts'
 import { KAFKA_FLUSH, measureRow, type Plan, warmNewCluster } from './measure.ts'
 import { type Result, tableOf } from './results.ts'
 import { ROWS, type Row } from './rows.ts'
-import { announce, command, progress } from '../command.ts'
-import { chosen, count, failWith, flag, listOf, number, text, MARKDOWN, ONLY, type Values } from '../options.ts'
 
 const JVM_FACTOR = 6
 

@@ -1,6 +1,7 @@
 // A program: `proxy.js FAR_HOST NEAR_HOST PORT...` passes connections on with a delay. Ends with its standard input.
-import { ROUND_TRIP_MS } from './machine.ts'
+
 import { TcpProxy } from '../../harness/proxy.ts'
+import { ROUND_TRIP_MS } from './machine.ts'
 
 const delayMs = { requests: ROUND_TRIP_MS / 2, responses: ROUND_TRIP_MS / 2 }
 const [farHost = '', nearHost = '', ...ports] = process.argv.slice(2)

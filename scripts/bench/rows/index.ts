@@ -1,5 +1,6 @@
 // All rows of the benchmark with their goals. The table in the documentation contains the rows that have a goal.
 
+import { chosen, listOf } from '../options.ts'
 import type { Goal, Row } from '../workload.ts'
 import { CORES } from './cores.ts'
 import { setUpFetch } from './fetch.ts'
@@ -11,7 +12,6 @@ import { SECURITY } from './security.ts'
 import { type SmallShape, setUpSmall } from './small.ts'
 import { setUpFanOut, setUpOneBusy } from './tail.ts'
 import { TRANSACTIONS } from './transactions.ts'
-import { chosen, listOf } from '../options.ts'
 
 const MB = 1 << 20
 /** About what a batch adds to each record. Real batches do not end at page boundaries, which makes writes dearer. */

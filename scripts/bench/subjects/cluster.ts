@@ -5,10 +5,10 @@ import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere, reserveRange } from '../../../clients/launch/processes/layout.ts'
 import { Watch } from '../../../clients/launch/processes/watch.ts'
 import { untilInSync } from '../client/preparation.ts'
+import { failWith } from '../options.ts'
 import type { Nodes } from '../workload.ts'
 import { atWorst, freshDirectory, KafkaHome } from './launch.ts'
 import { DEFAULT_DIRECTORY, type Subject } from './subject.ts'
-import { failWith } from '../options.ts'
 
 const COUNT = 3
 const OWN_PROGRAM = resolve(import.meta.dirname, '../../../bin/moldau.cjs')

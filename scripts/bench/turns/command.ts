@@ -3,14 +3,14 @@ import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere } from '../../../clients/launch/processes/layout.ts'
 import { pause } from '../../../clients/pause.ts'
 import { ClusterAdmin } from '../client/preparation.ts'
+import { command, progress } from '../command.ts'
 import { lookAtTurns, turnMs } from '../load/turns.ts'
+import { BUILD, count, MARKDOWN, type Values } from '../options.ts'
 import { programIn } from '../subjects/cluster.ts'
 import { atWorst, freshDirectory } from '../subjects/launch.ts'
 import { DEFAULT_DIRECTORY } from '../subjects/subject.ts'
 import { linesOf } from '../table.ts'
 import { runSteps } from './steps.ts'
-import { command, progress } from '../command.ts'
-import { count, BUILD, MARKDOWN, type Values } from '../options.ts'
 
 const OPTIONS = {
   brokers: count('broker 1 leads all partitions, and the others follow', 3),

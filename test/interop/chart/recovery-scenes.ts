@@ -1,8 +1,8 @@
 // Runs the manual's kubectl commands for a lost majority, beside a producer and a group.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
-import { succeeds } from './control-plane.ts'
 import { Application, scenesBeside } from './application.ts'
+import { succeeds } from './control-plane.ts'
 import { PARTITIONS } from './load.ts'
 import { CLONE, Release, type Stage } from './release.ts'
 

@@ -4,11 +4,11 @@ import type { ByteStream } from '../../../broker/net/network.ts'
 import type { Clock } from '../../../broker/runtime/clock.ts'
 import { apiByKey } from '../../../protocol/apis.ts'
 import { decodeRequest, parseRequestHeader } from '../../../protocol/frame.ts'
+import { frameSplitter } from '../../../scripts/harness/proxy.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import type { Fault } from './faults.ts'
 import type { Injector } from './injector.ts'
 import { errorResponse, needsResponse, type Request, withoutTransactionVersion } from './responses.ts'
-import { frameSplitter } from '../../../scripts/harness/proxy.ts'
 
 /** Below and above the default `requestTimeout`. */
 const SLOW_MS = 8000

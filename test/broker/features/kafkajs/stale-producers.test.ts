@@ -4,12 +4,12 @@ import { join } from 'node:path'
 import kafkajs, { type Kafka } from 'kafkajs'
 import { type Test, test } from 'tap'
 import type { RunningBroker } from '../../../../clients/index.ts'
+import { TcpProxy } from '../../../../scripts/harness/proxy.ts'
 import { longOnly } from '../../../form.ts'
 import { startBroker } from '../../../harness/brokers.ts'
 import { temporaryDirectory } from '../../../harness/directories.ts'
 import { freePorts } from '../../../harness/ports.ts'
 import { Brokers, SPREAD, toEach, valuesOf } from './fixture.ts'
-import { TcpProxy } from '../../../../scripts/harness/proxy.ts'
 
 const HOST = '127.0.0.1'
 

@@ -9,9 +9,9 @@ import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../../protoc
 import { deleteRecords } from '../../../../protocol/messages/delete-records.ts'
 import { deleteTopics } from '../../../../protocol/messages/delete-topics.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
-import { Relay } from './relay.ts'
 import { until } from '../../../harness/waiting.ts'
 import { Site } from '../backup/fixture.ts'
+import { Relay } from './relay.ts'
 
 export { Site }
 

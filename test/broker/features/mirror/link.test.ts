@@ -7,9 +7,9 @@ import { fetch } from '../../../../protocol/messages/fetch.ts'
 import { listOffsets } from '../../../../protocol/messages/list-offsets.ts'
 import { metadata } from '../../../../protocol/messages/metadata.ts'
 import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
-import type { Relay } from './relay.ts'
 import { until } from '../../../harness/waiting.ts'
 import { Pair, type Site, writeAt } from './fixture.ts'
+import type { Relay } from './relay.ts'
 
 const BATCH_BYTES = 50_000
 const OF_EVENT_HUBS: Readonly<Record<number, number>> = {
