@@ -48,7 +48,7 @@ export class ExactlyOnceCopy {
     await this.#feeding
   }
 
-  /** Resolves when cuts have been taken during many transactions. */
+  /** Resolves when backup snapshots have been taken during many transactions. */
   async covered(preview: () => Promise<RestoreReport>): Promise<void> {
     let first: number | undefined
     await this.#whileServing('the store has work of the copy', async () => {
@@ -57,7 +57,7 @@ export class ExactlyOnceCopy {
       if (report === null || report.cutMs === null) return false
       const offsets = report.groups.find(each => each.groupId === OUTPUT)?.offsets ?? []
       if (offsets.length < PARTITIONS.length) return false
-      assert.ok(!offsets.some(each => each.isLowered), 'no cut has the group ahead of its input')
+      assert.ok(!offsets.some(each => each.isLowered), 'no snapshot has the group ahead of its input')
       const lowest = Math.min(...offsets.map(each => each.offset))
       first ??= lowest
       return lowest >= first + SAVED_INPUTS_MIN
@@ -68,7 +68,7 @@ export class ExactlyOnceCopy {
     assert.ok(cutMs !== null)
     const inputs = await Promise.all(PARTITIONS.map(async each => (await committedRecords(remote, INPUT, each)).length))
     const due = this.#confirmedMs.filter(each => each < cutMs).length
-    assert.ok(Math.min(...inputs) >= due, `${inputs} inputs are back, and ${due} were confirmed before the cut`)
+    assert.ok(Math.min(...inputs) >= due, `${inputs} inputs are back, and ${due} were confirmed before the snapshot`)
     const restored = await positionsOf(bootstrap)
     assert.ok(Math.min(...restored) >= SAVED_INPUTS_MIN, `the group is at ${restored}`)
     assert.deepEqual(await outputsOf(remote), restored.map(offsetsBelow), 'the output is the work up to the positions')

@@ -54,7 +54,7 @@ async function loseAndRestore(folder: string, load: Load, own: Readonly<Record<s
     const old = await start('old')
     endings.push(() => load.stop())
     await load.start(kafkaOf(old.cluster), old.cluster.bootstrap)
-    // A cluster's preview leaves out its own cuts.
+    // A cluster's preview leaves out its own snapshots.
     const observer = await start('observer', 'observer', 1)
     await load.covered(async () => (await previewRestore(observer.remote, optionsOf({ url }))) as RestoreReport)
     await Promise.all([old.cluster.kill(), observer.cluster.kill(), load.stop()])
