@@ -84,7 +84,7 @@ function resolveFrom(path: string, specifier: string): string {
 }
 
 /** The command line may import everything, but no other file may import the command line. */
-const COMMAND_LINE = 'clients/cli.ts'
+const COMMAND_LINE = 'clients/program.ts'
 
 const layers: Rule = tree =>
   sources(tree)

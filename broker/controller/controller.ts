@@ -56,6 +56,7 @@ import type { BrokerConfig } from '../config/config.ts'
 import type { Address, Network } from '../net/network.ts'
 import type { MetadataLog } from '../quorum/metadata-log.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
+import type { LogEvent } from '../runtime/log-events.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { Machine, type MachineState } from '../runtime/machine.ts'
 import type { Stalls } from '../runtime/stalls.ts'
@@ -547,7 +548,7 @@ export class Controller implements MachineState<MetadataRecord> {
 
   /** Logs a failed decision. Nothing is logged if another node has become the leader, because that node will make the
    *  decision. */
-  #failed(error: unknown, event: string): void {
+  #failed(error: unknown, event: LogEvent): void {
     const { logger } = this.#o
     if (!isFailure(error, 'ERR_NOT_CONTROLLER')) logger.error({ err: error }, event)
   }

@@ -4,6 +4,7 @@
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { LeaderEpoch, Offset, Uuid } from '../../protocol/types.ts'
 import type { WallClock } from '../../storage/files/storage-clock.ts'
+import type { LogEvent } from '../runtime/log-events.ts'
 
 /**
  * This broker's replica, leader or follower, of one partition of a coordinator's topic. Each log has exactly one
@@ -44,9 +45,9 @@ export interface CoordinatorClock extends WallClock {
 }
 
 export interface CoordinatorLogger {
-  info(data: object, message: string): void
-  warn(data: object, message: string): void
-  error(data: object, message: string): void
+  info(data: object, event: LogEvent): void
+  warn(data: object, event: LogEvent): void
+  error(data: object, event: LogEvent): void
 }
 
 /** A cache that survives a restart. If entries are lost, the next start only takes longer. */

@@ -10,11 +10,19 @@ export function damageLines({ repairs: { counts, damage, scrub }, catalog }: Dam
   return [
     ...gauge(
       'moldau_set_aside_directories',
-      'Directories of truncated records that may have been acknowledged.',
+      'Directories of truncated records that may have been acknowledged. They count until you remove them with moldau quarantine.',
       quarantined
     ),
-    ...gauge('moldau_damaged_ranges', 'Offset ranges on this broker that are currently corrupt.', damage.length),
-    ...counter('moldau_damage_found_total', 'Corrupt ranges that reads and the scrub have found.', counts.found),
+    ...gauge(
+      'moldau_damaged_ranges',
+      'Offset ranges on this broker that are currently corrupt. If above 0 for minutes, no intact copy is known; run moldau doctor.',
+      damage.length
+    ),
+    ...counter(
+      'moldau_damage_found_total',
+      'Corrupt ranges that reads and the scrub have found. If it grows, check the disk and the memory.',
+      counts.found
+    ),
     ...counter('moldau_damage_repaired_total', 'Corrupt ranges that were replaced by intact copies.', counts.repaired),
     ...counter('moldau_damage_given_up_total', 'Corrupt ranges whose records were discarded.', counts.givenUp),
     ...counter('moldau_scrub_bytes_total', 'Bytes that the scrub has checked.', scrub.checkedBytes),

@@ -10,7 +10,11 @@ interface Group {
 
 export function* troublePieces(groups: readonly Group[]): Generator<string> {
   yield* metricOf(
-    { name: 'moldau_group_trouble', type: 'gauge', help: '1 for each problem detected in the group.' },
+    {
+      name: 'moldau_group_trouble',
+      type: 'gauge',
+      help: '1 for each problem detected in the group. moldau group describe shows the fix.'
+    },
     groups.flatMap(({ id, troubles }) => [...new Set(troubles.map(each => each.kind))].map(kind => ({ id, kind }))),
     ({ id, kind }) => `{consumergroup="${escaped(id)}",trouble="${kind}"} 1\n`
   )

@@ -224,7 +224,11 @@ export function* groupPieces(groups: readonly Group[]): Generator<string> {
     ({ labels, offset }) => `{${labels}} ${offset}\n`
   )
   yield* metricOf(
-    { name: 'kafka_consumergroup_lag', type: 'gauge', help: 'Records after the committed offset.' },
+    {
+      name: 'kafka_consumergroup_lag',
+      type: 'gauge',
+      help: 'Records after the committed offset. If it grows, add consumers, up to the number of partitions.'
+    },
     all.filter(each => each.lag !== null),
     ({ labels, lag }) => `{${labels}} ${lag}\n`
   )
@@ -243,7 +247,11 @@ export function* groupPieces(groups: readonly Group[]): Generator<string> {
     ({ labels, lagSeconds }) => `{${labels}} ${lagSeconds}\n`
   )
   yield* metricOf(
-    { name: 'moldau_share_start_offset', type: 'gauge', help: 'The first offset that a share group has not finished.' },
+    {
+      name: 'moldau_share_start_offset',
+      type: 'gauge',
+      help: 'The first offset that a share group has not finished. The coordinator reports it, also while no worker runs.'
+    },
     groups.flatMap(each => (each.isQueue ? each.offsets : [])),
     ({ labels, offset }) => `{${labels}} ${offset}\n`
   )

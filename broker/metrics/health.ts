@@ -11,7 +11,11 @@ export function* healthPieces({ health }: HealthSources): Generator<string> {
   const lines = [
     ...headOf(syncs, 'histogram', 'Duration of fsyncs, including the wait for a thread.'),
     ...histogramLines(syncs, '', SYNC_BUCKETS_MS, syncTimes?.counts ?? [], syncTimes?.totalMs ?? 0),
-    ...gauge('moldau_oldest_pending_sync_seconds', 'Age of the oldest pending fsync.', health.oldestSyncMs / 1000),
+    ...gauge(
+      'moldau_oldest_pending_sync_seconds',
+      'Age of the oldest pending fsync. Several seconds indicate a stalled disk.',
+      health.oldestSyncMs / 1000
+    ),
     ...gauge('moldau_degraded', '1 while the controller keeps this broker from leading.', ownDegradation ? 1 : 0)
   ]
   yield `${lines.join('\n')}\n`
@@ -19,7 +23,7 @@ export function* healthPieces({ health }: HealthSources): Generator<string> {
     {
       name: 'moldau_disk_probe_seconds',
       type: 'gauge',
-      help: 'Median time of the last small writes with an fsync, by log directory.'
+      help: 'Median time of the last small writes with an fsync, by log directory. Compare it between the brokers of a cluster.'
     },
     disks,
     each => `{directory="${escaped(each.directory)}"} ${each.medianMs / 1000}\n`

@@ -20,7 +20,7 @@ export function limitLines({ limits, nodeId, metadata, transactions, measures }:
     ...lines('moldau_limit_reached_total', 'counter', 'Rejections and evictions by each limit.', of => of.reachedCount),
     ...counter(
       'moldau_connections_refused_total',
-      'Connections that a connection limit has refused.',
+      'Connections that a connection limit has refused. moldau doctor names the limit and the clients.',
       measures.admission.refusedCount
     )
   ]

@@ -124,7 +124,7 @@ export class Metrics {
     return [
       ...gauge(
         'kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent',
-        'Fraction of time in which the event loop was idle during the last minutes, from 0 to 1.',
+        'Fraction of time in which the event loop was idle during the last minutes, from 0 to 1. If it stays below 0.1, spread the partitions over more brokers.',
         share
       ),
       ...gauge(
@@ -178,30 +178,30 @@ function replicaLines({ catalog, controller }: Figured, found: Replicas): string
     ...both(
       'moldau_leader_count',
       'kafka_server_replicamanager_leadercount',
-      'Partitions led by this broker.',
+      'Partitions led by this broker. If it is very uneven between brokers, reassign partitions.',
       found.led.length
     ),
     ...both(
       'moldau_under_replicated_partitions',
       'kafka_server_replicamanager_underreplicatedpartitions',
-      'Partitions that this broker leads and that have an out-of-sync replica.',
+      'Partitions that this broker leads and that have an out-of-sync replica. If above 0 for minutes, look for a stopped or slow broker.',
       found.underReplicated
     ),
     ...both(
       'moldau_under_min_isr_partition_count',
       'kafka_server_replicamanager_underminisrpartitioncount',
-      'Partitions that this broker leads and that have fewer in-sync replicas than min.insync.replicas.',
+      'Partitions that this broker leads and that have fewer in-sync replicas than min.insync.replicas. They reject acks=all, so restart the missing brokers.',
       found.underMinIsr
     ),
     ...gauge(
       'kafka_server_replicamanager_atminisrpartitioncount',
-      'Partitions that this broker leads and that have exactly min.insync.replicas in-sync replicas.',
+      'Partitions that this broker leads and that have exactly min.insync.replicas in-sync replicas. This includes all partitions with one replica.',
       found.atMinIsr
     ),
     ...both(
       'moldau_offline_replica_count',
       'kafka_server_replicamanager_offlinereplicacount',
-      'Local replicas whose log has failed.',
+      'Local replicas whose log has failed. If above 0, check the disk.',
       found.offline
     ),
     ...both(
@@ -213,7 +213,7 @@ function replicaLines({ catalog, controller }: Figured, found: Replicas): string
     ...both(
       'moldau_active_controller_count',
       'kafka_controller_kafkacontroller_activecontrollercount',
-      '1 if this node is the active controller.',
+      '1 if this node is the active controller. The sum over all nodes should be 1.',
       controller.isActive ? 1 : 0
     ),
     ...both(
@@ -268,7 +268,11 @@ function diskLines({ catalog }: Figured): string[] {
   const [usage] = usages.sort((a, b) => a.freeBytes - a.reserveBytes - (b.freeBytes - b.reserveBytes))
   if (usage === undefined) return []
   return [
-    ...gauge('moldau_disk_free_bytes', 'Free space on the fullest disk of the log directories.', usage.freeBytes),
+    ...gauge(
+      'moldau_disk_free_bytes',
+      'Free space on the fullest disk of the log directories. Alert when it falls below twice moldau_disk_reserve_bytes.',
+      usage.freeBytes
+    ),
     ...gauge(
       'moldau_disk_reserve_bytes',
       'Client writes are rejected when free space is below this.',
@@ -301,10 +305,14 @@ function memoryLines(memory: MemoryBudget): string[] {
     ...memory.accounts.map(each => `moldau_memory_bytes{of="${each.name}"} ${each.usedBytes}`),
     ...headOf('moldau_memory_limit_bytes', 'gauge', 'Limit of moldau_memory_bytes, by use.'),
     ...memory.accounts.map(each => `moldau_memory_limit_bytes{of="${each.name}"} ${each.limitBytes}`),
-    ...gauge('moldau_memory_waiting', 'Requests and responses that wait for memory.', memory.waiting),
+    ...gauge(
+      'moldau_memory_waiting',
+      'Requests and responses that wait for memory. If it stays above 0, look for slow clients, or raise moldau.memory.bytes.',
+      memory.waiting
+    ),
     ...counter(
       'moldau_memory_abandoned_total',
-      'Connections closed to free their memory for waiting requests and responses.',
+      'Connections closed to free their memory for waiting requests and responses. The log event slow-client-closed names the clients.',
       memory.abandoned
     )
   ]

@@ -22,7 +22,7 @@ const METRICS: readonly Metric[] = [
   [
     'moldau_mirror_lag_seconds',
     'gauge',
-    'The longest time since a mirrored partition was last caught up.',
+    'The longest time since a mirrored partition was last caught up. It also grows while the source is unreachable, so use it for alerts.',
     report => byTopic(report, (seconds, each) => Math.max(seconds, each.lagMs / 1000))
   ],
   [

@@ -28,7 +28,7 @@ const OF_LEADERS: readonly Metric<Replica>[] = [
   ['kafka_topic_partition_leader', 'Node id of the leader.', each => each.registered.leader],
   [
     'kafka_topic_partition_leader_is_preferred',
-    '1 if the preferred (first) replica is the leader.',
+    '1 if the preferred (first) replica is the leader. If many are 0 after a restart, run moldau topic elect.',
     ({ registered: { leader, replicas } }) => (leader === replicas[0] ? 1 : 0)
   ],
   [

@@ -36,7 +36,7 @@ export class QuorumMetrics {
       ),
       ...gauge(
         'kafka_server_raftmetrics_commit_latency_avg',
-        'Average milliseconds from an append of this node to its commit, during the last minutes; 0 without any.',
+        'Average milliseconds from an append of this node to its commit, during the last minutes; 0 without any. If it is high, check the disks of the voters.',
         committed > 0 ? waitedMs / committed : 0
       ),
       ...channelLines(log)
@@ -54,7 +54,7 @@ function stateLines(log: MetadataLog): string[] {
     ...both(
       'kafka_server_raft_metrics_current_leader',
       'kafka_server_raftmetrics_current_leader',
-      'The leader of the quorum, -1 if unknown.',
+      'The leader of the quorum, -1 if unknown. If it stays -1, this node cannot reach a controller.',
       log.leaderId
     ),
     ...both(
@@ -81,7 +81,11 @@ function stateLines(log: MetadataLog): string[] {
       'The candidate that has the vote of this node in this epoch, or -1.',
       log.quorum.role.kind === 'leader' ? log.quorum.nodeId : log.quorum.votedId
     ),
-    ...headOf(state, 'gauge', "1 for this node's role in the quorum."),
+    ...headOf(
+      state,
+      'gauge',
+      '1 for the role of this node: leader, follower, observer, prospective, candidate, unattached or resigned.'
+    ),
     `${state}{current_state="${stateOf(log.quorum)}"} 1`,
     ...gauge('moldau_quorum_voter', '1 if this node is a voter.', isSelfVoter(log.quorum) ? 1 : 0)
   ]
@@ -119,8 +123,20 @@ function channelLines({ traffic }: MetadataLog): string[] {
       'Requests to other nodes of the quorum.',
       traffic.requests
     ),
-    ...counter('kafka_server_raftchannelmetrics_response_total', 'Responses to these requests.', traffic.responses),
-    ...counter('kafka_server_raftchannelmetrics_outgoing_byte_total', 'Bytes of these requests.', traffic.bytesOut),
-    ...counter('kafka_server_raftchannelmetrics_incoming_byte_total', 'Bytes of these responses.', traffic.bytesIn)
+    ...counter(
+      'kafka_server_raftchannelmetrics_response_total',
+      'Responses from other nodes of the quorum.',
+      traffic.responses
+    ),
+    ...counter(
+      'kafka_server_raftchannelmetrics_outgoing_byte_total',
+      'Bytes of requests to other nodes of the quorum.',
+      traffic.bytesOut
+    ),
+    ...counter(
+      'kafka_server_raftchannelmetrics_incoming_byte_total',
+      'Bytes of responses from other nodes of the quorum.',
+      traffic.bytesIn
+    )
   ]
 }

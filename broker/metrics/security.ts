@@ -9,7 +9,11 @@ export type SecuritySources = Pick<Services, 'security' | 'authorizer' | 'quotas
 /** The names are those of Kafka's socket-server-metrics (Selector.java, SocketServer.scala). */
 const LOGIN_METRICS = [
   ['kafka_server_socket_server_metrics_successful_authentication_total', 'Successful authentications.', 'succeeded'],
-  ['kafka_server_socket_server_metrics_failed_authentication_total', 'Failed authentications.', 'failed'],
+  [
+    'kafka_server_socket_server_metrics_failed_authentication_total',
+    'Failed authentications. The log event authentication-failed has the address.',
+    'failed'
+  ],
   [
     'kafka_server_socket_server_metrics_successful_reauthentication_total',
     'Re-authentications on open connections.',
@@ -17,7 +21,7 @@ const LOGIN_METRICS = [
   ],
   [
     'kafka_server_socket_server_metrics_expired_connections_killed_count',
-    'Connections closed because their SASL session had expired.',
+    'Connections closed because their SASL session had expired. If it grows, a client does not support connections.max.reauth.ms.',
     'expired'
   ]
 ] as const
@@ -36,7 +40,11 @@ export function* securityPieces(
     )
   }
   yield* metricOf(
-    { name: 'moldau_http_logins_total', type: 'counter', help: 'Checks of passwords and tokens of HTTP requests.' },
+    {
+      name: 'moldau_http_logins_total',
+      type: 'counter',
+      help: 'Checks of passwords and tokens of HTTP requests, which have succeeded or failed. Cached results do not count.'
+    },
     Object.entries(httpLogins ?? {}),
     ([result, count]) => `{result="${result}"} ${count}\n`
   )
@@ -57,7 +65,11 @@ export function* securityPieces(
   const lines = [
     ...gauge('moldau_quota_muted_connections', 'Connections that a quota has paused.', quotas.mutedConnections),
     ...gauge('moldau_quota_waiting_connections', 'New connections that a quota delays.', quotas.waitingConnections),
-    ...counter('moldau_authorization_denials_total', 'Operations that the ACLs have denied.', authorizer.denials)
+    ...counter(
+      'moldau_authorization_denials_total',
+      'Operations that the ACLs have denied. The log event access-denied has the user and the resource.',
+      authorizer.denials
+    )
   ]
   yield `${lines.join('\n')}\n`
 }
@@ -67,7 +79,7 @@ function* refusedChangePieces({ refusedChanges }: Services['security']): Generat
     {
       name: 'moldau_security_change_refused',
       type: 'gauge',
-      help: '1 while a listener rejects its changed certificates or settings, and uses the previous ones.'
+      help: '1 while a listener rejects its changed certificates or settings, and uses the previous ones. Correct them before the next start.'
     },
     [...refusedChanges],
     ([listener, { isWaiting }]) => `{listener="${listener}"} ${Number(isWaiting)}\n`

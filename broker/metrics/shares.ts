@@ -10,14 +10,18 @@ export type ShareSources = Pick<Services, 'shares'>
 export function* sharePieces({ shares: { sessions, partitions } }: ShareSources): Generator<string> {
   const lines = [
     ...gauge('moldau_share_sessions', 'Open share sessions.', sessions.size),
-    ...counter('moldau_share_sessions_refused_total', 'Share sessions rejected at the limit.', sessions.refused)
+    ...counter(
+      'moldau_share_sessions_refused_total',
+      'Share sessions rejected because of group.share.max.share.sessions.',
+      sessions.refused
+    )
   ]
   yield `${lines.join('\n')}\n`
   yield* metricOf(
     {
       name: 'moldau_share_archived_records_total',
       type: 'counter',
-      help: 'Records that share groups have archived without processing them successfully.'
+      help: 'Records that share groups have archived without processing them successfully. The cause is exhausted (the delivery limit) or deleted (from the log).'
     },
     Object.entries(partitions.archived),
     ([cause, count]) => `{cause="${cause}"} ${count}\n`
@@ -34,7 +38,11 @@ export function* sharePieces({ shares: { sessions, partitions } }: ShareSources)
     line => line
   )
   yield* metricOf(
-    { name: 'moldau_share_oldest_lock_seconds', type: 'gauge', help: 'Age of the oldest lock, 0 if there is none.' },
+    {
+      name: 'moldau_share_oldest_lock_seconds',
+      type: 'gauge',
+      help: 'Age of the oldest lock, 0 if there is none. If it grows, a worker is stuck.'
+    },
     all,
     ({ labels, lockMs }) => `{${labels}} ${lockMs / 1000}\n`
   )
@@ -42,7 +50,7 @@ export function* sharePieces({ shares: { sessions, partitions } }: ShareSources)
     {
       name: 'moldau_share_dead_letter_failures_total',
       type: 'counter',
-      help: 'Failed attempts to write dead letters.'
+      help: 'Failed attempts to write dead letters. The log event dead-letters-not-written gives the reason.'
     },
     all,
     ({ labels, failures }) => `{${labels}} ${failures}\n`
@@ -51,7 +59,7 @@ export function* sharePieces({ shares: { sessions, partitions } }: ShareSources)
     {
       name: 'moldau_share_stalled_seconds',
       type: 'gauge',
-      help: 'How long a pause, limit or fault has stopped delivery.'
+      help: 'How long a pause, limit or fault has stopped delivery. The series exists only during the stall.'
     },
     all.flatMap(({ labels, stall }) =>
       stall ? linesOf(labels, 'reason', { [stall.reason]: stall.forMs / 1000 }) : []
@@ -62,7 +70,7 @@ export function* sharePieces({ shares: { sessions, partitions } }: ShareSources)
     {
       name: 'moldau_share_last_discard_timestamp_seconds',
       type: 'gauge',
-      help: 'When a record last failed or was deleted without a dead letter, 0 if none has.'
+      help: 'When a record last failed or was deleted without a dead letter, 0 if none has. It survives restarts and leader changes.'
     },
     all,
     ({ labels, discardMs }) => `{${labels}} ${discardMs / 1000}\n`

@@ -73,7 +73,7 @@ const GAUGES: readonly (readonly [name: string, help: string, value: (of: Figure
   ],
   [
     'moldau_upload_failing_partitions',
-    'Partitions whose last upload or deletion has failed.',
+    'Partitions whose last upload or deletion has failed. moldau doctor gives the cause.',
     of => Number(of.failure !== null)
   ]
 ]
@@ -97,7 +97,7 @@ export function* tieringPieces(sources: TieringSources): Generator<string> {
   yield* gaugePieces(sources.tiering.figures)
   const { sent, failed } = access.requests
   for (const [name, help, values] of [
-    ['moldau_store_requests_total', 'Requests to the object store, by kind.', sent],
+    ['moldau_store_requests_total', 'Requests to the object store, by kind: put, get, list or delete.', sent],
     ['moldau_store_failed_requests_total', 'Requests to the object store that failed in all attempts.', failed]
   ] as const)
     yield* metricOf({ name, type: 'counter', help }, REQUEST_KINDS, kind => `{kind="${kind}"} ${values[kind]}\n`)
@@ -128,7 +128,7 @@ function storeLines({ tiering: { access, figures, reads }, catalog }: TieringSou
   return [
     ...gauge(
       'moldau_store_up',
-      '1 while the object store is available and owned by this cluster.',
+      '1 while the object store is available and owned by this cluster. Otherwise the log event store-unusable gives the cause.',
       access.health?.failure ? 0 : 1
     ),
     ...gauge(
@@ -136,11 +136,15 @@ function storeLines({ tiering: { access, figures, reads }, catalog }: TieringSou
       'Time until the disks would be full without uploads, at the current throughput; at most a year.',
       Math.round(fullInMs / 1000)
     ),
-    ...counter('moldau_store_retries_total', 'Retries of S3 requests.', access.requests.retries),
+    ...counter(
+      'moldau_store_retries_total',
+      'Retries of S3 requests. If it grows, the server is throttling or the network is unreliable.',
+      access.requests.retries
+    ),
     ...gauge('moldau_store_cache_bytes', 'The used part of moldau.remote.cache.bytes.', reads.cacheBytes),
     ...gauge(
       'kafka_storage_remotestoragethreadpool_remotelogreadertaskqueuesize',
-      'Queued reads from the object store.',
+      'Queued reads from the object store. If it stays above 0, raise remote.log.reader.threads.',
       reads.queueSize
     )
   ]

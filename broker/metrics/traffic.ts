@@ -46,7 +46,7 @@ export function* topicPieces(measures: Measures): Generator<string> {
     {
       name: 'moldau_schema_refused_records_total',
       type: 'counter',
-      help: 'Records of batches that a schema validation rejected.'
+      help: 'Records of batches that a schema validation rejected. The log event records-refused gives the reason.'
     },
     counted.filter(([, counts]) => counts === all || counts.schemaRefusedRecords > 0),
     ([labels, counts]) => `${labels}${counts.schemaRefusedRecords}\n`
@@ -65,7 +65,7 @@ export function* topicPieces(measures: Measures): Generator<string> {
     ),
     ...counter(
       'kafka_server_replicamanager_isrshrinks_total',
-      'How often leaders on this broker have removed a replica from the ISR.',
+      'How often leaders on this broker have removed a replica from the ISR. If it keeps growing, a broker or the network is too slow. Removals by the controller do not count.',
       isrShrinks
     ),
     ...counter(
@@ -100,7 +100,11 @@ export class RequestMetrics {
     yield* errorPieces(measures)
     const all = withAllFetches(requests)
     yield* metricOf(
-      { name: 'kafka_network_requestmetrics_requests_total', type: 'counter', help: 'Requests by API.' },
+      {
+        name: 'kafka_network_requestmetrics_requests_total',
+        type: 'counter',
+        help: 'Requests by API. Each Fetch also counts as FetchConsumer or FetchFollower.'
+      },
       all,
       ([api, { total }]) => `{request="${api}"} ${total.count}\n`
     )
@@ -136,7 +140,7 @@ export class RequestMetrics {
     })
     yield* metricOf({ name, type: 'gauge', help }, quantiles, line => line)
     yield* metricOf(
-      { name: `${name}_count`, type: 'counter', help: 'Number of these requests.' },
+      { name: `${name}_count`, type: 'counter', help: 'Number of requests whose time was measured.' },
       times,
       ([api, { count }]) => `{request="${api}"} ${count}\n`
     )

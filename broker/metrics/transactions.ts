@@ -28,14 +28,26 @@ export function* transactionPieces(
   const { committed, aborted, timedOut, bytes } = transactions.counts
   const lines = [
     ...gauge('moldau_transactions_open', 'Open transactions that this broker coordinates.', open.length),
-    ...gauge('moldau_transaction_oldest_seconds', 'Age of the oldest open transaction.', (nowMs - oldestMs) / 1000),
+    ...gauge(
+      'moldau_transaction_oldest_seconds',
+      'Age of the oldest open transaction. If it keeps growing, run moldau transaction list.',
+      (nowMs - oldestMs) / 1000
+    ),
     ...counter('moldau_transactions_committed_total', 'Transactions that were committed.', committed),
-    ...counter('moldau_transactions_aborted_total', 'Transactions that were aborted.', aborted),
+    ...counter(
+      'moldau_transactions_aborted_total',
+      'Transactions that were aborted, including those that timed out.',
+      aborted
+    ),
     ...counter('moldau_transactions_timed_out_total', 'Transactions that were aborted after their timeout.', timedOut),
-    ...gauge('moldau_transactions_memory_bytes', 'The used part of moldau.transactions.memory.bytes.', bytes),
+    ...gauge(
+      'moldau_transactions_memory_bytes',
+      'The used part of moldau.transactions.memory.bytes. New transactional ids are rejected from 90% on.',
+      bytes
+    ),
     ...gauge(
       'kafka_server_replicamanager_partitionswithlatetransactionscount',
-      'Partitions led here with a transaction that has long exceeded transaction.max.timeout.ms.',
+      'Partitions led here with a transaction that has long exceeded transaction.max.timeout.ms. If above 0, abort the hanging transaction.',
       held.filter(each => hasTransactionBefore(each, lateMs) && !hasAdvanced(each)).length
     )
   ]
@@ -44,7 +56,7 @@ export function* transactionPieces(
     {
       name: 'kafka_cluster_partition_laststableoffsetlag',
       type: 'gauge',
-      help: 'High watermark minus last stable offset.'
+      help: 'Offsets that consumers with read_committed cannot read yet. The leader reports it while it is above 0.'
     },
     held,
     ({ topicPartition: { topic, partition }, highWatermark, lastStableOffset }) =>

@@ -4,8 +4,18 @@
 import pino from 'pino'
 import { escapeControlsAsJson } from '../../protocol/control-characters.ts'
 import { isBug } from '../../protocol/failure.ts'
+import type { LogEvent } from './log-events.ts'
 
-export type Logger = pino.Logger
+type WriteEvent = (...line: [event: LogEvent] | [fields: object, event: LogEvent]) => void
+
+export interface Logger extends Pick<pino.Logger, 'level' | 'isLevelEnabled' | 'debug'> {
+  readonly info: WriteEvent
+  readonly warn: WriteEvent
+  readonly error: WriteEvent
+  readonly fatal: WriteEvent
+  child(fields: object): Logger
+}
+
 export type LogLevel = pino.LevelWithSilent
 
 export interface LogOptions {

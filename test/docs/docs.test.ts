@@ -1,39 +1,21 @@
-// Compares tables in the documentation with the code: APIs, permissions, metrics and log events. `UPDATE=1` regenerates the
-// tables of APIs, permissions, types and alerts.
-// The tables of metrics and log events are written by hand. If a name is missing or outdated
-// there, it has to be added or deleted by hand.
+// Compares the documentation with the code. `UPDATE=1` writes the generated tables.
 import { readFileSync, writeFileSync } from 'node:fs'
-import { type Test, test } from 'tap'
+import { test } from 'tap'
 import { HANDLERS } from '../../broker/handlers/index.ts'
 import { permissionsAsMarkdown } from '../../broker/handlers/permissions-markdown.ts'
 import { projectFiles } from '../harness/project.ts'
 import { blocksOf, commandsOf, pages } from '../interop/manual/blocks.ts'
 import { RUN_ELSEWHERE, SCENES } from '../interop/manual/scenes.ts'
 import { alertsAsMarkdown } from './alert-table.ts'
-import { eventsIn } from './log-events.ts'
+import { commandsAsMarkdown } from './command-tables.ts'
+import { checkGenerated } from './generated.ts'
+import { definedEvents, eventsAsMarkdown, eventsIn } from './log-events.ts'
+import { routesAsMarkdown } from './route-table.ts'
 import { typesAsMarkdown } from './type-tables.ts'
 
 const COMPATIBILITY = 'docs/reference/kafka-compatibility.md'
 const LOG_EVENTS = 'docs/reference/log-events.md'
-const METRICS = 'docs/reference/metrics.md'
 const README_LINES = 90
-
-/** Returns the names in the first column of all tables. */
-function namesIn(section: string): string[] {
-  return [...section.matchAll(/^\| (`[^|]+`) \|/gm)].flatMap(row => {
-    return [...row[1]!.matchAll(/`([^`]+)`/g)].map(name => name[1]!)
-  })
-}
-
-function checkGenerated(t: Test, path: string, mark: string, table: string): void {
-  const text = readFileSync(path, 'utf8')
-  const current = text.replace(
-    new RegExp(`(<!-- ${mark} -->\\n).*?(<!-- /${mark} -->)`, 's'),
-    (_, open, close) => `${open}${table}\n${close}`
-  )
-  if (process.env.UPDATE === '1') writeFileSync(path, current)
-  else t.ok(text === current && text.includes(table), `the table in ${path} is current; UPDATE=1 writes it`)
-}
 
 function sources(...folders: string[]): string[] {
   return folders.flatMap(folder => projectFiles(folder)).filter(path => path.endsWith('.ts'))
@@ -65,24 +47,29 @@ test('the list of alerts has each rule', t => {
   t.end()
 })
 
-test('the documentation explains every metric, and lists no metric that does not exist', t => {
-  const text = sources('broker/metrics', 'broker/http')
-    .map(path => readFileSync(path, 'utf8'))
-    .join('')
-  const found = text.matchAll(/'((?:kafka|moldau|nodejs|process)_[a-z_]+)'/g)
-  const names = [...new Set([...found].map(match => match[1]!))]
-  t.ok(names.length > 60, `${names.length} metrics`)
-  t.strictSame(namesIn(readFileSync(METRICS, 'utf8')).sort(), names.sort())
+test('the reference has the defined routes, commands and log events', t => {
+  checkGenerated(t, 'docs/reference/http-api.md', 'routes', routesAsMarkdown())
+  checkGenerated(t, 'docs/reference/command-options.md', 'options', commandsAsMarkdown())
+  checkGenerated(t, LOG_EVENTS, 'events', eventsAsMarkdown())
   t.end()
 })
 
-test('the documentation explains every log event, and lists no event that does not exist', t => {
-  const events = sources('broker', 'storage', 'clients/launch/machine', 'clients/launch/in-process').flatMap(path =>
-    eventsIn(readFileSync(path, 'utf8'))
-  )
+test('the defined log events are those that the code logs', t => {
+  const events = sources(
+    'broker',
+    'storage',
+    'clients/console',
+    'clients/launch/machine',
+    'clients/launch/in-process'
+  ).flatMap(path => eventsIn(readFileSync(path, 'utf8')))
   const names = [...new Set(events.filter(each => !each.isDebug).map(each => each.name))]
   t.ok(names.length > 50, `${names.length} events`)
-  t.strictSame(namesIn(readFileSync(LOG_EVENTS, 'utf8')).sort(), names.sort())
+  t.strictSame(
+    definedEvents()
+      .flatMap(row => row.names)
+      .sort(),
+    names.sort()
+  )
   t.end()
 })
 

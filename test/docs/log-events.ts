@@ -1,9 +1,28 @@
-// Finds the names of log events in source code. The name is the last argument of each call that writes a log line.
-// Storage reports its events to the broker with other calls, which are searched too.
+// Reads the definitions of the log events, and finds the calls that log them.
+import { readFileSync } from 'node:fs'
+import { codeList, markdownTable } from './generated.ts'
+
+/** The name is the last argument of each call that writes a log line. Storage reports its events with `onEvent`. */
 const CALL =
-  /\b(?:log|logger)(?:\(\))?\??\.(?:debug|info|warn|error|fatal)\(|\bonEvent\(|\blog(?:ger)?\[level\]\(|#onEvent\(/g
+  /\b(?:log|logger)(?:\(\))?\??\.(?:debug|info|warn|error|fatal)\(|\bonEvent\(|\blog(?:ger)?\[level\]\(|#onEvent\(|\.#failed\(/g
 const NAME = /'([a-z][a-z0-9]*(?:[ -][a-z0-9]+)*)'/g
 const LEVELS = new Set(['debug', 'info', 'warn', 'error', 'fatal'])
+
+export function definedEvents(): { names: string[]; description: string }[] {
+  const source = readFileSync('broker/runtime/log-events.ts', 'utf8')
+  return Array.from(source.matchAll(/((?:^ {2}\/\/ .*\n)+)((?: {2}\| .*\n)+)/gm), ([, comment = '', members = '']) => ({
+    names: members.match(/[\w-]+/g) ?? [],
+    description: comment.replace(/\s+\/\/ /g, ' ').trim()
+  }))
+}
+
+export function eventsAsMarkdown(): string {
+  const rows = definedEvents().map(({ names, description }) => [
+    codeList(names),
+    description.replaceAll('](docs/reference/', '](').replaceAll('](docs/', '](../')
+  ])
+  return markdownTable(['Event', 'Description'], rows)
+}
 
 /** Returns all events. Events at level `debug` are marked with `isDebug`, because they are not documented. */
 export function eventsIn(source: string): { name: string; isDebug: boolean }[] {

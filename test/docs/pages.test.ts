@@ -5,6 +5,7 @@ import { test } from 'tap'
 import { projectFiles } from '../harness/project.ts'
 import { blocksOf, fileOf, pages } from '../interop/manual/blocks.ts'
 import { SCENES } from '../interop/manual/scenes.ts'
+import { nonstandardInPage } from './terms.ts'
 
 const GUIDE_WORDS = 1000
 const GUIDES = pages().filter(page => /^docs\/(?!reference\/)\w+\//.test(page))
@@ -90,51 +91,17 @@ test('each program in a guide is a file that the suite `manual` writes', async t
   t.strictSame(found(GUIDES, unused), [])
 })
 
-/** Each pattern has no legitimate use in the manual, and maps to the term to write instead. */
-const STANDARD_TERMS = {
-  'back-ups?': 'backup',
-  rights: 'permissions',
-  'move in': 'migrate',
-  'ways? back': 'rollback',
-  'mend(s|ed|ing)?': 'fix',
-  '(unchanged|plain) kafkajs': 'stock kafkajs',
-  'syncs|(un)?synced': 'fsync',
-  '(clean|orderly) (stop|restart)s?': 'graceful shutdown',
-  'power cuts?': 'power failure',
-  'cut links?': 'network partition',
-  'take-overs?': 'takeover',
-  rented: 'simulated cloud latency',
-  'sick(ness)?': 'unhealthy',
-  'in-sync sets?': 'in-sync replicas',
-  'processor time': 'CPU time',
-  'kept topics?': 'soft-deleted topic',
-  'confirmed records?': 'acknowledged record',
-  'look-ups?': 'lookup',
-  'time-outs?': 'timeout',
-  lone: 'single',
-  'dear(er|est)?': 'expensive'
-}
-
-function nonstandardTermsIn(prose: string): string[] {
-  // Released names may contain any word, and appear in code spans, link targets and the marks of generated tables.
-  const text = prose.replace(/`[^`]*`|\]\([^)]*\)|<!--.*?-->/g, '|').replace(/\s+/g, ' ')
-  return Object.entries(STANDARD_TERMS).flatMap(([pattern, term]) => {
-    const words = text.match(new RegExp(`\\b(${pattern})\\b`, 'gi')) ?? []
-    return words.map(word => `${word} -> ${term}`)
-  })
-}
-
 /** The pages next to the code. */
 const FOLDER_PAGES = projectFiles().filter(path =>
   /^(broker|chart|clients|container|protocol|replication|scripts|storage|test)\/.*\.md$/.test(path)
 )
 
 test('the documentation has the words that people search for', async t => {
-  t.strictSame(nonstandardTermsIn('A clean\n  stop fsyncs `synced` [files](rented/README.md).'), [
+  t.strictSame(nonstandardInPage('A clean\n  stop fsyncs `synced` [files](rented/README.md).'), [
     'clean stop -> graceful shutdown'
   ])
   t.strictSame(
-    found([...pages(), ...FOLDER_PAGES, 'CHANGELOG.md', 'ARCHITECTURE.md'], page => nonstandardTermsIn(proseOf(page))),
+    found([...pages(), ...FOLDER_PAGES, 'CHANGELOG.md', 'ARCHITECTURE.md'], page => nonstandardInPage(proseOf(page))),
     []
   )
 })

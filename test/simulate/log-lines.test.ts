@@ -1,13 +1,15 @@
 // Tests the check that finds bugs in a broker's log lines. The real logger writes these lines for real programming
 // errors. Some of these errors have an error code, although most errors with a code are expected failures.
+
 import assert from 'node:assert/strict'
 import { test } from 'tap'
+import type { LogEvent } from '../../broker/runtime/log-events.ts'
 import { createLogger } from '../../broker/runtime/logger.ts'
 import { wrongIn } from '../../clients/simulate/world/log-lines.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 
 test('the simulator reports log lines that indicate a bug', t => {
-  const wrong = (error: unknown, msg: string, field = 'err'): string | undefined => {
+  const wrong = (error: unknown, msg: LogEvent, field = 'err'): string | undefined => {
     let found: string | undefined
     const write = (text: string): void => {
       const { level, msg, time: _, ...fields } = JSON.parse(text) as Record<string, unknown>

@@ -1,4 +1,5 @@
 // The parts of the broker that the files of this folder use. This file contains only types.
+
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { ControllerChannel } from '../../controller/controller-channel.ts'
@@ -7,6 +8,7 @@ import type { Limits } from '../../limits/limits.ts'
 import type { Network } from '../../net/network.ts'
 import type { Partitions } from '../../partitions/partitions.ts'
 import type { Clock } from '../../runtime/clock.ts'
+import type { LogEvent } from '../../runtime/log-events.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { Measures } from '../../runtime/measures.ts'
 import type { RemoteReads } from '../tiering/reads/reads.ts'
@@ -31,5 +33,5 @@ export interface ShareParts {
 
 /** Logs a warning about a share partition, at most once a minute for each event and group. */
 export interface ShareLogger {
-  warn(details: object, event: string): void
+  warn(details: object, event: LogEvent): void
 }

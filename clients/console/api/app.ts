@@ -41,7 +41,7 @@ export interface Api {
   respond(id: number, security: RequestSecurity | null, request: InjectOptions): Promise<LightMyRequestResponse>
 }
 
-const ROUTES = [
+export const ROUTES = [
   ...clusterRoutes,
   ...brokerRoutes,
   ...moveRoutes,

@@ -191,8 +191,8 @@ test('log lines for terminals show level, event and error in readable text', asy
   const lines: string[] = []
   const logger = createLogger({ level: 'info', readable: true, to: { write: line => lines.push(line) } })
   const failure = new MoldauError('ERR_NO_SPACE', 'no space', { cause: new Error('ENOSPC') })
-  logger.error({ error: failure }, 'append failed')
+  logger.error({ error: failure }, 'request-failed')
   logger.debug('not written')
   t.equal(lines.length, 1)
-  t.match(lines[0], /error append failed error={"code":"ERR_NO_SPACE","message":"no space","cause":"ENOSPC"}\n$/)
+  t.match(lines[0], /error request-failed error={"code":"ERR_NO_SPACE","message":"no space","cause":"ENOSPC"}\n$/)
 })

@@ -33,7 +33,10 @@ test('tables, JSON and the readable log spell out control characters', async t =
 test('both forms of the log, and a record on a terminal, have no control characters', async t => {
   for (const readable of [true, false]) {
     const lines: string[] = []
-    createLogger({ level: 'info', readable, to: { write: line => lines.push(line) } }).info({ group: HOSTILE }, 'event')
+    createLogger({ level: 'info', readable, to: { write: line => lines.push(line) } }).info(
+      { group: HOSTILE },
+      'group-changed'
+    )
     t.match(lines.join(), '\\u009b2J\\u202e')
   }
   const record = { offset: 0, timestamp: 0, key: null, value: Buffer.from('a\nb\u202e'), headers: [] }

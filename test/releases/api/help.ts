@@ -3,7 +3,7 @@ import { Command } from 'commander'
 import { COMMANDS } from '../../../clients/commands/index.ts'
 import type { Shell } from '../shell.ts'
 
-/** Only the commands that clients/cli.ts defines itself need a process. */
+/** Only the commands that clients/program.ts defines itself need a process. */
 async function helpOf(shell: Shell, path: readonly string[]): Promise<string> {
   const definition = COMMANDS.find(each => each.name === path[0])
   if (definition === undefined) return await shell.ok(`${path.join(' ')} --help`)

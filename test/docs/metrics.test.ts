@@ -1,7 +1,7 @@
-// The dashboard and the alert rules use only metrics that a broker has after some traffic.
+// Compares the reference of metrics, the dashboard and the alert rules with a scrape that has every metric.
 
 import { readFileSync } from 'node:fs'
-import { test } from 'tap'
+import { type Test, test } from 'tap'
 import { Metrics } from '../../broker/metrics/metrics.ts'
 import { LoopTurns } from '../../broker/runtime/loop-turns.ts'
 import { ResourceType } from '../../protocol/constants.ts'
@@ -10,9 +10,13 @@ import { deleteRecords } from '../../protocol/messages/delete-records.ts'
 import { incrementalAlterConfigs } from '../../protocol/messages/incremental-alter-configs.ts'
 import { queueOf } from '../broker/features/shares/fixture.ts'
 import { commit } from '../broker/http/commit.ts'
+import { producerOn } from '../broker/transactions/fixture.ts'
 import { securedSettings } from '../clients/console/secured-console.ts'
 import { reportOf } from '../clients/mirror/reports.ts'
 import { temporaryDirectory } from '../harness/directories.ts'
+import { projectFiles } from '../harness/project.ts'
+import { checkGenerated } from './generated.ts'
+import { metricTables } from './metric-tables.ts'
 
 interface Panel {
   readonly id: number
@@ -26,7 +30,7 @@ const alerts = readFileSync('docs/alerts.yml', 'utf8')
 
 const namesIn = (expression: string): string[] => expression.match(/\b(kafka|moldau|nodejs|process)_[a-z_]+/g) ?? []
 
-test('the dashboard and the alert rules use only metrics that exist', async t => {
+async function scrapeAllMetrics(t: Test): Promise<string> {
   const { settings } = await securedSettings()
   const store = temporaryDirectory()
   const { world, worker } = await queueOf(
@@ -38,6 +42,8 @@ test('the dashboard and the alert rules use only metrics that exist', async t =>
     ...settings.filter(each => each.startsWith('ssl.'))
   )
   await (await worker('a')).take()
+  await world.create('tiered', { 'remote.storage.enable': 'true' })
+  await world.produce('tiered', [{ value: 'one' }])
   await world.create('orders')
   await world.produce('orders', [{ value: 'one' }, { value: 'two' }, { value: 'three' }])
   await world.fetch('orders', 0)
@@ -56,7 +62,12 @@ test('the dashboard and the alert rules use only metrics that exist', async t =>
   await (await world.client()).send(incrementalAlterConfigs, 1, {
     resources: [{ resourceType: ResourceType.GROUP, resourceName: 'excused', configs }]
   })
+  // An open transaction holds back the last stable offset.
+  await (await producerOn(world, 'billing', 2)).write('orders', 'open')
   const { services, memory } = world.broker
+  services.measures.timesOfCall('status')
+  services.measures.topics.get('orders')!.schemaRefusedRecords++
+  services.tiering.counts.add('tiered', 'copyRequests')
   // A single broker has no probes, no links and no verdicts.
   const timing = { waitMs: 0, lowMs: 1, medianMs: 1 }
   const health = Object.defineProperties(services.health, {
@@ -72,7 +83,22 @@ test('the dashboard and the alert rules use only metrics that exist', async t =>
     httpLogins,
     replicas: { ...services, health, mirrors: { reports: () => [reportOf(1)] } }
   }).read()
-  const names = new Set(pieces.join('').match(/^[a-z_]+/gm))
+  return pieces.join('')
+}
+
+test('the reference has every metric, and the dashboard and the alert rules use no other', async t => {
+  const scrape = await scrapeAllMetrics(t)
+  const names = new Set(scrape.match(/^[a-z_]+/gm))
+  const defined = [...projectFiles('broker/metrics'), ...projectFiles('broker/http')].flatMap(
+    path => readFileSync(path, 'utf8').match(/(?<=')(kafka|moldau|nodejs|process)_[a-z_]+(?=')/g) ?? []
+  )
+  t.ok(defined.length > 60, `${defined.length} metrics`)
+  t.strictSame(
+    defined.filter(name => !scrape.includes(`# TYPE ${name} `)),
+    [],
+    'the scrape has every metric of the source'
+  )
+  for (const { mark, table } of metricTables(scrape)) checkGenerated(t, 'docs/reference/metrics.md', mark, table)
 
   const panels = dashboard.panels.filter(each => each.type !== 'row')
   t.ok(panels.length > 15)

@@ -1,0 +1,27 @@
+// The generated parts of the manual. Each stands between two marks, and `UPDATE=1` writes it.
+import { readFileSync, writeFileSync } from 'node:fs'
+import type { Test } from 'tap'
+
+export function checkGenerated(t: Test, path: string, mark: string, table: string): void {
+  const text = readFileSync(path, 'utf8')
+  const current = text.replace(
+    new RegExp(`(<!-- ${mark} -->\\n).*?(<!-- /${mark} -->)`, 's'),
+    (_, open, close) => `${open}${table}\n${close}`
+  )
+  if (process.env.UPDATE === '1') writeFileSync(path, current)
+  else t.ok(text === current && text.includes(table), `the table in ${path} is current; UPDATE=1 writes it`)
+}
+
+export function markdownTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
+  const line = (cells: readonly string[]) => `| ${cells.map(cell => cell.replaceAll('|', '\\|')).join(' | ')} |`
+  return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n')
+}
+
+export function codeList(names: Iterable<string>): string {
+  return Array.from(names, name => `\`${name}\``).join(', ')
+}
+
+/** Escapes text that was not written as Markdown, and formats the flags in it as code. */
+export function plainText(text: string): string {
+  return text.replace(/[\\*<~$]/g, '\\$&').replace(/--\w[\w-]*/g, '`$&`')
+}

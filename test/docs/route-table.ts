@@ -1,0 +1,27 @@
+// Renders the routes of /api as the table in docs/reference/http-api.md.
+import { ROUTES } from '../../clients/console/api/app.ts'
+import { markdownTable, plainText } from './generated.ts'
+
+interface Schema {
+  readonly description?: string
+  readonly properties?: Readonly<Record<string, Schema>>
+  readonly enum?: readonly string[]
+  readonly required?: readonly string[]
+}
+
+export function routesAsMarkdown(): string {
+  const rows = ROUTES.map(({ method, url, summary, needs, query, body }) => {
+    const inQuery = fields(query).map(field => (method === 'GET' ? field : `${field} in the query`))
+    const input = [...inQuery, ...fields(body)].join(', ')
+    return [`\`${method} ${url}\``, plainText(summary), input, needs.replace(/\{(\w+)\}/g, '_$1_')]
+  })
+  return markdownTable(['Route', 'Description', 'Input', 'Permissions'], rows)
+}
+
+function fields({ properties = {}, required = [] }: Schema = {}): string[] {
+  return Object.entries(properties).map(([name, field]) => {
+    const shown = required.includes(name) ? `**\`${name}\`**` : `\`${name}\``
+    const description = field.description ?? field.enum?.join(', ')
+    return description === undefined ? shown : `${shown} (${plainText(description)})`
+  })
+}
