@@ -9,8 +9,18 @@ import { nonstandardInPage } from './terms.ts'
 
 const GUIDE_WORDS = 1000
 const GUIDES = pages().filter(page => /^docs\/(?!reference\/)\w+\//.test(page))
+const REFERENCE_PAGE_WORDS = 4200
+const REFERENCE_WORDS = 61_000
+/** The page of settings is generated as a whole. */
+const REFERENCE = pages().filter(page => /^docs\/reference\/(?!settings\.md)/.test(page))
 
 const proseOf = (page: string): string => readFileSync(page, 'utf8').replace(/^ *```.*?^ *```/gms, '')
+
+/** Counts the hand-written words, without code blocks and generated tables. */
+function wordsOf(page: string): number {
+  const written = proseOf(page).replace(/<!-- (\w+) -->.*?<!-- \/\1 -->/gs, '')
+  return written.match(/\S*\w\S*/g)?.length ?? 0
+}
 
 /** As GitHub makes them. */
 function anchorsOf(page: string): string[] {
@@ -76,11 +86,19 @@ test('no page has a heading twice, or rows outside of a table', async t => {
 })
 
 test('a guide is short', async t => {
-  const wordsOf = (page: string): number => proseOf(page).match(/\S*\w\S*/g)?.length ?? 0
   t.strictSame(
     GUIDES.filter(page => wordsOf(page) > GUIDE_WORDS),
     []
   )
+})
+
+test('the reference stays within its budget', async t => {
+  t.strictSame(
+    REFERENCE.filter(page => wordsOf(page) > REFERENCE_PAGE_WORDS),
+    []
+  )
+  const words = REFERENCE.reduce((sum, page) => sum + wordsOf(page), 0)
+  t.ok(words <= REFERENCE_WORDS, `${words} of ${REFERENCE_WORDS} words`)
 })
 
 test('each program in a guide is a file that the suite `manual` writes', async t => {

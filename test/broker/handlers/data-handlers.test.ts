@@ -1,6 +1,6 @@
 // Requests about data, except Produce and Fetch: offsets by time and at the ends of the log, leader epochs,
 // DeleteRecords, log sizes, producers, and Metadata. The expected responses are those of Apache Kafka 4.3.
-// docs/reference/kafka-compatibility.md lists the intended differences.
+// docs/reference/kafka-compatibility.md and test/interop/DIFFERENCES.md list the intended differences.
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import type { Connection } from '../../../clients/connection.ts'
