@@ -3,6 +3,7 @@
 import { crc32 } from 'node:zlib'
 import type { Clock } from '../runtime/clock.ts'
 
+/** A member's first commit may be an offset reset if its connection has seen the group empty within this time. */
 const JOIN_MS = 60_000
 /** A tool may move several groups at once, and a monitor looks at all. */
 const GROUPS_OF_CONNECTION_MAX = 100

@@ -3,6 +3,7 @@
 import { crc32 } from 'node:zlib'
 import type { Clock } from '../runtime/clock.ts'
 
+/** A connection's commit for the same group and topic is logged again after this long without one. */
 const RECENT_MS = 600_000
 const TOPICS_OF_CONNECTION_MAX = 1000
 

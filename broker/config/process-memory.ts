@@ -50,7 +50,11 @@ export function processMemory(facts: MemoryFacts, brokers: string): ProcessMemor
   return { heapBytes: Math.floor(Math.min(oldBytes, heapSizeLimit, totalBytes / 2)), totalBytes }
 }
 
-/** docs/reference/limits.md has the sum. */
+/**
+ * With the default settings, a node of this size has a budget of 480 MiB: 64 for Node.js and an idle broker, 128 for
+ * requests, responses and the tail cache, 32 each for the cache of tiered storage and the key map of a compaction, 64
+ * for a decompression, 80 for threads, and 80 for garbage. At half the size, the same parts would need 352 MiB.
+ */
 const SUPPORTED_MIB = 512
 
 export function memoryWarnings({ totalBytes }: ProcessMemory): string[] {

@@ -24,6 +24,7 @@ export interface Contacts {
 export type Isolation = 'none' | 'short' | 'long'
 export const LONG_ISOLATION_MS = 25_000
 
+/** A silence counts only if it lasts this many times as long as a recent pause. */
 const PAUSE_FACTOR = 4
 /** The silence of a single broker does not tell which of the two is cut off. */
 const SILENT_PEERS_MIN = 2

@@ -1,6 +1,7 @@
 // The durations of the last few runs of a repeated operation, such as a ping or a sync.
 import type { Timing } from '../../protocol/health.ts'
 
+/** A disk or link is judged by this many recent measurements, so that one slow operation decides nothing. */
 const KEPT = 10
 /** Two quick runs among those kept may be luck. */
 const LOW_RANK = 2
@@ -34,6 +35,7 @@ export function wholeMs(ms: number): number {
   return Math.max(0, Math.min(Math.round(ms), LONGEST_MS))
 }
 
+/** A pause counts as recent, and can explain a delay, for this long. */
 const PEAK_WINDOW_MS = 10_000
 
 /** The longest of the durations that were added in the last ten seconds. */

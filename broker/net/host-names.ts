@@ -25,6 +25,7 @@ const WAIT_MS = 200
 const SLOW_MS = 500
 /** At this interval, at most one look-up begins that no connection has asked for. */
 const TICK_MS = 1000
+/** The name of each node is resolved in the background at most this often. */
 const REFRESH_MS = 10_000
 /** A name that belongs to no node is forgotten when it has had no connection for this long. */
 const UNUSED_MS = 600_000

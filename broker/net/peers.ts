@@ -42,6 +42,7 @@ export interface PeerLinkOptions {
 const MAX_RESPONSE_BYTES = 0x7fffffff
 /** For `checksIdle`. A link with a request every half second is never checked. */
 const IDLE_MS = 900
+/** If the check of an idle connection has no response by then, a second connection is tried in parallel. */
 const SPARE_AFTER_MS = 400
 /** A large response that has grown by more than this within its time limit gets that time again. */
 const PROGRESS_BYTES = 16 * 1024

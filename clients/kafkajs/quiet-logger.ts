@@ -1,6 +1,7 @@
 // Limits the log of an outage, during which each broker is tried several times a second.
 import type { Logger } from 'kafkajs'
 
+/** An error that repeats within this time is logged at the debug level. */
 const QUIET_MS = 60_000
 
 /** Logs a warning or error at the debug level if it was logged for the same broker and topic in the last minute. */

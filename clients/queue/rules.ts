@@ -23,6 +23,7 @@ export interface Rules {
   }
 }
 
+/** The group's settings are read again after this time, because they can change while the worker runs. */
 const REFRESH_MS = 60_000
 
 export function rulesFrom(settings: readonly Pick<RemoteSetting, 'name' | 'value' | 'isSetHere'>[]): Rules {

@@ -10,6 +10,7 @@ import { allSynced, type Files, isOutOfSpace, syncFile } from './files.ts'
 export const RESERVE_FILE = 'moldau-reserve'
 const SPENT_SUFFIX = '-spent'
 const STEP_BYTES = 32 * 1024
+/** The size of the file in a cluster without partitions. */
 const BASE_BYTES = 8 * STEP_BYTES
 /** Records that were accepted before the disk was found full, indexes, snapshots and compaction must leave this share
  *  of the reserve file. The next start needs it if their write fails after all. */

@@ -9,6 +9,7 @@ import { copyOf, logSource, READ_BYTES, type Source, soundBatches } from './copi
 import type { Span } from './intact-parts.ts'
 import { LiveRecords } from './live-records.ts'
 
+/** The most that a comparison takes from the other log in place of a corrupt range. */
 const BORROWED_BYTES_MAX = 8 * READ_BYTES
 const LOAD_FACTOR = 0.9
 /** The event loop gets a turn after this many bytes, because each key is hashed. */

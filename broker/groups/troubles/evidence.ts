@@ -3,6 +3,7 @@ import type { Offset, TimestampMs, Uuid } from '../../../protocol/types.ts'
 import type { Departure, NextRecord } from './facts.ts'
 import { Notes } from './notes.ts'
 
+/** Bounds the memory for each kind of observation. */
 const NOTES_MAX = 10_000
 /** Longer than the five minutes that Kubernetes waits at most before it restarts a container. */
 export const DEPARTURE_KEPT_MS = 900_000

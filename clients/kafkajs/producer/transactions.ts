@@ -15,6 +15,8 @@ import { Sender, type SenderOptions } from './sender.ts'
 import { type RequestOptions, TransactionRequests } from './transaction-requests.ts'
 import { type Event, INITIAL, isNothingToAbort, mayWrite, type State, step } from './transaction-state.ts'
 
+/** A transaction under this producer's id that keeps a consumer waiting for this long is taken for that of a killed
+ *  predecessor. */
 const ABANDONED_MS = 2000
 
 const refusal = (message: string): Error => new kafkajs.KafkaJSNonRetriableError(message)

@@ -10,6 +10,7 @@ import type { OutgoingRecord } from '../../remote/writer.ts'
 import type { QueueOptions } from '../options.ts'
 import { namingOptions, SETTING_OF_OPTION } from '../policy.ts'
 
+/** A successful check is reused for this long, so that adding a delayed job rarely needs a further request. */
 const VALID_MS = 10_000
 /** A job needs some time to run after it is due. This also refuses a delay that equals the retention. */
 const SHARE_OF_RETENTION = 0.99

@@ -29,7 +29,9 @@ const HANG_FACTOR = 4
 const RECONNECT_FACTOR = 12
 /** An operation is slow if it usually takes this many times as long as on the other brokers, and reaches its limit. */
 const SLOW_FACTOR = 5
+/** The limit for a disk. If probes take 40 ms on the other brokers, SLOW_FACTOR raises it to 200 ms. */
 const SLOW_SYNC_MS = 100
+/** The limit for the median ping, in addition to the best latency of its link. */
 const SLOW_PING_MS = 150
 /** A starved process runs in bursts, so its pings take anything up to the length of its pauses. The median has to reach
  *  SLOW_PING_MS, and nearly all pings this. */
@@ -37,7 +39,9 @@ const DELAYED_PING_MS = SLOW_PING_MS / SLOW_FACTOR
 /** From here on, a broker's own work can explain its delays. It is well below saturation, because the others still
  *  report slow pings for a moment after a load has ended. */
 const BUSY_MS_PER_SECOND = 600
+/** A busy broker that has recently paused for this long does not count as `slow`. */
 const LONG_TURN_MS = 100
+/** A busy broker counts as `slow` only if it gets at least this share of a core while it has work. */
 const FULL_SPEED = 0.6
 /** A broker is starved if another gets this many times as much CPU time while it has work. */
 const STARVED_FACTOR = 3

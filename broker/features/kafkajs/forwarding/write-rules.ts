@@ -5,6 +5,7 @@ import { ErrorCode } from '../../../../protocol/errors.ts'
 
 /** Longer than the failover after a silent leader. */
 const MOVE_MS = 10_000
+/** For errors that should pass soon, such as too few in-sync replicas while a running replica is about to join. */
 const SHORT_MS = 2000
 
 export interface RefusedBatch {

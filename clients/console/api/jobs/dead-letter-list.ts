@@ -7,6 +7,7 @@ import type { ClusterAccess } from '../cluster/cluster.ts'
 import { filterOf } from '../records/filters.ts'
 import { previewOf } from './job-records.ts'
 
+/** A search examines the dead-letter topic for at most this long. */
 const SEARCH_MS = 5000
 
 export async function listedDeadLetters(

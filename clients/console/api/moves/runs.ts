@@ -22,6 +22,7 @@ export interface Preview {
 
 const MEASURE_MS = 2000
 const PREVIEWS_MAX = 4
+/** A preview can be executed for this long. */
 const PREVIEW_MS = 600_000
 
 export class MoveRuns {

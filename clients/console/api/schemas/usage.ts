@@ -8,8 +8,11 @@ import type { ClusterAccess } from '../cluster/cluster.ts'
 import { findRecords } from '../records/records.ts'
 import { referrersOf, rowsOf, subjectNames, topicNamedBy } from './subjects.ts'
 
+/** A topic counts as using a subject if one of its latest records, of which this many are read, has that schema. */
 export const RECORDS_READ = 20
+/** This many topics are sampled for a subject whose name matches no topic. */
 export const TOPICS_READ_MAX = 50
+/** Subjects that import a subject are looked up for this many of its latest versions. */
 const VERSIONS_FOLLOWED = 10
 const SUBJECTS_MAX = 100
 const OTHERS_MAX = 1000
