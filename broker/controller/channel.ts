@@ -30,6 +30,7 @@ import { hasLeft, type RequestContext } from '../net/request-context.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Controller } from './controller.ts'
 import type { ControllerChannel, OnCreation } from './controller-channel.ts'
+import { answerStep, hasStep } from './steps.ts'
 
 export interface ChannelOptions {
   readonly controller: Controller
@@ -135,9 +136,10 @@ export class Channel implements ControllerChannel {
 
   alterPartition(request: RequestDraft<typeof alterPartition>) {
     const { controller, requestTimeoutMs } = this.#o
-    const local = (whole: RequestOf<typeof alterPartition>) => controller.alterPartition(whole)
+    const local = (whole: RequestOf<typeof alterPartition>) =>
+      answerStep(controller, whole) ?? controller.alterPartition(whole)
     const timeoutMs = requestTimeoutMs()
-    const lane = request.storeChanges === undefined ? 'partitions' : 'store'
+    const lane = hasStep(request) ? 'store' : 'partitions'
     return this.#call({ api: alterPartition, version: 3, request, local, lane, timeoutMs })
   }
 

@@ -32,23 +32,19 @@ import {
   decideAlterConfigs,
   decideIncrementalAlterConfigs
 } from '../../replication/controller/configs/configs.ts'
-import { brokerEpochRefusal, type Decision, isActive, type Rules } from '../../replication/controller/decision.ts'
+import { type Decision, isActive, type Rules } from '../../replication/controller/decision.ts'
 import type { Keeping } from '../../replication/controller/deletions/soft-deleted-entries.ts'
 import { mustDelayDeparture, WAITS_FOR_OTHERS } from '../../replication/controller/elections/isr-departure.ts'
 import { decideAllocateProducerIds, type ElectionRequest } from '../../replication/controller/elections/leaders.ts'
 import { decideDemotions } from '../../replication/controller/health/demotions.ts'
 import { isFull } from '../../replication/controller/health/sick-replicas.ts'
-import { decideMirrorStep, parseMirrorStep } from '../../replication/controller/mirrors/mirrors.ts'
-import { decideStoreChanges } from '../../replication/controller/object-store/store-state.ts'
 import { decideAlterPartition } from '../../replication/controller/partitions/alter-partition.ts'
-import { decideRestoreStep, parseRestoreStep } from '../../replication/controller/restore.ts'
 import {
   type AdmitsPartitions,
   decideCreatePartitions,
   decideCreateTopics,
   decideDeleteTopics
 } from '../../replication/controller/topics/topics.ts'
-import { decideUndeleteStep, parseUndeleteStep } from '../../replication/controller/undelete/steps.ts'
 import type { Broker, MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
@@ -204,7 +200,9 @@ export class Controller implements MachineState<MetadataRecord> {
       newClusterId,
       commonLevel: this.metadataLog.commonLevel
     }
-    this.#submit(image => decideActivation(image, facts)).catch(error => this.#failed(error, 'activation-failed'))
+    this.decideUnlimited(image => decideActivation(image, facts)).catch(error =>
+      this.#failed(error, 'activation-failed')
+    )
     this.#elections.begin()
     this.#sessions.begin(this.#others())
     this.#fenceEarlierIncarnation(self.nodeId)
@@ -241,7 +239,10 @@ export class Controller implements MachineState<MetadataRecord> {
     const inputs = `${this.metadataLog.logEndOffset} ${health?.list.map(each => [each.brokerId, each.leavesIsr])}`
     const isNew = inputs !== this.#demotedFor
     this.#demotedFor = inputs
-    this.#submit((image, rules) => ({ records: isNew ? decideDemotions(image, rules) : [], response: null })).then(
+    this.decideUnlimited((image, rules) => ({
+      records: isNew ? decideDemotions(image, rules) : [],
+      response: null
+    })).then(
       () => {
         if (hasHungDisk && this.#health === health) this.metadataLog.stepDown()
       },
@@ -287,14 +288,15 @@ export class Controller implements MachineState<MetadataRecord> {
    *  committed. Rejects with ERR_NOT_CONTROLLER if this node is not the active controller, and with ERR_LIMIT if a node has no memory
    *  for the records. */
   decide<T>(decide: (image: MetadataImage, rules: Rules) => Decision<T>): Promise<T> {
-    return this.#submit((image, rules) => {
+    return this.decideUnlimited((image, rules) => {
       const decision = decide(image, rules)
       this.#limit.admit(image, decision.records)
       return decision
     })
   }
 
-  async #submit<T>(decide: (image: MetadataImage, rules: Rules) => Decision<T>): Promise<T> {
+  /** Like `decide`, but the memory limit does not apply. */
+  async decideUnlimited<T>(decide: (image: MetadataImage, rules: Rules) => Decision<T>): Promise<T> {
     if (!this.#machine) throw notController()
     let committed = (): void => {}
     try {
@@ -326,8 +328,13 @@ export class Controller implements MachineState<MetadataRecord> {
    *  the change on every broker. */
   async decideAndShow<T>(decide: (image: MetadataImage, rules: Rules) => Decision<T>): Promise<T> {
     const response = await this.decide(decide)
-    await Promise.all([this.metadataLog.whenKnown(this.metadata.endOffset, KNOWN_MS), this.#o.settled()])
+    await Promise.all([this.whenKnown(), this.#o.settled()])
     return response
+  }
+
+  /** Waits a short time for all live brokers to fetch the committed metadata. */
+  whenKnown(): Promise<unknown> {
+    return this.metadataLog.whenKnown(this.metadata.endOffset, KNOWN_MS)
   }
 
   // Topics.
@@ -459,65 +466,7 @@ export class Controller implements MachineState<MetadataRecord> {
   }
 
   alterPartition(request: RequestOf<typeof alterPartition>): Promise<ResponseDraft<typeof alterPartition>> {
-    if (request.restoreStep !== null) return this.#takeRestoreStep(request, request.restoreStep)
-    if (request.mirrorStep !== null) return this.#takeMirrorStep(request, request.mirrorStep)
-    if (request.undeleteStep !== null) return this.#takeUndeleteStep(request, request.undeleteStep)
-    if (request.storeChanges.length > 0) return this.#changeStoreState(request)
     return this.decide((image, rules) => decideAlterPartition(image, request, rules))
-  }
-
-  async #takeRestoreStep(request: RequestOf<typeof alterPartition>, step: Buffer) {
-    const restoreRefusals = await this.#takeStep(request, (image, rules) =>
-      decideRestoreStep(image, parseRestoreStep(step), rules)
-    )
-    return { restoreRefusals }
-  }
-
-  async #takeMirrorStep(request: RequestOf<typeof alterPartition>, step: Buffer) {
-    const refusals = await this.#takeStep(request, (image, rules) =>
-      decideMirrorStep(image, parseMirrorStep(step), rules)
-    )
-    const metadataEnd = this.metadataLog.highWatermark
-    await this.metadataLog.whenKnown(this.metadata.endOffset, KNOWN_MS)
-    return { mirrorOutcome: [{ refusals, metadataEnd }] }
-  }
-
-  async #takeUndeleteStep(request: RequestOf<typeof alterPartition>, step: Buffer) {
-    let notes: readonly string[] = []
-    let createsTopic = false
-    const [refusal = null] = await this.#takeStep(request, (image, rules) => {
-      const { records, response } = decideUndeleteStep(image, parseUndeleteStep(step), rules)
-      notes = response.notes
-      createsTopic = records.some(each => each.type === 'TopicRecord')
-      return { records, response: response.refusal === null ? [] : [response.refusal] }
-    })
-    const metadataEnd = this.metadataLog.highWatermark
-    if (createsTopic) await this.metadataLog.whenKnown(this.metadata.endOffset, KNOWN_MS)
-    return { undeleteOutcome: [{ refusal, notes, metadataEnd }] }
-  }
-
-  /** Returns the refusals. */
-  async #takeStep(
-    { brokerId, brokerEpoch }: RequestOf<typeof alterPartition>,
-    decide: (image: MetadataImage, rules: Rules) => Decision<string[]>
-  ): Promise<string[]> {
-    try {
-      return await this.decide((image, rules) =>
-        brokerEpochRefusal(image, brokerId, brokerEpoch)
-          ? { records: [], response: [`broker ${brokerId} is not registered`] }
-          : decide(image, rules)
-      )
-    } catch (error) {
-      if (!isFailure(error, 'ERR_LIMIT') && !isFailure(error, 'ERR_MALFORMED')) throw error
-      return [error.message]
-    }
-  }
-
-  /** The memory limit does not apply: the entries are bounded, and without them the disks would fill. */
-  async #changeStoreState(request: RequestOf<typeof alterPartition>): Promise<ResponseDraft<typeof alterPartition>> {
-    const errorCodes = await this.#submit((image, { voters }) => decideStoreChanges(image, request, voters))
-    const metadataEnd = this.metadataLog.highWatermark
-    return { storeOutcomes: errorCodes.map(errorCode => ({ errorCode, metadataEnd })) }
   }
 
   async registerController(request: RequestOf<typeof controllerRegistration>) {

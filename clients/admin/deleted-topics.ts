@@ -1,4 +1,6 @@
 // Lists, undeletes and purges deleted topics that the cluster still keeps. Any broker answers for all.
+
+import { servedOutcome, unpackOutcome } from '../../protocol/calls/outcome.ts'
 import type { UndeleteAnswers } from '../../protocol/cluster/soft-deleted-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
@@ -48,9 +50,8 @@ export async function askAboutDeleted<Action extends keyof UndeleteAnswers>(
   permissions: string
 ): Promise<UndeleteAnswers[Action]> {
   const what = action === 'list' ? 'deleted topics' : `topic ${wanted.name}`
-  const { errorCode, errorMessage, undeleteResponse } = await remote.any(describeCluster, {
-    undeleteRequest: [{ action, ...wanted }]
-  })
+  const response = await remote.any(describeCluster, { undeleteRequest: [{ action, ...wanted }] })
+  const { errorCode, errorMessage } = response
   if (errorCode !== ErrorCode.NONE) {
     const error = new ResponseError(
       errorCode,
@@ -62,12 +63,8 @@ export async function askAboutDeleted<Action extends keyof UndeleteAnswers>(
       error.message = `${what}: this user needs ${permissions}; see 'moldau acl allow'`
     throw error
   }
-  const [answer] = undeleteResponse
-  if (answer === undefined)
-    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker is Apache Kafka, or a moldau without soft delete')
-  if (answer.failure === null) return JSON.parse(answer.report.toString())
-  // A broker that is stopping counts as one that is gone.
-  if (answer.failure === 'ERR_CLOSED') throw new MoldauError('ERR_DISCONNECTED', answer.message)
+  const answer = servedOutcome(unpackOutcome(response, 'undeleteResponse', action), 'soft delete')
+  if (answer.report !== undefined) return answer.report
   if (answer.failure === 'ERR_USAGE' && action === 'preview')
     throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker has no dry run of an undelete; upgrade it')
   if (answer.failure === 'ERR_USAGE' && action === 'inspect')

@@ -1,10 +1,11 @@
 // Looks at a running cluster of Apache Kafka, moldau or both. It only reads, and needs only Kafka's own requests from
 // Kafka's nodes.
 import { VERSION } from '../../broker/version.ts'
+import { ownFeatureText } from '../../protocol/calls/node-reports.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ignoreFailure } from '../../protocol/failure.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
-import { describeCluster, ownFeatureText } from '../../protocol/messages/describe-cluster.ts'
+import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
 import { describeLogDirs } from '../../protocol/messages/describe-log-dirs.ts'
 import { describeQuorum as describeQuorumApi } from '../../protocol/messages/describe-quorum.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'

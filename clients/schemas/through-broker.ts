@@ -1,8 +1,9 @@
 // The schema registry of a cluster, reached through a Kafka connection and with the permissions of that connection.
 import type { CallRegistry } from '../../broker/features/schemas/registry/calls.ts'
+import { REGISTRY_OFF } from '../../protocol/calls/calls.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import { describeCluster, REGISTRY_OFF } from '../../protocol/messages/describe-cluster.ts'
+import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
 import { addressText } from '../remote/addresses.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
 

@@ -3,6 +3,7 @@
 import type { Mirror, MirrorSettings, PromotedTopic, Stop, TopicEnds } from '../cluster/mirror.ts'
 import { listed } from '../listing.ts'
 import type { BrokerId, Offset } from '../types.ts'
+import { jsonBytes } from './json.ts'
 
 /** The client settings for the source, with Kafka's names. Certificates and keys must be inline PEM, not files. */
 export type SourceProperties = Readonly<Record<string, string>>
@@ -10,8 +11,7 @@ export type SourceProperties = Readonly<Record<string, string>>
 /** The names of the topics that a request is about; all if it is undefined. */
 type Chosen = readonly string[] | undefined
 
-/** The answer to `create` and `update` is a `Preview`, to `verify` a `VerifyState`, to all others a `BrokerMirrors`. A change is answered when this
- *  broker has applied it. */
+/** A change is answered when this broker has applied it. */
 export type MirrorRequest =
   | { readonly action: 'status'; readonly name: string | null; readonly topics?: Chosen }
   /** Like `status`, after this broker has asked the source again for topics, groups and end offsets. */
@@ -52,6 +52,19 @@ export type MirrorRequest =
   | { readonly action: 'promote-topics'; readonly name: string; readonly ends: TopicEnds }
   /** A mirror that is not promoted and has topics is deleted only together with them. */
   | { readonly action: 'delete'; readonly name: string; readonly deletesTopics: boolean }
+
+/** The report for each action. */
+export type MirrorReports = {
+  readonly [Action in MirrorRequest['action']]: Action extends 'create' | 'update'
+    ? Preview
+    : Action extends 'verify'
+      ? VerifyState
+      : BrokerMirrors
+}
+
+export function mirrorFields(request: MirrorRequest): { mirrorRequest: Buffer } {
+  return { mirrorRequest: jsonBytes(request) }
+}
 
 export interface Preview {
   readonly sourceClusterId: string

@@ -1,7 +1,38 @@
-// What a broker tells `moldau restore` and `moldau store verify`. The reports travel as JSON, and the commands print
-// them with `-o json`.
+// What `moldau restore` and `moldau store` ask a broker, and what it answers. The reports travel as JSON, and the
+// commands print them with `-o json`.
 import type { PartitionRange } from '../cluster/replacement.ts'
 import type { Offset, TimestampMs, Uuid } from '../types.ts'
+
+/** The report for each action. */
+export interface StoreReports {
+  readonly status: BrokerReport
+  readonly verify: VerifyReport
+  readonly backup: TakenSnapshot & { readonly uncovered: readonly UncoveredTopic[] }
+  readonly claim: { readonly isChanged: boolean }
+  readonly preview: RestoreReport | FinishedRestore
+  readonly topics: RestoreReport | FinishedRestore
+  readonly finish: RestoreReport | FinishedRestore
+  readonly 'preview-one-topic': TopicRestoreReport
+  readonly 'one-topic': TopicRestoreReport
+  /** A step of a backup snapshot, between brokers (broker/features/backup/snapshots/steps.ts). */
+  readonly cut: unknown
+}
+
+/** The actions for which a tool starts a job. */
+export type StoreJob = Exclude<keyof StoreReports, 'status' | 'cut'>
+
+export interface StoreOptions extends Partial<RestoreOptions & TopicRestoreOptions> {
+  readonly isFull?: boolean
+  readonly readsAll?: boolean
+}
+
+/** The `details` of a request as they arrive, with unchecked values. */
+export type StoreDetails = Partial<Record<keyof StoreOptions, unknown>>
+
+/** Moves the options that have no field of their own into `details`. */
+export function packStoreOptions({ atMs, takesAllRecords, takesLater, topic, as, isFull, ...fields }: StoreOptions) {
+  return { ...fields, details: JSON.stringify({ atMs, takesAllRecords, takesLater, topic, as, isFull }) }
+}
 
 export interface BackupStatus {
   /** When the last complete back-up of this broker's part began; -1 if there was none since `sinceMs`. */

@@ -1,6 +1,8 @@
 // AlterPartition, API key 56 (KIP-497). Version 2 names topics by id, version 3 adds broker epochs (KIP-903).
+// It also carries moldau's private calls to the controller, which Kafka skips.
 
-import { api, array, bytes, i8, i16, i32, i64, text, uuid } from '../schema.ts'
+import { requestFields, responseFields, STEPS } from '../calls/calls.ts'
+import { api, array, i8, i16, i32, i64, uuid } from '../schema.ts'
 
 /** A partition leader asks the controller to change the in-sync replicas. */
 export const alterPartition = api({
@@ -26,20 +28,7 @@ export const alterPartition = api({
         partitionEpoch: i32
       })
     }),
-    /** moldau's own: changes of the state of the object store (replication/controller/object-store/store-state.ts). */
-    storeChanges: array({
-      resource: text,
-      name: text,
-      expectedSequence: i64,
-      value: text.orNull(),
-      leaderEpoch: i32
-    }).tag(1000, 2),
-    /** A RestoreStep of replication/controller/restore.ts as JSON. Nothing else in the request counts then. */
-    restoreStep: bytes.orNull().tag(1020, 2).default(null),
-    /** A MirrorStep (replication/controller/mirrors/steps.ts) as JSON. */
-    mirrorStep: bytes.orNull().tag(1030, 2).default(null),
-    /** An UndeleteStep (replication/controller/undelete/steps.ts) as JSON. */
-    undeleteStep: bytes.orNull().tag(1060, 2).default(null)
+    ...requestFields(STEPS)
   },
   response: {
     throttleTimeMs: i32,
@@ -56,13 +45,6 @@ export const alterPartition = api({
         partitionEpoch: i32
       })
     }),
-    /** One for each store change. `metadataEnd` is an offset below which the change and all earlier ones lie. */
-    storeOutcomes: array({ errorCode: i16, metadataEnd: i64 }).tag(1000, 2),
-    /** What the controller has refused of the restore step. */
-    restoreRefusals: array(text).orNull().tag(1020, 2).default(null),
-    /** One entry if the controller knows mirrors. */
-    mirrorOutcome: array({ refusals: array(text), metadataEnd: i64 }).tag(1030, 2),
-    /** One entry if the controller keeps deleted topics. */
-    undeleteOutcome: array({ refusal: text.orNull(), notes: array(text), metadataEnd: i64 }).tag(1060, 2)
+    ...responseFields(STEPS)
   }
 })

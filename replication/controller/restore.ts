@@ -5,7 +5,6 @@
 import type { Acl } from '../../protocol/acls.ts'
 import { INTERNAL_TOPICS, ResourceType, TRANSACTION_STATE } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { MoldauError } from '../../protocol/failure.ts'
 import { topicNameRefusal } from '../../protocol/topic-names.ts'
 import type { TimestampMs, Uuid } from '../../protocol/types.ts'
 import { type MetadataImage, quotaKeyOf } from '../metadata/image.ts'
@@ -80,15 +79,6 @@ type Taken = Decision<string[]>
 const NOTHING: Taken = { records: [], response: [] }
 const refuse = (reason: string): Taken => ({ records: [], response: [reason] })
 const NAMES_SHOWN = 5
-
-/** Only brokers send steps, so their fields are not checked. */
-export function parseRestoreStep(json: Buffer): RestoreStep {
-  try {
-    return { ...JSON.parse(json.toString()) }
-  } catch (cause) {
-    throw new MoldauError('ERR_MALFORMED', 'the step of the restore is not JSON', { cause })
-  }
-}
 
 export function decideRestoreStep(image: MetadataImage, step: RestoreStep, rules: Rules): Taken {
   if (step.kind === 'begin') return begin(image, step.restore, rules)

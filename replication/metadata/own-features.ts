@@ -2,8 +2,8 @@
 // all entries of unknown resource types, so its snapshots lack them. Hence they cannot be turned on while a node runs
 // Kafka, and no node can change to Kafka while they are on. Settings of brokers are harmless: Kafka keeps any name.
 
+import { type OwnFeature, ownFeatureText } from '../../protocol/calls/node-reports.ts'
 import { ResourceType } from '../../protocol/constants.ts'
-import { type OwnFeature, ownFeatureText } from '../../protocol/messages/describe-cluster.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import type { MetadataImage } from './image.ts'
 import { MIRROR_RESOURCE } from './mirror-state.ts'

@@ -108,7 +108,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
   {
     name: 'changing-mirrors-needs-only-the-right-to-look',
     file: 'broker/handlers/calls/mirror.js',
-    find: 'json.length <= STATUS_BYTES_MAX && isStatus(json)',
+    find: "json.length <= STATUS_BYTES_MAX && fieldsIn(json.toString()).action === 'status'",
     replace: 'true',
     tests: [CHANGE_PERMISSIONS_TEST]
   },

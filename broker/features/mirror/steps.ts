@@ -3,16 +3,12 @@ import type { Mirror } from '../../../protocol/cluster/mirror.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { MirrorChange, MirrorStep } from '../../../replication/controller/mirrors/mirrors.ts'
 import { whenShown } from '../../controller/shown.ts'
+import { stepRequest } from '../../controller/steps.ts'
 import type { MirrorParts } from './parts.ts'
 
 /** Returns the controller's refusals. */
 export async function takeStep(o: MirrorParts, step: MirrorStep): Promise<readonly string[]> {
-  const { mirrorOutcome } = await o.channel.alterPartition({
-    brokerId: o.nodeId,
-    brokerEpoch: o.brokerEpoch(),
-    storeChanges: [],
-    mirrorStep: Buffer.from(JSON.stringify(step))
-  })
+  const { mirrorOutcome } = await o.channel.alterPartition(stepRequest(o, 'mirrorStep', step))
   const [outcome] = mirrorOutcome
   if (outcome === undefined)
     throw new MoldauError('ERR_REQUEST_FAILED', 'the active controller does not support mirrors; upgrade it')

@@ -1,10 +1,9 @@
 // What the work on soft-deleted topics needs of the broker, and its way to the controller.
 
+import type { ArgumentOf } from '../../../protocol/calls/calls.ts'
 import type { SoftDeletedPositions } from '../../../protocol/cluster/soft-deleted-topics.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import type { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
-import type { RequestOf } from '../../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'
 import { keepingRefusal } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
 import type { UndeleteStep } from '../../../replication/controller/undelete/steps.ts'
@@ -14,6 +13,7 @@ import type { Catalogs } from '../../../storage/catalog/catalogs.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Channel } from '../../controller/channel.ts'
 import { whenShown } from '../../controller/shown.ts'
+import { stepRequest } from '../../controller/steps.ts'
 import type { Persister } from '../../coordination/share-persister.ts'
 import type { Network } from '../../net/network.ts'
 import type { Partitions } from '../../partitions/partitions.ts'
@@ -45,16 +45,11 @@ interface Groups {
   readersOfSoftDeleted(topicId: Uuid): SoftDeletedPositions[] | null
 }
 
-export type UndeleteRequest = RequestOf<typeof describeCluster>['undeleteRequest'][number]
+export type UndeleteRequest = ArgumentOf<'undeleteRequest'>
 
 /** Resolves when this broker's metadata shows the step. Rejects with ERR_REQUEST_FAILED if it is refused. */
 export async function takeStep(o: UndeleteParts, step: UndeleteStep): Promise<UndeleteOutcome['notes']> {
-  const { errorCode, undeleteOutcome } = await o.channel.alterPartition({
-    brokerId: o.nodeId,
-    brokerEpoch: o.brokerEpoch(),
-    storeChanges: [],
-    undeleteStep: Buffer.from(JSON.stringify(step))
-  })
+  const { errorCode, undeleteOutcome } = await o.channel.alterPartition(stepRequest(o, 'undeleteStep', step))
   const [outcome] = undeleteOutcome
   if (errorCode !== ErrorCode.NONE) throw new MoldauError('ERR_REQUEST_FAILED', errorMessage(errorCode))
   if (outcome === undefined)

@@ -1,5 +1,7 @@
 // Answers the requests of a tool that replaces a topic (protocol/cluster/replacement.ts). The caller's permissions on both names
 // have been checked.
+
+import { parseObject } from '../../../protocol/calls/json.ts'
 import {
   isStagedName,
   type PartitionRange,
@@ -167,12 +169,7 @@ async function runOf(o: UndeleteParts, { name, topicId, details }: UndeleteReque
 }
 
 function parseDetails(json: Buffer): ReplacementDetails {
-  let details: ReplacementDetails
-  try {
-    details = { ...JSON.parse(json.toString()) }
-  } catch (cause) {
-    throw new MoldauError('ERR_MALFORMED', 'the details of the request are not JSON', { cause })
-  }
+  const details: ReplacementDetails = parseObject(json, 'the details of the request are not JSON')
   const { runId, progress = '', groupId = '', ranges = [] } = details
   const isProgress = typeof progress === 'string' && progress.length <= PROGRESS_LENGTH_MAX && !/[^ -~]/.test(progress)
   const areRanges = Array.isArray(ranges) && ranges.length <= SOFT_DELETED_PARTITIONS_MAX && ranges.every(isRange)

@@ -63,6 +63,7 @@ export function carryOut(
     case 'facts':
       return ownFacts(o, request.topicId ?? '', request.metadataEnd, request.details)
     default:
+      request.action satisfies never
       throw new MoldauError('ERR_USAGE', 'this broker does not know the action')
   }
 }

@@ -1,5 +1,6 @@
 // Asks the running brokers what they have of soft-deleted topics and know of paused ones, and gives this broker's answers.
 
+import { unpackOutcome } from '../../../protocol/calls/outcome.ts'
 import type { PartitionRange } from '../../../protocol/cluster/replacement.ts'
 import type { CopiesReport, SoftDeletedCopy, UndeleteAnswers } from '../../../protocol/cluster/soft-deleted-topics.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
@@ -121,8 +122,10 @@ export function allCopies(o: UndeleteParts, topicId: Uuid, acceptsLoss: boolean)
   )
 }
 
-interface Question {
-  readonly action: keyof typeof TIMEOUTS_MS
+type BrokerAction = keyof typeof TIMEOUTS_MS
+
+interface Question<Action extends BrokerAction> {
+  readonly action: Action
   readonly topicId?: Uuid
   readonly metadataEnd?: Offset
   readonly acceptsLoss?: boolean
@@ -130,8 +133,12 @@ interface Question {
 }
 
 /** Leaves out the brokers that do not answer. */
-async function askAll<T>(o: UndeleteParts, question: Question, own: () => Promise<T>): Promise<T[]> {
-  const asked = [...o.metadata.image.brokers.values()].filter(isActive).map(async ({ brokerId }): Promise<T[]> => {
+async function askAll<Action extends BrokerAction>(
+  o: UndeleteParts,
+  question: Question<Action>,
+  own: () => Promise<UndeleteAnswers[Action]>
+): Promise<UndeleteAnswers[Action][]> {
+  const asked = [...o.metadata.image.brokers.values()].filter(isActive).map(async ({ brokerId }) => {
     try {
       return brokerId === o.nodeId ? [await own()] : await ask(o, brokerId, question)
     } catch (error) {
@@ -142,11 +149,16 @@ async function askAll<T>(o: UndeleteParts, question: Question, own: () => Promis
   return (await Promise.all(asked)).flat()
 }
 
-async function ask<T>(o: UndeleteParts, brokerId: BrokerId, question: Question): Promise<T[]> {
+async function ask<Action extends BrokerAction>(
+  o: UndeleteParts,
+  brokerId: BrokerId,
+  question: Question<Action>
+): Promise<UndeleteAnswers[Action][]> {
   const link = linkTo(brokerId, o, 'undelete', () => TIMEOUTS_MS[question.action])
   try {
-    const { undeleteResponse } = await link.send(describeCluster, 2, { undeleteRequest: [question] })
-    return undeleteResponse.filter(each => each.failure === null).map(each => JSON.parse(each.report.toString()))
+    const response = await link.send(describeCluster, 2, { undeleteRequest: [question] })
+    const report = unpackOutcome(response, 'undeleteResponse', question.action)?.report
+    return report === undefined ? [] : [report]
   } finally {
     link.close()
   }

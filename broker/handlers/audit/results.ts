@@ -1,7 +1,7 @@
 // Tells from an error code whether a change was made, was refused, or may have been made.
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import type { Result } from '../../audit/audit-log.ts'
-import type { Attempt } from './rule.ts'
+import type { Attempt } from '../base/attempt.ts'
 
 /** These can follow a write that is committed all the same. */
 const UNCERTAIN: ReadonlySet<number> = new Set([

@@ -2,17 +2,9 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import type { Api, RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
-import type { Change } from '../../audit/audit-log.ts'
 import type { RequestContext } from '../../net/request-context.ts'
+import type { Attempt } from '../base/attempt.ts'
 import type { Services } from '../base/services.ts'
-
-export interface Attempt extends Change {
-  readonly errorCode: number
-  /** True if the work goes on after the response. */
-  readonly isRunning?: boolean
-  /** True if this node was not the leader or coordinator when the request arrived. Any error is then a refusal. */
-  readonly isMisdirected?: boolean
-}
 
 interface Coded {
   readonly errorCode?: number | undefined

@@ -17,7 +17,8 @@ import { expireDelegationToken } from '../../../protocol/messages/expire-delegat
 import { renewDelegationToken } from '../../../protocol/messages/renew-delegation-token.ts'
 import { scramMechanismOf } from '../../../protocol/scram.ts'
 import { tokenWith } from '../../../replication/controller/security/delegation-tokens.ts'
-import { type Attempt, codeOf, finderOf, rule } from './rule.ts'
+import type { Attempt } from '../base/attempt.ts'
+import { codeOf, finderOf, rule } from './rule.ts'
 
 /** Null matches anything in a filter. */
 type AclFields = { readonly [Field in keyof Acl]?: Acl[Field] | null | undefined }

@@ -1,9 +1,10 @@
-// Defines what a call is: a request of moldau's own tools that travels in a tagged field of DescribeCluster, so that it
-// takes no API key that Kafka could use. dispatch.ts has the table of all calls.
+// Defines the broker's side of a private call (protocol/calls/calls.ts): its permissions, its audit rule and its work.
 import { CLUSTER_NAME } from '../../../protocol/acls.ts'
+import type { ArgumentOf, CallField } from '../../../protocol/calls/calls.ts'
 import type { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { ResponseDraft } from '../../../protocol/schema.ts'
 import type { RequestContext } from '../../net/request-context.ts'
+import type { Attempt } from '../base/attempt.ts'
 import { type Check, on } from '../base/check.ts'
 import type { Services } from '../base/services.ts'
 
@@ -58,30 +59,21 @@ export interface Situation {
   nodes(): readonly { readonly brokerId: number }[]
 }
 
-export interface Call<Argument> {
-  /** The label of its metrics. */
-  readonly name: string
-  /** Without the permissions for a `report`, the response lacks its fields. Without those for a `command`, the whole request
-   *  is refused. A command is answered alone. */
-  readonly kind: 'report' | 'command'
+export interface CallHandler<Key extends CallField, Argument = ArgumentOf<Key>> {
   /** The caller needs all of them. */
   readonly permissions:
     | readonly [Needed, ...Needed[]]
     | ((argument: Argument, context: RequestContext, services: Services) => readonly Needed[])
     | 'checked-by-handle'
+  /** The change that the call has attempted, if any. It also runs for a refused call. Null for a call that changes nothing. */
+  readonly audit: ((argument: Argument, response: Part, services: Services) => Attempt | null) | null
   handle(argument: Argument, situation: Situation): Part | Promise<Part>
   /** Returns its fields of the response without the topics and groups that the caller may not see. */
-  visible(response: Part, check: CallCheck): Part
-}
-
-type Definition<Argument> = Omit<Call<Argument>, 'visible'> & Partial<Pick<Call<Argument>, 'visible'>>
-
-export function call<Argument>(definition: Definition<Argument>): Call<Argument> {
-  return { visible: () => ({}), ...definition }
+  visible?(response: Part, check: CallCheck): Part
 }
 
 export function permissionsOf<Argument>(
-  { permissions }: Call<Argument>,
+  { permissions }: CallHandler<CallField, Argument>,
   argument: Argument,
   check: CallCheck
 ): NamedPermission[] {

@@ -1,176 +1,65 @@
-// The table of moldau's own calls (call.ts), by their field in the request of DescribeCluster. The compiler refuses a
-// field without an entry. Only this file reads those fields, and it gives each call nothing but its own.
+// Finds the private calls in a DescribeCluster request, and applies their handlers. Only this file reads those fields,
+// and it gives each handler nothing but its own argument.
 
+import { BROKER_CALLS, type CallField, COMMANDS } from '../../../protocol/calls/calls.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
+import type { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
-import { type Call, type CallCheck, call, type Part, permissionsOf, type Situation } from './call.ts'
-import { mirrorPermissionsFor, mirrorResponseTo } from './mirror.ts'
-import { statusOf } from './node-status.ts'
-import { quarantinePermissionsFor, quarantineResponseTo, visibleEntries } from './quarantine.ts'
-import { rebuildResponseTo } from './rebuild.ts'
-import { detailsOf, lagHistoryOf, measuresOf, placementOf, programsOf, trafficHistoryOf } from './reports.ts'
-import { rollbackResponseTo, visibleFindings } from './rollback.ts'
-import { schemaResponseTo } from './schemas.ts'
-import { storePermissionsFor, storeResponseTo } from './store.ts'
-import { undeletePermissionsFor, undeleteResponseTo } from './undelete.ts'
+import type { Attempt } from '../base/attempt.ts'
+import type { Services } from '../base/services.ts'
+import { type CallCheck, type CallHandler, type Part, permissionsOf, type Situation } from './call.ts'
+import { onMirror } from './mirror.ts'
+import { onQuarantine } from './quarantine.ts'
+import { onRebuild } from './rebuild.ts'
+import { onDetails, onLagHistory, onMeasures, onPlacement, onPrograms, onStatus, onTrafficHistory } from './reports.ts'
+import { onRetry } from './retry.ts'
+import { onRollback } from './rollback.ts'
+import { onSchemas } from './schemas.ts'
+import { onStore } from './store.ts'
+import { onUndelete } from './undelete.ts'
 
 type Request = RequestOf<typeof describeCluster>
 
-export type KafkaField = 'includeClusterAuthorizedOperations' | 'endpointType' | 'includeFencedBrokers'
-export type CallField = Exclude<keyof Request, KafkaField>
-
-type ArgumentIn<Value> = Value extends readonly (infer Element)[] ? Element : NonNullable<Value>
-
-/** The calls of one request run in this order. Those that wait come first, so that the other reports are current. */
-export const CALLS: { readonly [Field in CallField]: Call<ArgumentIn<Request[Field]>> } = {
-  storeRequest: call({
-    name: 'store',
-    kind: 'command',
-    permissions: storePermissionsFor,
-    handle: async (request, { context, services }) => ({
-      storeResponse: [await storeResponseTo(request, context, services)]
-    })
-  }),
-  mirrorRequest: call({
-    name: 'mirror',
-    kind: 'command',
-    permissions: mirrorPermissionsFor,
-    handle: async (json, { context, services }) => ({
-      mirrorResponse: [await mirrorResponseTo(json, context, services)]
-    })
-  }),
-  undeleteRequest: call({
-    name: 'deleted-topics',
-    kind: 'command',
-    permissions: undeletePermissionsFor,
-    handle: async (request, { context, services }) => ({
-      undeleteResponse: [await undeleteResponseTo(request, context, services)]
-    })
-  }),
-  rebuildRequest: call({
-    name: 'rebuild',
-    kind: 'command',
-    permissions: ['alter'],
-    handle: (request, { services }) => rebuildResponseTo(request, services)
-  }),
-  quarantineRequest: call({
-    name: 'quarantine',
-    kind: 'command',
-    permissions: quarantinePermissionsFor,
-    handle: (request, { services }) => quarantineResponseTo(request, services),
-    visible: visibleEntries
-  }),
-  retryRequest: call({
-    name: 'retry-job',
-    kind: 'command',
-    // A worker with these permissions chooses the delay itself.
-    permissions: ({ group, topic }) => [
-      { key: 'readGroup', name: group },
-      { key: 'readTopic', name: topic }
-    ],
-    handle: async ({ group, topic, partition, offset }, { services }) => {
-      const located = services.partitions.locate(topic, null, partition)
-      if (located.partition === null) return { retryResponse: [{ errorCode: located.errorCode }] }
-      return { retryResponse: [await services.shares.partitions.retryNow(group, located.partition, offset)] }
-    }
-  }),
-  rollbackTo: call({
-    name: 'rollback',
-    kind: 'command',
-    permissions: ['describe', 'describeConfigs'],
-    handle: (release, { services }) => rollbackResponseTo(release, services),
-    visible: visibleFindings
-  }),
-  schemaRequest: call({
-    name: 'schemas',
-    kind: 'report',
-    // The permissions depend on the subjects, which only the registry knows (features/schemas/registry/permissions.ts).
-    permissions: 'checked-by-handle',
-    handle: async (request, { context, services }) => ({
-      schemaResponse: [await schemaResponseTo(request, context, services)]
-    })
-  }),
-  includeStatus: call({
-    name: 'status',
-    kind: 'report',
-    permissions: ['describe'],
-    handle: async (_, { services }) => ({ status: [await statusOf(services)] })
-  }),
-  includeDetails: call({
-    name: 'details',
-    kind: 'report',
-    permissions: ['describe'],
-    handle: (_, { services }) => ({ details: [detailsOf(services)] })
-  }),
-  includeTrafficHistory: call({
-    name: 'traffic-history',
-    kind: 'report',
-    permissions: ['describe'],
-    handle: (_, { services }) => ({ trafficHistory: [trafficHistoryOf(services)] })
-  }),
-  lagHistoryOf: call({
-    name: 'lag-history',
-    kind: 'report',
-    permissions: group => ['describe', { key: 'group', name: group }],
-    handle: (group, { services }) => ({ lagHistory: lagHistoryOf(group, services) }),
-    visible: ({ lagHistory }, check) => ({ lagHistory: lagHistory?.map(each => withVisibleTopics(each, check)) })
-  }),
-  includeMeasures: call({
-    name: 'measures',
-    kind: 'report',
-    permissions: ['describe'],
-    handle: (_, { services }) => ({ measures: [measuresOf(services)] }),
-    visible: ({ measures }, check) => ({ measures: measures?.map(each => withVisibleTopics(each, check)) })
-  }),
-  includePrograms: call({
-    name: 'programs',
-    kind: 'report',
-    permissions: ['describe'],
-    handle: (_, { services }) => programsOf(services),
-    visible: ({ ownFeatures }, check) => ({
-      ownFeatures: ownFeatures?.map(({ kind, name = '', text }) => {
-        const isHidden = (kind === 'topic' || kind === 'group') && !check.has(kind, name)
-        return { kind, name: isHidden ? '' : name, text }
-      })
-    })
-  }),
-  includePlacement: call({
-    name: 'placement',
-    kind: 'report',
-    permissions: ['describe'],
-    handle: (_, { services, nodes }) => placementOf(nodes(), services),
-    visible: ({ traffic }, check) => ({ traffic: traffic?.filter(({ topic = '' }) => check.has('topic', topic)) })
-  })
-}
-
-interface WithTopics {
-  readonly topics?: readonly { readonly name?: string | undefined }[] | undefined
-}
-
-function withVisibleTopics<Entry extends WithTopics>(entry: Entry, check: CallCheck): Entry {
-  return { ...entry, topics: entry.topics?.filter(({ name = '' }) => check.has('topic', name)) }
+export const CALL_HANDLERS: { readonly [Key in CallField]: CallHandler<Key> } = {
+  storeRequest: onStore,
+  mirrorRequest: onMirror,
+  undeleteRequest: onUndelete,
+  rebuildRequest: onRebuild,
+  quarantineRequest: onQuarantine,
+  retryRequest: onRetry,
+  rollbackTo: onRollback,
+  schemaRequest: onSchemas,
+  includeStatus: onStatus,
+  includeDetails: onDetails,
+  includeTrafficHistory: onTrafficHistory,
+  lagHistoryOf: onLagHistory,
+  includeMeasures: onMeasures,
+  includePrograms: onPrograms,
+  includePlacement: onPlacement
 }
 
 interface Asked {
   readonly field: CallField
-  readonly call: Call<unknown>
+  readonly handler: CallHandler<CallField, unknown>
   readonly argument: unknown
 }
 
 /** A field asks for its call unless it is false, null or an empty list. Of a list, only the first element counts. */
 function askedIn(request: Request): Asked[] {
-  return (Object.keys(CALLS) as CallField[]).flatMap(field => {
+  return (Object.keys(BROKER_CALLS) as CallField[]).flatMap(field => {
     const value = request[field]
     const argument = Array.isArray(value) ? (value[0] ?? null) : value
-    return argument === null || argument === false ? [] : { field, call: CALLS[field] as Call<unknown>, argument }
+    if (argument === null || argument === false) return []
+    return { field, handler: CALL_HANDLERS[field] as Asked['handler'], argument }
   })
 }
 
-/** The error code for the first right that the caller lacks for a command, or NONE. */
+const isCommand = ({ field }: Asked): boolean => field in COMMANDS
+
+/** The error code for the first permission that the caller lacks for a command, or NONE. */
 export function commandRefusal(request: Request, check: CallCheck): number {
-  const commands = askedIn(request).filter(each => each.call.kind === 'command')
-  for (const { key, name } of commands.flatMap(each => permissionsOf(each.call, each.argument, check))) {
+  const commands = askedIn(request).filter(isCommand)
+  for (const { key, name } of commands.flatMap(each => permissionsOf(each.handler, each.argument, check))) {
     const errorCode = check.refusal(key, name)
     if (errorCode !== ErrorCode.NONE) return errorCode
   }
@@ -179,26 +68,26 @@ export function commandRefusal(request: Request, check: CallCheck): number {
 
 export function withAllowedCalls(request: Request, check: CallCheck): Request {
   const denied = askedIn(request).filter(
-    each => !permissionsOf(each.call, each.argument, check).every(({ key, name }) => check.has(key, name))
+    each => !permissionsOf(each.handler, each.argument, check).every(({ key, name }) => check.has(key, name))
   )
-  const defaults = denied.map(({ field }) => [field, describeCluster.request.fields[field].shape.fallback])
+  const defaults = denied.map(({ field }) => [field, BROKER_CALLS[field].argument.shape.fallback])
   return { ...request, ...Object.fromEntries(defaults) }
 }
 
 export function visiblePartOf(response: Part, check: CallCheck): Part {
-  return Object.assign({}, response, ...Object.values(CALLS).map(each => each.visible(response, check)))
+  return Object.assign({}, response, ...Object.values(CALL_HANDLERS).map(each => each.visible?.(response, check)))
 }
 
 /** Null if the request has no command. Of several, only the first is carried out. */
 export function answerCommand(request: Request, situation: Situation): Promise<Part> | null {
-  const command = askedIn(request).find(each => each.call.kind === 'command')
+  const command = askedIn(request).find(isCommand)
   return command ? answer(command, situation) : null
 }
 
 export async function answerReports(request: Request, situation: Situation): Promise<Part> {
   const response: Part = {}
   for (const asked of askedIn(request)) {
-    if (asked.call.kind === 'report') Object.assign(response, await answer(asked, situation))
+    if (!isCommand(asked)) Object.assign(response, await answer(asked, situation))
   }
   return response
 }
@@ -207,8 +96,12 @@ async function answer(asked: Asked, situation: Situation): Promise<Part> {
   const { clock, measures } = situation.services
   const beganMs = clock.monotonicMs()
   try {
-    return await asked.call.handle(asked.argument, situation)
+    return await asked.handler.handle(asked.argument, situation)
   } finally {
-    measures.timesOfCall(asked.call.name).add(clock.monotonicMs() - beganMs)
+    measures.timesOfCall(BROKER_CALLS[asked.field].name).add(clock.monotonicMs() - beganMs)
   }
+}
+
+export function attemptsIn(request: Request, response: Part, services: Services): Attempt[] {
+  return askedIn(request).flatMap(({ handler, argument }) => handler.audit?.(argument, response, services) ?? [])
 }

@@ -1,8 +1,8 @@
 // What a broker knows first-hand, for the tools that look for the cause of an outage. Nothing here needs a controller.
 
+import type { ProbeOutcome } from '../../../protocol/calls/node-reports.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
-import type { ProbeOutcome } from '../../../protocol/messages/describe-cluster.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import type { VoterAddress } from '../../config/config.ts'
 import { addressText } from '../../config/endpoints.ts'

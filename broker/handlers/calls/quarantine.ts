@@ -1,9 +1,9 @@
 // The call of `moldau quarantine`.
 import path from 'node:path'
+import type { ArgumentOf } from '../../../protocol/calls/calls.ts'
 import { METADATA_TOPIC } from '../../../protocol/constants.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import type { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
-import type { RequestOf } from '../../../protocol/schema.ts'
 import {
   entriesAt,
   parseEntryName,
@@ -12,22 +12,25 @@ import {
   removeEntry
 } from '../../../storage/catalog/quarantine.ts'
 import { pause } from '../../../storage/files/pause.ts'
+import type { Attempt } from '../base/attempt.ts'
 import type { Services } from '../base/services.ts'
-import type { CallCheck, Needed, Part } from './call.ts'
+import type { CallCheck, CallHandler, Needed, Part, Situation } from './call.ts'
 
-type Request = RequestOf<typeof describeCluster>['quarantineRequest'][number]
+type Request = ArgumentOf<'quarantineRequest'>
 type Result = NonNullable<Part['quarantineResponse']>[number]
 
 const NAMES_PER_TURN = 100
 
+export const onQuarantine: CallHandler<'quarantineRequest'> = { permissions, audit, handle, visible }
+
 /** A permission on the topic is not enough, because an entry may stem from an earlier topic of that name. */
-export function quarantinePermissionsFor({ action, name }: Request): Needed[] {
+function permissions({ action, name }: Request): Needed[] {
   if (action === 'list') return ['describe']
   const topic = parseEntryName(name)?.topic
   return topic ? ['alter', { key: action === 'read' ? 'readTopic' : 'deleteTopic', name: topic }] : ['alter']
 }
 
-export function visibleEntries({ quarantineResponse }: Part, check: CallCheck): Part {
+function visible({ quarantineResponse }: Part, check: CallCheck): Part {
   return {
     quarantineResponse: quarantineResponse?.map(each => ({
       ...each,
@@ -36,7 +39,7 @@ export function visibleEntries({ quarantineResponse }: Part, check: CallCheck): 
   }
 }
 
-export async function quarantineResponseTo(request: Request, services: Services): Promise<Part> {
+async function handle(request: Request, { services }: Situation): Promise<Part> {
   const result = await perform(request, services).catch(error => ({ failures: [messageOf(error)] }))
   return { quarantineResponse: [result] }
 }
@@ -80,4 +83,18 @@ async function list({ catalog, config, clock }: Services): Promise<Result> {
 function messageOf(error: unknown): string {
   if (!isFailure(error)) throw error
   return error.message
+}
+
+function audit(asked: Request, response: Part, { nodeId }: Services): Attempt | null {
+  const result = response.quarantineResponse?.[0]
+  const errorCode = result?.failures?.length ? ErrorCode.INVALID_REQUEST : (response.errorCode ?? ErrorCode.NONE)
+  if (asked.action !== 'remove' || (errorCode === ErrorCode.NONE && result === undefined)) return null
+  const name = parseEntryName(asked.name)?.topic ?? ''
+  return {
+    resource: 'topic',
+    name,
+    action: 'remove-quarantined',
+    details: { entry: asked.name, broker: nodeId },
+    errorCode
+  }
 }

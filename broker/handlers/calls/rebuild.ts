@@ -1,17 +1,20 @@
 // The call of `moldau topic rebuild`. The replica is treated like one whose log is unreadable
 // (broker/partitions/damaged-logs.ts): the controller hands its work to the others, and only then is its log quarantined.
+
+import type { ArgumentOf } from '../../../protocol/calls/calls.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
-import type { RequestOf } from '../../../protocol/schema.ts'
 import type { Partition as Registered } from '../../../replication/metadata/partition.ts'
 import { runsKafka } from '../../../replication/metadata/programs.ts'
 import type { Log } from '../../../storage/log/log.ts'
+import type { Attempt } from '../base/attempt.ts'
 import type { Services } from '../base/services.ts'
-import type { Part } from './call.ts'
+import type { CallHandler, Part, Situation } from './call.ts'
 
-type Request = RequestOf<typeof describeCluster>['rebuildRequest'][number]
+type Request = ArgumentOf<'rebuildRequest'>
 
-export function rebuildResponseTo({ topic, partition, isQuery }: Request, services: Services): Part {
+export const onRebuild: CallHandler<'rebuildRequest'> = { permissions: ['alter'], audit, handle }
+
+function handle({ topic, partition, isQuery }: Request, { services }: Situation): Part {
   const { nodeId, metadata, catalog } = services
   const registered = metadata.image.topicsByName.get(topic)?.partitions[partition]
   if (!registered?.replicas.includes(nodeId)) return refused('the broker has no replica of this partition')
@@ -53,4 +56,12 @@ function refusalOf({ isr, replicas }: Registered, log: Log, { nodeId, metadata, 
       ? 'wait until the others are in sync'
       : `lower it during the rebuild: moldau topic alter ${log.topicPartition.topic} --set min.insync.replicas=${replicas.length - 1}`
   return `without this replica, ${others} would be in sync, and min.insync.replicas is ${needed}; ${advice}`
+}
+
+function audit(asked: Request, response: Part, { nodeId }: Services): Attempt | null {
+  const result = response.rebuildResponse?.[0]
+  const errorCode = result?.refusal ? ErrorCode.INVALID_REQUEST : (response.errorCode ?? ErrorCode.NONE)
+  if (asked.isQuery || (errorCode === ErrorCode.NONE && result === undefined)) return null
+  const details = { partition: asked.partition, broker: nodeId }
+  return { resource: 'topic', name: asked.topic, action: 'rebuild-replica', details, errorCode }
 }

@@ -1,5 +1,5 @@
-// The reports that a node gives from its memory (dispatch.ts): counters, clients, certificates, the last hour, and what the
-// cluster runs.
+// The reports of a node: its status, counters, clients, certificates, the last hour, and what the cluster runs.
+
 import { ownFeaturesInUse } from '../../../replication/metadata/own-features.ts'
 import { runsKafka } from '../../../replication/metadata/programs.ts'
 import { integrityOf } from '../../features/repair/status.ts'
@@ -7,11 +7,72 @@ import { ownerOf } from '../../features/tiering/access/claims.ts'
 import { clientCounts } from '../../runtime/client-counts.ts'
 import { VERSION } from '../../version.ts'
 import type { Services } from '../base/services.ts'
+import type { CallCheck, CallHandler } from './call.ts'
+import { statusOf } from './node-status.ts'
 
 /** The parts of the broker that this file uses. */
 type Needs = Pick<Services, 'nodeId' | 'measures' | 'security' | 'clock' | 'metadata' | 'partitions' | 'repairs'>
 
-export function detailsOf(services: Needs) {
+export const onStatus: CallHandler<'includeStatus'> = {
+  permissions: ['describe'],
+  audit: null,
+  handle: async (_, { services }) => ({ status: [await statusOf(services)] })
+}
+
+export const onDetails: CallHandler<'includeDetails'> = {
+  permissions: ['describe'],
+  audit: null,
+  handle: (_, { services }) => ({ details: [detailsOf(services)] })
+}
+
+export const onTrafficHistory: CallHandler<'includeTrafficHistory'> = {
+  permissions: ['describe'],
+  audit: null,
+  handle: (_, { services }) => ({ trafficHistory: [trafficHistoryOf(services)] })
+}
+
+export const onLagHistory: CallHandler<'lagHistoryOf'> = {
+  permissions: group => ['describe', { key: 'group', name: group }],
+  audit: null,
+  handle: (group, { services }) => ({ lagHistory: lagHistoryOf(group, services) }),
+  visible: ({ lagHistory }, check) => ({ lagHistory: lagHistory?.map(each => withVisibleTopics(each, check)) })
+}
+
+export const onMeasures: CallHandler<'includeMeasures'> = {
+  permissions: ['describe'],
+  audit: null,
+  handle: (_, { services }) => ({ measures: [measuresOf(services)] }),
+  visible: ({ measures }, check) => ({ measures: measures?.map(each => withVisibleTopics(each, check)) })
+}
+
+export const onPrograms: CallHandler<'includePrograms'> = {
+  permissions: ['describe'],
+  audit: null,
+  handle: (_, { services }) => programsOf(services),
+  visible: ({ ownFeatures }, check) => ({
+    ownFeatures: ownFeatures?.map(({ kind, name = '', text }) => {
+      const isHidden = (kind === 'topic' || kind === 'group') && !check.has(kind, name)
+      return { kind, name: isHidden ? '' : name, text }
+    })
+  })
+}
+
+export const onPlacement: CallHandler<'includePlacement'> = {
+  permissions: ['describe'],
+  audit: null,
+  handle: (_, { services, nodes }) => placementOf(nodes(), services),
+  visible: ({ traffic }, check) => ({ traffic: traffic?.filter(({ topic = '' }) => check.has('topic', topic)) })
+}
+
+interface WithTopics {
+  readonly topics?: readonly { readonly name?: string | undefined }[] | undefined
+}
+
+function withVisibleTopics<Entry extends WithTopics>(entry: Entry, check: CallCheck): Entry {
+  return { ...entry, topics: entry.topics?.filter(({ name = '' }) => check.has('topic', name)) }
+}
+
+function detailsOf(services: Needs) {
   const { connections } = services.measures
   return {
     connections: connections.size,
@@ -21,16 +82,16 @@ export function detailsOf(services: Needs) {
   }
 }
 
-export function trafficHistoryOf({ measures, clock }: Needs) {
+function trafficHistoryOf({ measures, clock }: Needs) {
   const intervals = measures.trafficHistory.intervals(clock.monotonicMs())
   return { uptimeMs: Math.round(process.uptime() * 1000), intervals }
 }
 
-export function lagHistoryOf(group: string, { measures, clock }: Needs) {
+function lagHistoryOf(group: string, { measures, clock }: Needs) {
   return measures.lagHistory.of(group, clock.monotonicMs())
 }
 
-export function placementOf<Node extends { readonly brokerId: number }>(
+function placementOf<Node extends { readonly brokerId: number }>(
   nodes: readonly Node[],
   { metadata, partitions }: Needs
 ) {
@@ -41,7 +102,7 @@ export function placementOf<Node extends { readonly brokerId: number }>(
   }
 }
 
-export function programsOf({ metadata: { image } }: Needs) {
+function programsOf({ metadata: { image } }: Needs) {
   const programs = [...image.brokers.values(), ...image.controllers.values()].map(node => ({
     nodeId: 'brokerId' in node ? node.brokerId : node.controllerId,
     isBroker: 'brokerId' in node,

@@ -1,18 +1,29 @@
-// The requests about deleted topics that are still soft-deleted.
+// The requests about soft-deleted topics.
 
 import { CLUSTER_NAME } from '../../../protocol/acls.ts'
 import { stagedName } from '../../../protocol/cluster/replacement.ts'
-import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { UndeleteRequest } from '../../features/undelete/parts.ts'
 import { carryOut } from '../../features/undelete/requests.ts'
 import type { RequestContext } from '../../net/request-context.ts'
+import type { Attempt } from '../base/attempt.ts'
 import type { Services } from '../base/services.ts'
-import type { Needed } from './call.ts'
+import type { CallHandler, Needed, Part } from './call.ts'
+import { codeOfCall, fieldsIn, REFUSALS, runOnBroker } from './outcome.ts'
 
 const OF_REPLACEMENT = ['inspect', 'claim', 'save', 'pause', 'replace', 'hold', 'finish']
 
+export const onUndelete: CallHandler<'undeleteRequest'> = {
+  permissions,
+  audit,
+  handle: async (request, { context, services: { softDeletedTopics, authorizer } }) => ({
+    undeleteResponse: await runOnBroker(context, async () => ({
+      report: await carryOut(softDeletedTopics, request, context, authorizer)
+    }))
+  })
+}
+
 /** As in CreateTopics and DeleteTopics, the permission on the cluster stands for that on every topic. */
-export function undeletePermissionsFor(
+function permissions(
   { action, name, newName, allowsNewReaders }: UndeleteRequest,
   context: RequestContext,
   { authorizer }: Services
@@ -39,17 +50,15 @@ export function undeletePermissionsFor(
   return needed
 }
 
-export async function undeleteResponseTo(
-  request: UndeleteRequest,
-  context: RequestContext,
-  { softDeletedTopics, authorizer }: Services
-) {
-  try {
-    if (context.listener !== 'broker') throw new MoldauError('ERR_USAGE', 'this is a controller; connect to a broker')
-    const report = await carryOut(softDeletedTopics, request, context, authorizer)
-    return { failure: null, message: '', report: Buffer.from(JSON.stringify(report)) }
-  } catch (error) {
-    if (!isFailure(error)) throw error
-    return { failure: error.code, message: error.message, report: Buffer.alloc(0) }
-  }
+function audit(asked: UndeleteRequest, response: Part): Attempt | null {
+  if (!['undelete', 'purge', 'replace'].includes(asked.action)) return null
+  const result = response.undeleteResponse?.[0]
+  const errorCode = codeOfCall(response, result, failure => REFUSALS.includes(failure))
+  if (errorCode === null) return null
+  const { topicId = asked.topicId, count, notes, obstacle } = fieldsIn(result?.report?.toString())
+  if (count === 0 || obstacle) return null
+  const { action, name, newName, acceptsLoss, allowsNewReaders } = asked
+  if (action === 'replace') return { resource: 'topic', name, action, details: { topicId }, errorCode }
+  const details = action === 'purge' ? { topicId, count } : { topicId, newName, acceptsLoss, allowsNewReaders, notes }
+  return { resource: 'topic', name, action, details, errorCode }
 }

@@ -1,8 +1,9 @@
 // DescribeCluster, versions 0-2: returns the brokers (KIP-700). Since version 1, a client can ask for the controllers
 // instead, if the client is connected to a controller listener (KIP-919). Since version 2, the response can include
-// fenced brokers (KIP-1073). The request also carries moldau's own calls (../calls/dispatch.ts).
+// fenced brokers (KIP-1073). The request also carries moldau's private calls (../calls/).
 
 import { OPERATIONS_NOT_ASKED } from '../../../protocol/acls.ts'
+import type { CallField } from '../../../protocol/calls/calls.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { Listener, RequestOf } from '../../../protocol/schema.ts'
@@ -12,16 +13,9 @@ import { controllerEndpoints, liveEndpoints } from '../base/endpoints.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 import { CALL_PERMISSIONS } from '../calls/call.ts'
-import {
-  answerCommand,
-  answerReports,
-  commandRefusal,
-  type KafkaField,
-  visiblePartOf,
-  withAllowedCalls
-} from '../calls/dispatch.ts'
+import { answerCommand, answerReports, commandRefusal, visiblePartOf, withAllowedCalls } from '../calls/dispatch.ts'
 
-type KafkaRequest = Pick<RequestOf<typeof describeCluster>, KafkaField>
+type KafkaRequest = Omit<RequestOf<typeof describeCluster>, CallField>
 
 /** EndpointType.java */
 const ENDPOINT_TYPE: Readonly<Record<Listener, number>> = { broker: 1, controller: 2 }

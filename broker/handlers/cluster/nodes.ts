@@ -10,6 +10,7 @@ import { unregisterBroker } from '../../../protocol/messages/unregister-broker.t
 import { unregisterController } from '../../../protocol/messages/unregister-controller.ts'
 import { decideUnregisterController } from '../../../replication/controller/activation.ts'
 import { decideAssignReplicasToDirs } from '../../../replication/controller/brokers/replica-directories.ts'
+import { answerStep } from '../../controller/steps.ts'
 import { guardCluster, on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 
@@ -79,7 +80,7 @@ export const onAlterPartition = handler({
   api: alterPartition,
   permissions: { cluster: on('CLUSTER', 'CLUSTER_ACTION') },
   guard: guardCluster,
-  handle: (request, _context, { controller }) => controller.alterPartition(request)
+  handle: (request, _context, { controller }) => answerStep(controller, request) ?? controller.alterPartition(request)
 })
 
 /** AllocateProducerIds, version 0: gives a broker the next block of producer ids (KIP-730). */

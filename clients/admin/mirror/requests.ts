@@ -1,7 +1,13 @@
 // Asks brokers about mirrors. Each broker knows only its own share of a mirror's work, so a survey asks all of them.
 
 import { AclOperation } from '../../../protocol/acls.ts'
-import type { BrokerMirrors, MirrorRequest, Preview, VerifyState } from '../../../protocol/calls/mirror.ts'
+import {
+  type BrokerMirrors,
+  type MirrorReports,
+  type MirrorRequest,
+  mirrorFields
+} from '../../../protocol/calls/mirror.ts'
+import { servedOutcome, unpackOutcome } from '../../../protocol/calls/outcome.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { FAILURES, type FailureCode, isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
@@ -11,16 +17,15 @@ import { pause } from '../../pause.ts'
 import { type Requests, ResponseError } from '../../remote/remote.ts'
 import type { Survey } from './status.ts'
 
-type AnswerTo<R extends MirrorRequest> = R extends { action: 'create' | 'update' }
-  ? Preview
-  : R extends { action: 'verify' }
-    ? VerifyState
-    : BrokerMirrors
+type AnswerTo<R extends MirrorRequest> = MirrorReports[R['action']]
+
+/** The requests to which a broker responds with its mirrors. */
+type SurveyRequest = Exclude<MirrorRequest, { action: 'create' | 'update' | 'verify' }>
 
 /** All that a promotion needs of the world, so that the simulator can run it. */
 export interface MirrorCluster {
   liveBrokers(): Promise<readonly BrokerId[]>
-  ask(nodeId: BrokerId, request: MirrorRequest): Promise<BrokerMirrors>
+  ask(nodeId: BrokerId, request: SurveyRequest): Promise<BrokerMirrors>
   sleep(ms: number): Promise<void>
   /** Never goes back. */
   nowMs(): number
@@ -34,7 +39,7 @@ export function mirrorCluster(remote: Pick<Requests, 'to' | 'metadata'>, time: T
   return {
     ...time,
     liveBrokers: async () => (await remote.metadata([])).brokers.map(each => each.nodeId).sort((a, b) => a - b),
-    ask: async (nodeId, request) => answerIn(await remote.to(nodeId, describeCluster, fieldsOf(request)), request)
+    ask: (nodeId, request) => askBroker(remote, nodeId, request)
   }
 }
 
@@ -43,12 +48,12 @@ export async function askBroker<R extends MirrorRequest>(
   nodeId: BrokerId,
   request: R
 ): Promise<AnswerTo<R>> {
-  return answerIn(await remote.to(nodeId, describeCluster, fieldsOf(request)), request)
+  return answerIn(await remote.to(nodeId, describeCluster, mirrorFields(request)), request)
 }
 
 /** Asks any broker. A change is answered when that broker has applied it. */
 export async function askAny<R extends MirrorRequest>(remote: Pick<Requests, 'any'>, request: R): Promise<AnswerTo<R>> {
-  return answerIn(await remote.any(describeCluster, fieldsOf(request)), request)
+  return answerIn(await remote.any(describeCluster, mirrorFields(request)), request)
 }
 
 /** The mirror of each read-only topic. Empty if this user or this broker cannot tell. */
@@ -73,7 +78,7 @@ export async function mirrorsOfTopics(remote: Pick<Requests, 'any'>): Promise<Re
 /** Asks all live brokers. Throws only if none of them answers. */
 export async function surveyMirrors(
   cluster: Pick<MirrorCluster, 'liveBrokers' | 'ask'>,
-  request: MirrorRequest = { action: 'status', name: null }
+  request: SurveyRequest = { action: 'status', name: null }
 ): Promise<Survey> {
   const nodeIds = await cluster.liveBrokers()
   const results = await Promise.all(
@@ -90,12 +95,9 @@ export async function surveyMirrors(
   return { answers, silent: failed.map(({ nodeId, error }) => ({ nodeId, reason: error.message })) }
 }
 
-function fieldsOf(request: MirrorRequest): { mirrorRequest: Buffer } {
-  return { mirrorRequest: Buffer.from(JSON.stringify(request)) }
-}
-
-function answerIn<Answer>(response: ResponseOf<typeof describeCluster>, { action }: MirrorRequest): Answer {
-  const { errorCode, errorMessage, mirrorResponse } = response
+function answerIn<R extends MirrorRequest>(response: ResponseOf<typeof describeCluster>, request: R): AnswerTo<R> {
+  const action: R['action'] = request.action
+  const { errorCode, errorMessage } = response
   if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) {
     const permissions =
       action === 'status' ? 'the permission DESCRIBE' : 'one of the permissions ALTER, ALTER_CONFIGS and CREATE'
@@ -104,13 +106,10 @@ function answerIn<Answer>(response: ResponseOf<typeof describeCluster>, { action
     throw denial
   }
   if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'mirrors', errorMessage)
-  const [answer] = mirrorResponse
-  if (answer === undefined)
-    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker is Apache Kafka, or a moldau without mirrors')
-  if (answer.failure === null) return JSON.parse(answer.report.toString())
-  // A broker that is stopping counts as one that is gone.
-  if (answer.failure === 'ERR_CLOSED') throw new MoldauError('ERR_DISCONNECTED', answer.message)
-  const isAboutSource = ['create', 'update', 'verify'].includes(action) && !answer.failure.match(/USAGE|CONFIG|NAME/)
-  const isKnown = Object.hasOwn(FAILURES, answer.failure) && !isAboutSource
-  throw new MoldauError(isKnown ? (answer.failure as FailureCode) : 'ERR_REQUEST_FAILED', answer.message)
+  const { failure, message, report } = servedOutcome(unpackOutcome(response, 'mirrorResponse', action), 'mirrors')
+  if (report !== undefined) return report
+  const code = failure ?? ''
+  const isAboutSource = ['create', 'update', 'verify'].includes(action) && !code.match(/USAGE|CONFIG|NAME/)
+  const isKnown = Object.hasOwn(FAILURES, code) && !isAboutSource
+  throw new MoldauError(isKnown ? (code as FailureCode) : 'ERR_REQUEST_FAILED', message)
 }

@@ -125,7 +125,7 @@ export async function restoreInPlace(outer: Remote, options: ReplacingOptions, w
   const stage = async (remote: Remote): Promise<Origin> => {
     const softDeleted = await softDeletedPart(remote, options)
     const request = { action: 'one-topic', ...stagingOf(options) } as const
-    const { originalId, cutMs, topic, groups = [] } = await storeJob<TopicRestoreReport>(remote, request, watch)
+    const { originalId, cutMs, topic, groups = [] } = await storeJob(remote, request, watch)
     await setAllOffsets(remote, groups)
     return { originalId, cutMs, ends: topic.partitions.map(each => each.endOffset), kept: softDeleted }
   }

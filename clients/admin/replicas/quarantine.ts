@@ -1,4 +1,6 @@
 // Lists, reads and removes the quarantined data of running brokers.
+
+import type { ArgumentOf } from '../../../protocol/calls/calls.ts'
 import { readMarker } from '../../../protocol/cluster/marker.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
@@ -13,14 +15,14 @@ import {
   recordCount
 } from '../../../protocol/records/batch.ts'
 import { decodeRecords, isBadBatch } from '../../../protocol/records/records.ts'
-import type { RequestOf, ResponseOf } from '../../../protocol/schema.ts'
+import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId, Offset } from '../../../protocol/types.ts'
 import { salvage } from '../../../storage/repair/salvage.ts'
 import { jsonLineOf } from '../../records/json-line.ts'
 import { type Requests, ResponseError } from '../../remote/remote.ts'
 import { plural } from '../quantities.ts'
 
-type Request = Partial<RequestOf<typeof describeCluster>['quarantineRequest'][number]>
+type Request = Partial<ArgumentOf<'quarantineRequest'>>
 type Result = ResponseOf<typeof describeCluster>['quarantineResponse'][number]
 export type Entry = Result['entries'][number] & { readonly broker: BrokerId }
 

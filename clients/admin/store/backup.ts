@@ -1,7 +1,7 @@
 // Has the brokers take a backup snapshot, and tells the user what a slow one waits for.
 
 import { type Clock, systemClock } from '../../../broker/runtime/clock.ts'
-import type { TakenSnapshot, UncoveredTopic } from '../../../protocol/calls/store.ts'
+import type { StoreReports } from '../../../protocol/calls/store.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { ageText } from '../quantities.ts'
@@ -20,7 +20,7 @@ export function takeSnapshot(
   remote: Remote,
   { isFull, timeoutMs = Number.POSITIVE_INFINITY, clock = systemClock }: BackupOptions,
   watch: Watch
-): Promise<TakenSnapshot & { uncovered: UncoveredTopic[] }> {
+): Promise<StoreReports['backup']> {
   const beganMs = clock.monotonicMs()
   let noteAtMs = FIRST_NOTE_MS
   const onProgress = (waitsFor: string): void => {

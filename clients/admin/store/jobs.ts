@@ -1,18 +1,19 @@
 // Has a broker work on the object store, and waits for its report. If the broker dies, another one begins anew.
 import { randomUUID } from 'node:crypto'
-import type { BrokerReport, RestoreOptions, TopicRestoreOptions } from '../../../protocol/calls/store.ts'
+import { servedOutcome, unpackOutcome } from '../../../protocol/calls/outcome.ts'
+import {
+  type BrokerReport,
+  packStoreOptions,
+  type StoreJob,
+  type StoreOptions,
+  type StoreReports
+} from '../../../protocol/calls/store.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import type { Remote } from '../../remote/remote.ts'
-
-export interface StoreRequest extends Partial<RestoreOptions & TopicRestoreOptions> {
-  readonly action: 'preview' | 'topics' | 'finish' | 'preview-one-topic' | 'one-topic' | 'verify' | 'backup' | 'claim'
-  readonly isFull?: boolean
-  readonly readsAll?: boolean
-}
 
 export interface Watch {
   readonly signal?: AbortSignal
@@ -31,20 +32,19 @@ export function checkGoesOn({ signal }: Watch): void {
 }
 
 /** Throws ERR_CLOSED after `signal`. */
-export async function storeJob<Report>(remote: Remote, request: StoreRequest, watch: Watch = {}): Promise<Report> {
-  const { atMs, takesAllRecords, takesLater, topic, as, isFull, ...fields } = request
-  const asked = {
-    ...fields,
-    details: JSON.stringify({ atMs, takesAllRecords, takesLater, topic, as, isFull }),
-    jobId: randomUUID()
-  }
+export async function storeJob<Action extends StoreJob>(
+  remote: Remote,
+  request: StoreOptions & { readonly action: Action },
+  watch: Watch = {}
+): Promise<StoreReports[Action]> {
+  const asked = { ...packStoreOptions(request), action: request.action, jobId: randomUUID() }
   for (;;) {
     const stops = watch.signal?.aborted ?? false
     const send = async () =>
       answerIn(await remote.any(describeCluster, { storeRequest: [{ ...asked, stops }] }), request.action)
     const { message, report } = await (stops ? send() : remote.persist(send))
     if (stops) throw new MoldauError('ERR_CLOSED', 'interrupted')
-    if (report.length > 0) return JSON.parse(report.toString())
+    if (report !== undefined) return report
     watch.onProgress?.(message)
   }
 }
@@ -55,7 +55,7 @@ export async function brokerReports(remote: Remote): Promise<{ nodeId: BrokerId;
   const reports = brokers.map(async ({ nodeId }) => {
     try {
       const response = await remote.to(nodeId, describeCluster, { storeRequest: [{ action: 'status' }] })
-      return { nodeId, report: JSON.parse(answerIn(response, 'verify').report.toString()) }
+      return { nodeId, report: answerIn(response, 'status').report ?? null }
     } catch (error) {
       if (!isFailure(error)) throw error
       return { nodeId, report: null }
@@ -64,18 +64,14 @@ export async function brokerReports(remote: Remote): Promise<{ nodeId: BrokerId;
   return (await Promise.all(reports)).sort((a, b) => a.nodeId - b.nodeId)
 }
 
-function answerIn(
-  { errorCode, storeResponse: [answer] }: ResponseOf<typeof describeCluster>,
-  action: StoreRequest['action']
-) {
-  if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) {
+function answerIn<Action extends keyof StoreReports>(response: ResponseOf<typeof describeCluster>, action: Action) {
+  if (response.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) {
     const permissions =
       PERMISSIONS[action] ?? 'one of the permissions ALTER, ALTER_CONFIGS, DESCRIBE_CONFIGS and CREATE'
     throw new MoldauError('ERR_REQUEST_FAILED', `this user lacks ${permissions} on the cluster; see 'moldau acl allow'`)
   }
-  if (answer === undefined)
-    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker is Apache Kafka, or a moldau without an object store')
+  const answer = servedOutcome(unpackOutcome(response, 'storeResponse', action), 'an object store')
   if (answer.failure === null) return answer
-  // A broker that is stopping counts as one that is gone. What else has failed there was tried long enough.
-  throw new MoldauError(answer.failure === 'ERR_CLOSED' ? 'ERR_DISCONNECTED' : 'ERR_REQUEST_FAILED', answer.message)
+  // What has failed on the broker was tried long enough.
+  throw new MoldauError('ERR_REQUEST_FAILED', answer.message)
 }

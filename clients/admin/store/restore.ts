@@ -52,7 +52,7 @@ export async function restore(
   options: RestoreOptions,
   watch: Watch = {}
 ): Promise<RestoreReport | FinishedRestore> {
-  const report = await storeJob<RestoreReport | FinishedRestore>(remote, { action: 'topics', ...options }, watch)
+  const report = await storeJob(remote, { action: 'topics', ...options }, watch)
   if (report.state === 'finished') return report
   const ends = await endsOnceLed(remote, restoredPartitions(report.topics), watch)
   await setAllOffsets(remote, report.groups, ends, watch)
@@ -66,7 +66,7 @@ export async function restoreTopic(
   options: TopicRestoreOptions,
   watch: Watch = {}
 ): Promise<TopicRestoreReport> {
-  const report = await storeJob<TopicRestoreReport>(remote, { action: 'one-topic', ...options }, watch)
+  const report = await storeJob(remote, { action: 'one-topic', ...options }, watch)
   const led = () => endsOnceLed(remote, restoredPartitions([report.topic]), watch)
   // Running groups need their offsets before the topic can be read. But lost objects may lower its end.
   const ends = options.acceptsLosses ? await led() : NO_ENDS

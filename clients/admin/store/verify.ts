@@ -5,7 +5,7 @@ import { ageText } from '../quantities.ts'
 import { brokerReports, storeJob, type Watch } from './jobs.ts'
 
 export async function verify(remote: Remote, readsAll: boolean, watch?: Watch): Promise<VerifyReport> {
-  const report = await storeJob<VerifyReport>(remote, { action: 'verify', readsAll }, watch)
+  const report = await storeJob(remote, { action: 'verify', readsAll }, watch)
   if (report.problems.some(each => each.kind === 'owner')) return report
   const reports = await brokerReports(remote)
   const ofBrokers = reports.flatMap(({ nodeId, report }) => {

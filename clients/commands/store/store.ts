@@ -84,7 +84,7 @@ async function claim(flags: Flags & ConfirmFlags & { readonly acceptLosses?: boo
       question: `Claim the object store for ${clusterText(remote, flags)}?`
     }))
     const request = { action: 'claim', acceptsLosses: flags.acceptLosses ?? false } as const
-    return await watched(null, watch => storeJob<{ isChanged: boolean }>(remote, request, watch))
+    return await watched(null, watch => storeJob(remote, request, watch))
   })
   if (flags.output === 'json') printJson(result)
   else

@@ -105,7 +105,7 @@ export class Side {
   /** Never ends, because a late request may delete the topic again. */
   async #keepUndeleted(name: Topic, topicId: Uuid): Promise<void> {
     const courier = new Courier(this.room, 'admin')
-    const undeleteRequest = [{ action: 'undelete', name, topicId, newName: name }]
+    const undeleteRequest = [{ action: 'undelete', name, topicId, newName: name }] as const
     for (; ; await pause(this.room.clock, RETRY_MS))
       if (this.idOf(name) === undefined)
         await courier.ask(courier.anyNode(), describeCluster, 2, { undeleteRequest }, UNDELETE_MS)

@@ -5,7 +5,6 @@ import type { Acl } from '../../../protocol/acls.ts'
 import type { Mirror, MirrorSettings, Stop, TopicEnds } from '../../../protocol/cluster/mirror.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { MoldauError } from '../../../protocol/failure.ts'
 import type { LeaderEpoch, Offset, TimestampMs, Uuid } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
 import {
@@ -76,15 +75,6 @@ export type MirrorStep =
 const MIRRORS_MAX = 64
 /** A value of the metadata log has at most 32,767 bytes, and a list of authorities may have more. */
 const PIECE_CHARACTERS = 30_000
-
-/** Only brokers send steps, so their fields are not checked. */
-export function parseMirrorStep(json: Buffer): MirrorStep {
-  try {
-    return { ...JSON.parse(json.toString()) }
-  } catch (cause) {
-    throw new MoldauError('ERR_MALFORMED', 'the step of the mirror is not JSON', { cause })
-  }
-}
 
 export function decideMirrorStep(image: MetadataImage, step: MirrorStep, rules: Rules): Taken {
   if (step.kind === 'create') return create(image, step.mirror, step.secrets, rules)

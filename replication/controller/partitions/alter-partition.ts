@@ -21,7 +21,7 @@ import type { MetadataRecord } from '../../metadata/records.ts'
 import { brokerEpochRefusal, type Decision, isActive, type Rules } from '../decision.ts'
 import { effectiveMinIsr, partitionChange } from './partition-change.ts'
 
-type Request = Omit<RequestOf<typeof alterPartition>, 'storeChanges' | 'restoreStep' | 'mirrorStep' | 'undeleteStep'>
+type Request = Pick<RequestOf<typeof alterPartition>, 'brokerId' | 'brokerEpoch' | 'topics'>
 type Asked = Request['topics'][number]['partitions'][number]
 type TopicAnswer = NonNullable<ResponseDraft<typeof alterPartition>['topics']>[number]
 type Answer = NonNullable<TopicAnswer['partitions']>[number]

@@ -1,9 +1,10 @@
 // Goes through the table of moldau's own calls. The caller has all permissions of a call, or all but one.
 import { test } from 'tap'
-import { call } from '../../../broker/handlers/calls/call.ts'
-import { CALLS, type CallField } from '../../../broker/handlers/calls/dispatch.ts'
+import type { CallHandler } from '../../../broker/handlers/calls/call.ts'
 import { recordOnce } from '../../../broker/metrics/lag-recorder.ts'
 import { RequestMetrics } from '../../../broker/metrics/traffic.ts'
+import { type ArgumentOf, BROKER_CALLS, type CallField } from '../../../protocol/calls/calls.ts'
+import type { StoreReports } from '../../../protocol/calls/store.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import { securedCluster } from './fixture.ts'
@@ -33,7 +34,7 @@ const COMMANDS = [
   'rollbackTo'
 ]
 
-const ofStore = (action: string, needs: Need[]): Case<'storeRequest'> => ({
+const ofStore = (action: keyof StoreReports, needs: Need[]): Case<'storeRequest'> => ({
   // A job that has begun would be open to its owner without permissions.
   value: [{ action, stops: true }],
   needs,
@@ -55,7 +56,7 @@ const ofSoftDeleted = (
   isServed: each => each.undeleteResponse.length > 0
 })
 
-const ofQuarantine = (action: string, needs: Need[]): Case<'quarantineRequest'> => ({
+const ofQuarantine = (action: ArgumentOf<'quarantineRequest'>['action'], needs: Need[]): Case<'quarantineRequest'> => ({
   value: [{ action, name: `${NAME}-0.cut000001-stray` }],
   needs,
   isServed: each => each.quarantineResponse.length > 0
@@ -115,41 +116,47 @@ const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Fie
   includePlacement: [{ value: true, needs: LOOK, isServed: each => each.traffic !== null }]
 }
 
+const define = (handler: CallHandler<'includeStatus'>) => handler
 // @ts-expect-error The permissions are missing.
-call({ name: 'open', kind: 'report', handle: () => ({}) })
+define({ audit: null, handle: () => ({}) })
 // @ts-expect-error The list of permissions is empty.
-call({ name: 'open', kind: 'report', permissions: [], handle: () => ({}) })
+define({ permissions: [], audit: null, handle: () => ({}) })
+// @ts-expect-error The audit rule is missing.
+define({ permissions: ['describe'], handle: () => ({}) })
 
 test('each tagged field of the request has a call with a name of its own', async t => {
   const tagged = Object.entries(describeCluster.request.fields).filter(([, field]) => field.shape.tagNumber >= 0)
-  t.strictSame(Object.keys(CALLS).sort(), tagged.map(([name]) => name).sort())
-  t.equal(new Set(Object.values(CALLS).map(each => each.name)).size, tagged.length)
+  t.strictSame(Object.keys(BROKER_CALLS).sort(), tagged.map(([name]) => name).sort())
+  t.equal(new Set(Object.values(BROKER_CALLS).map(each => each.name)).size, tagged.length)
 })
 
 test('the calls in DescribeCluster', async t => {
   const { admin, alice, active } = await securedCluster(t, 1, { 'moldau.schema.registry': 'on' })
   await createResources([admin], NAME)
   await recordOnce(active)
-  const fields = Object.keys(CALLS) as CallField[]
+  const fields = Object.keys(BROKER_CALLS) as CallField[]
 
   for (const field of fields) {
-    await t.test(`${CALLS[field].name} is served with its rights, and refused without any one of them`, async t => {
-      for (const { value, needs, isServed } of CASES[field]) {
-        const outcome = async () => {
-          const response = await alice.send(describeCluster, 2, { [field]: value })
-          return { isServed: isServed(response), errors: errorsIn(response) }
-        }
-        const allowed = needs.map(need => aclOf(need, NAME))
-        await setAcls(admin, allowed)
-        t.strictSame(await outcome(), { isServed: true, errors: [] })
-        for (const lacking of needs) {
-          const errors = COMMANDS.includes(field) ? [`${lacking.split(' ')[1]}_AUTHORIZATION_FAILED`] : []
-          // Only a denial takes away a permission that another one implies.
-          await setAcls(admin, [...allowed, aclOf(lacking, NAME, DENY)])
-          t.strictSame(await outcome(), { isServed: false, errors }, lacking)
+    await t.test(
+      `${BROKER_CALLS[field].name} is served with its rights, and refused without any one of them`,
+      async t => {
+        for (const { value, needs, isServed } of CASES[field]) {
+          const outcome = async () => {
+            const response = await alice.send(describeCluster, 2, { [field]: value })
+            return { isServed: isServed(response), errors: errorsIn(response) }
+          }
+          const allowed = needs.map(need => aclOf(need, NAME))
+          await setAcls(admin, allowed)
+          t.strictSame(await outcome(), { isServed: true, errors: [] })
+          for (const lacking of needs) {
+            const errors = COMMANDS.includes(field) ? [`${lacking.split(' ')[1]}_AUTHORIZATION_FAILED`] : []
+            // Only a denial takes away a permission that another one implies.
+            await setAcls(admin, [...allowed, aclOf(lacking, NAME, DENY)])
+            t.strictSame(await outcome(), { isServed: false, errors }, lacking)
+          }
         }
       }
-    })
+    )
   }
 
   await t.test('each call that was served is counted under its name', async t => {
@@ -159,7 +166,7 @@ test('the calls in DescribeCluster', async t => {
     const served = (field: CallField): number => (field === 'schemaRequest' ? 2 : CASES[field].length)
     t.strictSame(
       counts.map(([, name, count]) => [name, Number(count)]),
-      fields.map(field => [CALLS[field].name, served(field)])
+      fields.map(field => [BROKER_CALLS[field].name, served(field)])
     )
   })
 

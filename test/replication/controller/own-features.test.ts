@@ -1,7 +1,7 @@
 // What only moldau has is off while a node runs Apache Kafka, and keeps Kafka out while it is on.
 import { test } from 'tap'
+import { ownFeatureText } from '../../../protocol/calls/node-reports.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { ownFeatureText } from '../../../protocol/messages/describe-cluster.ts'
 import { controllerFeatures, decideRegisterController } from '../../../replication/controller/activation.ts'
 import { decideIncrementalAlterConfigs } from '../../../replication/controller/configs/configs.ts'
 import { decideStoreChanges } from '../../../replication/controller/object-store/store-state.ts'

@@ -1,6 +1,7 @@
 // Sends the steps of a restore to the controller (replication/controller/restore.ts).
 import { MoldauError } from '../../../../protocol/failure.ts'
 import type { RestoredEntry, RestoredTopic, RestoreStep } from '../../../../replication/controller/restore.ts'
+import { stepRequest } from '../../../controller/steps.ts'
 import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
 
@@ -8,19 +9,9 @@ import type { BackupParts } from '../parts.ts'
 const ENTRIES_PER_STEP = 100
 
 /** Returns the controller's refusals. */
-export async function takeStep(
-  { channel, nodeId, brokerEpoch }: BackupParts,
-  job: Job,
-  step: RestoreStep
-): Promise<readonly string[]> {
+export async function takeStep(o: BackupParts, job: Job, step: RestoreStep): Promise<readonly string[]> {
   job.check()
-  const restoreStep = Buffer.from(JSON.stringify(step))
-  const response = await channel.alterPartition({
-    brokerId: nodeId,
-    brokerEpoch: brokerEpoch(),
-    storeChanges: [],
-    restoreStep
-  })
+  const response = await o.channel.alterPartition(stepRequest(o, 'restoreStep', step))
   return response.restoreRefusals ?? ['the active controller cannot restore; upgrade it']
 }
 

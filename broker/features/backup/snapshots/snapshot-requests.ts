@@ -1,4 +1,6 @@
 // Sends the requests of a snapshot to other brokers. Each is a job there (../jobs.ts), and is repeated until it is done.
+
+import { unpackOutcome } from '../../../../protocol/calls/outcome.ts'
 import { errorName } from '../../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import { describeCluster } from '../../../../protocol/messages/describe-cluster.ts'
@@ -40,7 +42,7 @@ export class SnapshotRequests {
         const isTimeout = failure === 'ERR_TIMEOUT' || (failure === 'ERR_REMOTE_STORE' && waitedMs > RESPONSE_MS)
         throw new MoldauError(isTimeout ? 'ERR_TIMEOUT' : 'ERR_REQUEST_FAILED', `broker ${brokerId}: ${message}`)
       }
-      if (report.length > 0) return JSON.parse(report.toString())
+      if (report !== undefined) return report as Result
       if (message === '' && waitedMs >= limitMs)
         throw new MoldauError('ERR_TIMEOUT', `broker ${brokerId}: waited ${limitMs} ms for ${waitsFor}`)
       job.reached(message || waitsFor)
@@ -51,12 +53,12 @@ export class SnapshotRequests {
   async #send(brokerId: BrokerId, request: SnapshotRequest, jobId: string) {
     const link = this.#links.get(brokerId) ?? this.#o.openLink(brokerId)
     this.#links.set(brokerId, link)
-    const storeRequest = [{ action: 'cut', jobId, details: JSON.stringify(request) }]
+    const storeRequest = [{ action: 'cut', jobId, details: JSON.stringify(request) }] as const
     const response = await link.send(describeCluster, 0, { storeRequest }, RESPONSE_MS).catch(error => {
       if (!isFailure(error) || this.#isClosed) throw error
       throw notNow(`broker ${brokerId} did not respond to the request for ${WAITS_FOR[request.kind]}: ${error.message}`)
     })
-    const [answer] = response.storeResponse
+    const answer = unpackOutcome(response, 'storeResponse', 'cut')
     if (answer === undefined) throw notNow(`broker ${brokerId}: ${errorName(response.errorCode)}`)
     return answer
   }

@@ -1,7 +1,8 @@
 // Finds the topics of this cluster that can become copies without copying: those from which the source's topics were
 // mirrored and promoted, if they have got no record since.
 
-import type { BrokerMirrors } from '../../../../protocol/calls/mirror.ts'
+import { type BrokerMirrors, mirrorFields } from '../../../../protocol/calls/mirror.ts'
+import { unpackOutcome } from '../../../../protocol/calls/outcome.ts'
 import type { Mirror, PromotedTopic } from '../../../../protocol/cluster/mirror.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
@@ -24,21 +25,18 @@ export interface Origins {
 
 /** With `topics`, the reports have only these. */
 async function mirrorsAt(source: Source, topics?: readonly string[]): Promise<BrokerMirrors['mirrors']> {
-  const mirrorRequest = Buffer.from(JSON.stringify({ action: 'status', name: null, topics }))
-  const {
-    errorCode,
-    mirrorResponse: [answer]
-  } = await source.any(describeCluster, UP_TO, { mirrorRequest })
+  const response = await source.any(describeCluster, UP_TO, mirrorFields({ action: 'status', name: null, topics }))
+  const { errorCode } = response
   if (errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED)
     throw new MoldauError(
       'ERR_REQUEST_FAILED',
       "for --reverse, the source's user needs the permission Describe on the cluster"
     )
   checkAnswer(errorCode, 'its mirrors')
-  if (answer?.failure !== null)
+  const answer = unpackOutcome(response, 'mirrorResponse', 'status')
+  if (answer?.report === undefined)
     throw new MoldauError('ERR_REQUEST_FAILED', answer?.message ?? '--reverse needs a source that runs moldau')
-  const { mirrors }: BrokerMirrors = JSON.parse(answer.report.toString())
-  return mirrors
+  return answer.report.mirrors
 }
 
 function copiesFromHere({ metadata }: MirrorParts, { promotedMs, sourceClusterId }: Mirror): boolean {

@@ -17,12 +17,7 @@ import { committedOffsets } from '../../../../clients/remote/groups.ts'
 import { readSpans } from '../../../../clients/remote/reader.ts'
 import { Remote, ResponseError } from '../../../../clients/remote/remote.ts'
 import { END, offsetsAt, START } from '../../../../clients/remote/topics.ts'
-import type {
-  RestoreOptions,
-  RestoreReport,
-  TakenSnapshot,
-  TopicRestoreReport
-} from '../../../../protocol/calls/store.ts'
+import type { RestoreOptions, RestoreReport, TopicRestoreReport } from '../../../../protocol/calls/store.ts'
 import { INTERNAL_TOPICS } from '../../../../protocol/constants.ts'
 import { offsetCommit } from '../../../../protocol/messages/offset-commit.ts'
 import { temporaryDirectory } from '../../../harness/directories.ts'
@@ -252,7 +247,7 @@ export class Site {
 
   /** Resolves with the time of the snapshot, when the clock has passed it. */
   async snapshot(isFull = false): Promise<number> {
-    const { takenMs } = await storeJob<TakenSnapshot>(this.remote, { action: 'backup', isFull })
+    const { takenMs } = await storeJob(this.remote, { action: 'backup', isFull })
     await until(() => Date.now() > takenMs, 'the next millisecond')
     return takenMs
   }

@@ -3,6 +3,7 @@ import { test } from 'tap'
 import { newReader } from '../../../../broker/features/undelete/new-readers.ts'
 import type { Connection } from '../../../../clients/connection.ts'
 import { type Acl, AclPattern } from '../../../../protocol/acls.ts'
+import type { UndeleteAnswers } from '../../../../protocol/cluster/soft-deleted-topics.ts'
 import { createTopics } from '../../../../protocol/messages/create-topics.ts'
 import { deleteTopics } from '../../../../protocol/messages/delete-topics.ts'
 import { describeCluster } from '../../../../protocol/messages/describe-cluster.ts'
@@ -10,7 +11,7 @@ import { shows } from '../../../harness/shows.ts'
 import { securedCluster } from '../../permissions/fixture.ts'
 import { aclOf, DENY, errorsIn, setAcls } from '../../permissions/users.ts'
 
-async function ask(user: Connection, action: string, more = {}): Promise<string> {
+async function ask(user: Connection, action: keyof UndeleteAnswers, more = {}): Promise<string> {
   const response = await user.send(describeCluster, 2, { undeleteRequest: [{ action, name: 'secret', ...more }] })
   const [answer] = response.undeleteResponse
   return answer ? answer.message || answer.report.toString() : errorsIn(response).join()

@@ -203,7 +203,7 @@ test('a restore keeps a transaction that was open in the snapshot, and added par
   const transaction = await producer.transaction()
   await transaction.send({ topic, messages: [{ value: 'a' }] })
   await broker.produce(topic, ['b'])
-  const { takenMs } = await storeJob<{ takenMs: number }>(remote, { action: 'backup' })
+  const { takenMs } = await storeJob(remote, { action: 'backup' })
   await transaction.commit()
   await addPartitions(remote, topic, 2)
   await broker.produce(topic, [{ value: 'c', partition: 1 }])
@@ -218,7 +218,7 @@ test('a restore keeps a transaction that was open in the snapshot, and added par
 
 test('a restore joins later snapshots, and commits no transaction whose marker is lost', async t => {
   const { broker, remote, texts, commit, offsetsOf } = await withStore(t)
-  const backUp = () => storeJob<{ takenMs: number }>(remote, { action: 'backup' })
+  const backUp = () => storeJob(remote, { action: 'backup' })
   const trim = () => run(broker, ['topic', 'trim', topic, '--before', 'end'])
   const producer = broker.kafka().producer({ transactionalId: 'shop' })
   await producer.connect()

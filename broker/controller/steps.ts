@@ -1,0 +1,106 @@
+// The private calls by which brokers change the state of features (STEPS in protocol/calls/calls.ts). Like the
+// AlterPartition request that carries them, they need ClusterAction, and are not in the audit log.
+
+import { STEPS } from '../../protocol/calls/calls.ts'
+import { jsonBytes, parseObject } from '../../protocol/calls/json.ts'
+import { isFailure } from '../../protocol/failure.ts'
+import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
+import type { RequestDraft, RequestOf, ResponseDraft } from '../../protocol/schema.ts'
+import type { BrokerId } from '../../protocol/types.ts'
+import { brokerEpochRefusal, type Decision, type Rules } from '../../replication/controller/decision.ts'
+import { decideMirrorStep, type MirrorStep } from '../../replication/controller/mirrors/mirrors.ts'
+import { decideStoreChanges } from '../../replication/controller/object-store/store-state.ts'
+import { decideRestoreStep, type RestoreStep } from '../../replication/controller/restore.ts'
+import {
+  decideUndeleteStep,
+  parseUndeleteStep,
+  type UndeleteStep
+} from '../../replication/controller/undelete/steps.ts'
+import type { MetadataImage } from '../../replication/metadata/image.ts'
+import type { Controller } from './controller.ts'
+
+type Request = RequestOf<typeof alterPartition>
+type Response = ResponseDraft<typeof alterPartition>
+
+/** The steps that travel as JSON. Only brokers send them, so most of their fields are not checked. */
+interface JsonSteps {
+  readonly restoreStep: RestoreStep
+  readonly mirrorStep: MirrorStep
+  readonly undeleteStep: UndeleteStep
+}
+
+export function stepRequest<Key extends keyof JsonSteps>(
+  sender: { readonly nodeId: BrokerId; brokerEpoch(): number },
+  field: Key,
+  step: JsonSteps[Key]
+): RequestDraft<typeof alterPartition> {
+  return { brokerId: sender.nodeId, brokerEpoch: sender.brokerEpoch(), [field]: jsonBytes(step) }
+}
+
+export function hasStep(request: RequestDraft<typeof alterPartition>): boolean {
+  return Object.keys(STEPS).some(field => field in request)
+}
+
+/** Null if the request has no step. */
+export function answerStep(controller: Controller, request: Request): Promise<Response> | null {
+  if (request.restoreStep !== null) return takeRestoreStep(controller, request, request.restoreStep)
+  if (request.mirrorStep !== null) return takeMirrorStep(controller, request, request.mirrorStep)
+  if (request.undeleteStep !== null) return takeUndeleteStep(controller, request, request.undeleteStep)
+  if (request.storeChanges.length > 0) return changeStoreState(controller, request)
+  return null
+}
+
+async function takeRestoreStep(controller: Controller, request: Request, step: Buffer): Promise<Response> {
+  const restoreRefusals = await takeStep(controller, request, (image, rules) =>
+    decideRestoreStep(image, parseObject(step, 'the step of the restore is not JSON'), rules)
+  )
+  return { restoreRefusals }
+}
+
+async function takeMirrorStep(controller: Controller, request: Request, step: Buffer): Promise<Response> {
+  const refusals = await takeStep(controller, request, (image, rules) =>
+    decideMirrorStep(image, parseObject(step, 'the step of the mirror is not JSON'), rules)
+  )
+  const metadataEnd = controller.metadataLog.highWatermark
+  await controller.whenKnown()
+  return { mirrorOutcome: [{ refusals, metadataEnd }] }
+}
+
+async function takeUndeleteStep(controller: Controller, request: Request, step: Buffer): Promise<Response> {
+  let notes: readonly string[] = []
+  let createsTopic = false
+  const [refusal = null] = await takeStep(controller, request, (image, rules) => {
+    const { records, response } = decideUndeleteStep(image, parseUndeleteStep(step), rules)
+    notes = response.notes
+    createsTopic = records.some(each => each.type === 'TopicRecord')
+    return { records, response: response.refusal === null ? [] : [response.refusal] }
+  })
+  const metadataEnd = controller.metadataLog.highWatermark
+  if (createsTopic) await controller.whenKnown()
+  return { undeleteOutcome: [{ refusal, notes, metadataEnd }] }
+}
+
+/** Returns the refusals. */
+async function takeStep(
+  controller: Controller,
+  { brokerId, brokerEpoch }: Request,
+  decide: (image: MetadataImage, rules: Rules) => Decision<string[]>
+): Promise<string[]> {
+  try {
+    return await controller.decide((image, rules) =>
+      brokerEpochRefusal(image, brokerId, brokerEpoch)
+        ? { records: [], response: [`broker ${brokerId} is not registered`] }
+        : decide(image, rules)
+    )
+  } catch (error) {
+    if (!isFailure(error, 'ERR_LIMIT') && !isFailure(error, 'ERR_MALFORMED')) throw error
+    return [error.message]
+  }
+}
+
+/** The memory limit does not apply: the entries are bounded, and without them the disks would fill. */
+async function changeStoreState(controller: Controller, request: Request): Promise<Response> {
+  const errorCodes = await controller.decideUnlimited((image, { voters }) => decideStoreChanges(image, request, voters))
+  const metadataEnd = controller.metadataLog.highWatermark
+  return { storeOutcomes: errorCodes.map(errorCode => ({ errorCode, metadataEnd })) }
+}
