@@ -40,7 +40,7 @@ export async function snapshotsUpTo(
 
 /** Its document may not have been written. */
 export function lastOwnSnapshot(image: MetadataImage): SnapshotName | undefined {
-  return JSON.parse(storeEntry(image, OF_CLUSTER, HISTORY) ?? '{}').snapshot
+  return JSON.parse(storeEntry(image, OF_CLUSTER, HISTORY) ?? '{}').cut
 }
 
 /** This cluster's snapshots in the series of its last one, oldest first. */
