@@ -21,6 +21,8 @@ interface Case<Field extends CallField> {
 }
 
 const NAME = 'present'
+/** An action of a later release. */
+const UNKNOWN = 'unknown' as never
 const LOOK: Need[] = ['DESCRIBE CLUSTER']
 const CHANGE: Need[] = ['ALTER CLUSTER', 'ALTER_CONFIGS CLUSTER', 'CREATE CLUSTER']
 const VERIFY: Need[] = ['DESCRIBE_CONFIGS CLUSTER']
@@ -66,7 +68,7 @@ const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Fie
   storeRequest: [
     ofStore('status', VERIFY),
     ofStore('verify', VERIFY),
-    ...['preview', 'topics', 'finish', 'unknown'].map(action => ofStore(action, [...VERIFY, ...CHANGE]))
+    ...(['preview', 'topics', 'finish', UNKNOWN] as const).map(action => ofStore(action, [...VERIFY, ...CHANGE]))
   ],
   mirrorRequest: [
     ofMirror('{"action":"status","name":null}', LOOK),
@@ -78,7 +80,7 @@ const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Fie
     ofSoftDeleted({ action: 'purge' }, ['DELETE TOPIC']),
     ofSoftDeleted({ action: 'undelete' }, ['DELETE TOPIC', 'CREATE TOPIC']),
     ofSoftDeleted({ action: 'undelete', allowsNewReaders: true }, ['DELETE TOPIC', 'CREATE TOPIC', 'ALTER CLUSTER']),
-    ...['sizes', 'copies', 'unknown'].map(action => ofSoftDeleted({ action }, ['CLUSTER_ACTION CLUSTER']))
+    ...(['sizes', 'copies', UNKNOWN] as const).map(action => ofSoftDeleted({ action }, ['CLUSTER_ACTION CLUSTER']))
   ],
   rebuildRequest: [
     {

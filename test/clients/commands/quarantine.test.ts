@@ -62,11 +62,11 @@ test('quarantined records are listed, exported and removed', async t => {
 
   const others = ['', 'orders-0', `orders-0/${SEGMENT}`, KEPT, `${CUT}/../orders-0`, 'meta.properties']
   const refused = [
-    ...others.map(name => ({ action: 'remove', name })),
+    ...others.map(name => ({ action: 'remove', name }) as const),
     { action: 'remove', name: CUT, directory: join(directory, 'orders-0') },
     { action: 'read', name: CUT, file: '../meta.properties' },
     { action: 'read', name: JOURNAL }
-  ]
+  ] as const
   for (const request of refused) {
     const response = await remote.any(describeCluster, { quarantineRequest: [{ directory, ...request }] })
     t.equal(response.quarantineResponse[0]?.failures.length, 1, JSON.stringify(request))

@@ -41,7 +41,7 @@ test('a replacement needs permissions on both names, and its temporary name open
   const manages = (name: string) => (['CREATE', 'DELETE', 'READ'] as const).map(each => aclOf(`${each} TOPIC`, name))
   for (const name of ['secret', 'secret.moldau-staged']) {
     await setAcls(admin, manages(name))
-    for (const action of ['inspect', 'claim', 'save', 'pause', 'replace'])
+    for (const action of ['inspect', 'claim', 'save', 'pause', 'replace'] as const)
       t.equal(await ask(alice, action), 'TOPIC_AUTHORIZATION_FAILED', `${action} with rights on ${name}`)
   }
   t.match(await ask(admin, 'inspect'), /admit readers who cannot read secret/)
