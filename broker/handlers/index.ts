@@ -78,130 +78,101 @@ import { onAddOffsetsToTxn, onAddPartitionsToTxn, onEndTxn, onInitProducerId } f
 const onEnvelope = envelopeHandler(() => HANDLERS)
 const onApiVersions = apiVersionsOf(() => HANDLERS)
 
-const RECORDS = [onProduce, onFetch, onListOffsets, onOffsetForLeaderEpoch, onDeleteRecords, onDescribeProducers]
-
-const TOPICS = [onMetadata, onDescribeTopicPartitions, onCreateTopics, onCreatePartitions, onDeleteTopics]
-
-const GROUPS = [
-  onFindCoordinator,
-  onJoinGroup,
-  onSyncGroup,
-  onHeartbeat,
-  onLeaveGroup,
+/** The handlers without their guards in front. ApiVersions and the metrics list them in this order; a new one goes last. */
+export const DEFINITIONS = [
+  onProduce,
+  onFetch,
+  onListOffsets,
+  onMetadata,
   onOffsetCommit,
   onOffsetFetch,
-  onOffsetDelete,
+  onFindCoordinator,
+  onJoinGroup,
+  onHeartbeat,
+  onLeaveGroup,
+  onSyncGroup,
   onDescribeGroups,
   onListGroups,
-  onDeleteGroups
-]
-
-const ASSIGNED_GROUPS = [
-  onShareGroupHeartbeat,
-  onShareGroupDescribe,
-  onDescribeShareGroupOffsets,
-  onAlterShareGroupOffsets,
-  onDeleteShareGroupOffsets,
+  onApiVersions,
+  onCreateTopics,
+  onDeleteTopics,
+  onDeleteRecords,
+  onInitProducerId,
+  onOffsetForLeaderEpoch,
+  onAddPartitionsToTxn,
+  onAddOffsetsToTxn,
+  onEndTxn,
+  onWriteTxnMarkers,
+  onTxnOffsetCommit,
+  onDescribeConfigs,
+  onAlterConfigs,
+  onDescribeLogDirs,
+  onCreatePartitions,
+  onDeleteGroups,
+  onElectLeaders,
+  onIncrementalAlterConfigs,
+  onAlterPartitionReassignments,
+  onListPartitionReassignments,
+  onOffsetDelete,
+  onVote,
+  onBeginQuorumEpoch,
+  onEndQuorumEpoch,
+  onDescribeQuorum,
+  onFetchSnapshot,
+  onAddRaftVoter,
+  onRemoveRaftVoter,
+  onUpdateRaftVoter,
+  onDescribeCluster,
+  onDescribeProducers,
+  onUnregisterBroker,
+  onUnregisterController,
+  onAlterPartition,
+  onUpdateFeatures,
+  onEnvelope,
+  onBrokerRegistration,
+  onBrokerHeartbeat,
+  onAllocateProducerIds,
+  onAssignReplicasToDirs,
+  onControllerRegistration,
+  onGetTelemetrySubscriptions,
+  onPushTelemetry,
+  onListConfigResources,
+  onDescribeTopicPartitions,
+  onSaslHandshake,
+  onSaslAuthenticate,
+  onDescribeAcls,
+  onCreateAcls,
+  onDeleteAcls,
+  onAlterReplicaLogDirs,
+  onCreateDelegationToken,
+  onRenewDelegationToken,
+  onExpireDelegationToken,
+  onDescribeDelegationToken,
+  onDescribeClientQuotas,
+  onAlterClientQuotas,
+  onDescribeUserScramCredentials,
+  onAlterUserScramCredentials,
+  onDescribeTransactions,
+  onListTransactions,
   onShareFetch,
   onShareAcknowledge,
   onConsumerGroupHeartbeat,
   onConsumerGroupDescribe,
   onStreamsGroupHeartbeat,
   onStreamsGroupDescribe,
-  onTopologyDescriptionUpdate
-]
-
-const TRANSACTIONS = [
-  onInitProducerId,
-  onAddPartitionsToTxn,
-  onAddOffsetsToTxn,
-  onTxnOffsetCommit,
-  onEndTxn,
-  onWriteTxnMarkers,
-  onDescribeTransactions,
-  onListTransactions
-]
-
-const SETTINGS = [
-  onDescribeConfigs,
-  onAlterConfigs,
-  onIncrementalAlterConfigs,
-  onListConfigResources,
-  onDescribeClientQuotas,
-  onAlterClientQuotas
-]
-
-const ADMINISTRATION = [
-  onDescribeCluster,
-  onDescribeAcls,
-  onDescribeLogDirs,
-  onDescribeQuorum,
-  onDescribeUserScramCredentials,
-  onListPartitionReassignments,
-  onCreateAcls,
-  onDeleteAcls,
-  onAlterUserScramCredentials,
-  onAlterPartitionReassignments,
-  onAlterReplicaLogDirs,
-  onElectLeaders,
-  onUpdateFeatures,
-  onAddRaftVoter,
-  onRemoveRaftVoter,
-  onUnregisterBroker,
-  onUnregisterController
-]
-
-const BETWEEN_NODES = [
-  onEnvelope,
-  onVote,
-  onBeginQuorumEpoch,
-  onEndQuorumEpoch,
-  onUpdateRaftVoter,
-  onFetchSnapshot,
-  onBrokerRegistration,
-  onBrokerHeartbeat,
-  onControllerRegistration,
-  onAlterPartition,
-  onAllocateProducerIds,
-  onAssignReplicasToDirs,
   onInitializeShareGroupState,
   onReadShareGroupState,
   onWriteShareGroupState,
   onDeleteShareGroupState,
-  onReadShareGroupStateSummary
-]
-
-const TOKENS = [onCreateDelegationToken, onDescribeDelegationToken, onRenewDelegationToken, onExpireDelegationToken]
-
-const CONNECTIONS = [onApiVersions, onSaslHandshake, onSaslAuthenticate, onGetTelemetrySubscriptions, onPushTelemetry]
-
-/** The handlers without their guards in front, in the order of the documented table of permissions. */
-export const DEFINITIONS = [
-  ...RECORDS,
-  ...TOPICS,
-  ...GROUPS,
-  ...ASSIGNED_GROUPS,
-  ...TRANSACTIONS,
-  ...SETTINGS,
-  ...ADMINISTRATION,
-  ...BETWEEN_NODES,
-  ...TOKENS,
-  ...CONNECTIONS
+  onReadShareGroupStateSummary,
+  onShareGroupHeartbeat,
+  onShareGroupDescribe,
+  onDescribeShareGroupOffsets,
+  onAlterShareGroupOffsets,
+  onDeleteShareGroupOffsets,
+  onTopologyDescriptionUpdate
 ] as unknown as readonly Handler[]
 
-/** API keys in the order in which ApiVersions and the metrics list them. An API that is missing here comes last. */
-const LISTED_KEYS = [
-  0, 1, 2, 3, 8, 9, 10, 11, 12, 13, 14, 15, 16, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 32, 33, 35, 37, 42, 43, 44,
-  45, 46, 47, 52, 53, 54, 55, 59, 80, 81, 82, 60, 61, 64, 94, 56, 57, 58, 62, 63, 67, 73, 70, 71, 72, 74, 75, 17, 36,
-  29, 30, 31, 34, 38, 39, 40, 41, 48, 49, 50, 51, 65, 66, 78, 79, 68, 69, 88, 89, 83, 84, 85, 86, 87, 76, 77, 90, 91,
-  92, 93
-]
-
-function positionOf({ api }: Handler): number {
-  const position = LISTED_KEYS.indexOf(api.key)
-  return position < 0 ? LISTED_KEYS.length : position
-}
-
-export const HANDLERS: readonly Handler[] = DEFINITIONS.map(withGuard)
-  .map(each => withWorkaround(each, [...FOR_RECORDS, ...FOR_COORDINATORS]))
-  .sort((one, other) => positionOf(one) - positionOf(other))
+export const HANDLERS: readonly Handler[] = DEFINITIONS.map(withGuard).map(each =>
+  withWorkaround(each, [...FOR_RECORDS, ...FOR_COORDINATORS])
+)

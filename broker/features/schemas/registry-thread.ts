@@ -14,7 +14,7 @@ import type { Security } from '../../security/security.ts'
 import { resultOfWrite } from './logged-changes.ts'
 import type { RegistryRequest, RegistryResponse } from './registry/calls.ts'
 import type { Level } from './registry/config.ts'
-import { CANNOT_LOG_IN, RegistryError, storeFailed } from './registry/errors.ts'
+import { CANNOT_LOG_IN, RegistryError, storeFailed, tooLarge } from './registry/errors.ts'
 import type { Skipped } from './registry/reading.ts'
 import type { FromRegistry, ToRegistry, WorkerSettings } from './registry-worker.ts'
 
@@ -124,7 +124,7 @@ export class RegistryThread {
     const { authorizer } = this.#o
     if (this.#isClosed) return new RegistryError(503, 'The broker is stopping')
     if (authorizer.isEnabled && !authorizer.isLoaded) return new RegistryError(503, 'The broker is starting')
-    if (characters > REQUEST_BYTES_MAX) return new RegistryError(42209, `A request may have ${REQUEST_BYTES_MAX} bytes`)
+    if (characters > REQUEST_BYTES_MAX) return tooLarge(`A request may have ${REQUEST_BYTES_MAX} bytes`)
     const isFull = this.#waiting.size >= WAITING_MAX || this.#waitingCharacters + characters > WAITING_CHARACTERS_MAX
     return isFull ? new RegistryError(429, 'Too many requests are waiting for the registry; try again') : null
   }

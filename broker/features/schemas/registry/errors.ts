@@ -17,13 +17,16 @@ export class RegistryError extends Error {
   }
 }
 
+export const INVALID_SCHEMA = 42201
+export const TOO_LARGE = 42209
+
 const withCode = (code: number) => (message: string) => new RegistryError(code, message)
 
 export const forbidden = withCode(40301)
 export const incompatible = withCode(40901)
-export const invalidSchema = withCode(42201)
+export const invalidSchema = withCode(INVALID_SCHEMA)
 export const notPermitted = withCode(42205)
-export const tooLarge = withCode(42209)
+export const tooLarge = withCode(TOO_LARGE)
 export const storeFailed = withCode(50001)
 export const timedOut = withCode(50002)
 

@@ -1,7 +1,7 @@
 // The changes that wait on this node. Those that wait together are decided one on top of the other and appended as one
 // batch, so that a crowd of starting producers costs few commits.
 import type { Clock } from '../../../runtime/clock.ts'
-import { RegistryError, storeFailed, timedOut, tooLarge } from '../registry/errors.ts'
+import { RegistryError, storeFailed, TOO_LARGE, timedOut, tooLarge } from '../registry/errors.ts'
 import type { Reading } from '../registry/reading.ts'
 import type { Change, Entry } from '../registry/records.ts'
 import type { Decision } from '../registry/routes/situation.ts'
@@ -68,7 +68,7 @@ export class ChangeQueue {
         for (const answer of answers) answer()
       } catch (error) {
         // Each change may fit into a batch of its own.
-        if (error instanceof RegistryError && error.code === 42209 && answers.length > 1) {
+        if (error instanceof RegistryError && error.code === TOO_LARGE && answers.length > 1) {
           most = 1
           continue
         }

@@ -2,6 +2,7 @@
 
 import { type Content, INT32_MAX, isSameContent } from '../content.ts'
 import {
+  INVALID_SCHEMA,
   incompatible,
   invalidSchema,
   noSchema,
@@ -260,7 +261,7 @@ export function testCompatibility(situation: Situation, name: string, versionTex
     const inherited = inheriting(situation, subject, offered, nextNumber(situation, subject))
     messages = reasonsAgainst(situation, subject, inherited, only)
   } catch (error) {
-    if (!isVerbose || !(error instanceof RegistryError) || error.code !== 42201) throw error
+    if (!isVerbose || !(error instanceof RegistryError) || error.code !== INVALID_SCHEMA) throw error
     messages = [error.message]
   }
   return respond({ is_compatible: messages.length === 0, messages: isVerbose ? messages : undefined })
