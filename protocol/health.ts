@@ -3,7 +3,7 @@
 import { api, array, bool, bytes, i32, i64, struct, text } from './schema.ts'
 import type { BrokerId } from './types.ts'
 
-/** ApiVersions does not list it. It goes only to brokers whose registration has the mark KNOWS_HEALTH. */
+/** Checks the connection between two brokers. It goes only to brokers whose registration has the mark KNOWS_HEALTH. */
 export const ping = api({
   key: 10_006,
   name: 'Ping',

@@ -88,7 +88,7 @@ export const findListedOffsets = api({
   response: { offsets: array({ topic: text, partition: i32, offset: i64, isLatest: bool }) }
 })
 
-/** For the coordinator of the group. Other receivers ignore it. */
+/** Has the coordinator of the group store where its consumers have started. Other receivers ignore it. */
 export const storeStartOffsets = api({
   ...OWN,
   key: 10_005,

@@ -3,6 +3,7 @@
 // of the session, and gets no response.
 import { api, array, i32, i64, uuid } from '../schema.ts'
 
+/** A follower reports its fsynced end offsets in a continued fetch session. There is no response. */
 export const syncedEnds = api({
   key: 10_007,
   name: 'SyncedEnds',
