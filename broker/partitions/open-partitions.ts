@@ -5,11 +5,12 @@ import { INTERNAL_TOPICS, ResourceType } from '../../protocol/constants.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
+import { STORE_STATE } from '../../replication/metadata/feature-state.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { haveMirrorsChanged, topicsAmong } from '../../replication/metadata/mirror-state.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
 import { areReadsPaused, havePausesChanged } from '../../replication/metadata/replacements.ts'
-import { partitionsAmong, remoteLogOf, resourceOf, STORE_RESOURCE } from '../../replication/metadata/store-state.ts'
+import { partitionsAmong, remoteLogOf, resourceOf } from '../../replication/metadata/store-state.ts'
 import { writeRulesOf } from '../../replication/metadata/write-rules.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
@@ -120,7 +121,7 @@ export class OpenPartitions {
     const { topicId, name } = topic
     if (this.get(topicId, index) || this.#o.catalog.has({ topic: name, partition: index })) return false
     if (this.#o.mayHaveSoftDeletedLog(topic, index)) return false
-    return this.#o.metadata.image.configs(STORE_RESOURCE, resourceOf({ topicId, partition: index })).size === 0
+    return STORE_STATE.texts(this.#o.metadata.image, resourceOf({ topicId, partition: index })).size === 0
   }
 
   /** Opens a partition lazily, on first use. Returns null if the partition does not qualify for lazy opening

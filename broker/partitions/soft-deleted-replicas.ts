@@ -3,14 +3,14 @@
 import { ignoreFailure, isFailure } from '../../protocol/failure.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
+import { UNDELETE_STATE } from '../../replication/metadata/feature-state.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
 import {
   existsOrIsSoftDeleted,
   isSoftDeleted,
   OF_PURGED,
-  softDeletedDetailsOf,
-  UNDELETE_RESOURCE
+  softDeletedDetailsOf
 } from '../../replication/metadata/soft-deleted-topics.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
@@ -150,7 +150,7 @@ export class SoftDeletedReplicas {
   /** After a failure of the disk, the next start tries again. */
   async erasePurged(): Promise<void> {
     const { catalog, metadata } = this.#o
-    const purged = metadata.image.configs(UNDELETE_RESOURCE, OF_PURGED)
+    const purged = UNDELETE_STATE.texts(metadata.image, OF_PURGED)
     if (purged.size === 0) return
     for (const { parts } of catalog.online) await parts.softDeleted.eraseStrays(purged).catch(ignoreFailure)
   }

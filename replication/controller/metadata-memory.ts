@@ -1,9 +1,9 @@
 // Estimates the memory that the metadata takes on a node, and the memory of a broker's replicas. The controller refuses
 // changes that some node would have no memory for, because every node has to apply what is committed.
 import type { BrokerId } from '../../protocol/types.ts'
+import { UNDELETE_STATE } from '../metadata/feature-state.ts'
 import { type MetadataImage, quotaKeyOf } from '../metadata/image.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
-import { UNDELETE_RESOURCE } from '../metadata/soft-deleted-topics.ts'
 
 /** The sizes include the second image of the active controller, and the indexes that a broker derives. */
 const TOPIC_BYTES = 1000
@@ -39,7 +39,7 @@ export function usageOf(image: MetadataImage): MetadataUsage {
   }
   for (const { resourceType, resourceName } of image.configResources()) {
     // Soft-deleted topics have their own bound. A deletion must free memory, and must never be refused.
-    if (resourceType === UNDELETE_RESOURCE) continue
+    if (resourceType === UNDELETE_STATE.resourceType) continue
     for (const [name, value] of image.configs(resourceType, resourceName)) {
       usage.sharedBytes += entryBytes([resourceName, name, value])
     }
@@ -75,7 +75,7 @@ function sharedGrowthOf(image: MetadataImage, { type, record }: MetadataRecord):
     case 'ConfigRecord': {
       const { resourceType, resourceName, name, value } = record
       const before = image.configs(resourceType, resourceName).get(name)
-      if (value === null || resourceType === UNDELETE_RESOURCE) return 0
+      if (value === null || resourceType === UNDELETE_STATE.resourceType) return 0
       return before === undefined ? entryBytes([resourceName, name, value]) : contentBytes(value) - contentBytes(before)
     }
     case 'ClientQuotaRecord': {

@@ -16,13 +16,11 @@ import {
 } from '../metadata/partition.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import {
-  LOWERED_MIN_ISR,
   type LoweredMinIsr,
   loweredMinIsrsOf,
-  RECOVERY,
-  RECOVERY_OFFSET
+  loweredMinIsrTable,
+  recoveryOffsetEntry
 } from '../metadata/recovery-state.ts'
-import { STORE_RESOURCE } from '../metadata/store-state.ts'
 import { type Decision, isElrEnabled, recordFor } from './decision.ts'
 
 /** A broker epoch is an offset, so this skips broker epochs too. */
@@ -71,7 +69,7 @@ export function planRecovery(before: MetadataImage, facts: RecoveryFacts): Recov
   // An open metadata transaction would hold back the records below.
   if (image.isInTransaction) image.apply(recordFor(image)('AbortTransactionRecord', { reason: 'Quorum recovery' }))
   const snapshotId = { endOffset: end.endOffset + SKIPPED_OFFSETS, epoch: end.epoch + SKIPPED_QUORUM_EPOCHS }
-  image.apply(settingRecord(image, STORE_RESOURCE, RECOVERY, RECOVERY_OFFSET, String(snapshotId.endOffset)))
+  image.apply(recoveryOffsetEntry.record(image, snapshotId.endOffset))
   image.nextProducerId += SKIPPED_PRODUCER_IDS
   for (const [id, broker] of image.brokers) image.brokers.set(id, { ...broker, fenced: true })
   for (const id of lostNodes) image.controllers.delete(id)
@@ -83,9 +81,9 @@ export function planRecovery(before: MetadataImage, facts: RecoveryFacts): Recov
     if (lowering !== null) belowMinIsr.push(topic.name)
     if (lowering !== null && !facts.keepsMinIsr) {
       // After two recoveries in a row, the value from before the first one is restored.
-      const entry = JSON.stringify({ ...(lowered.get(topic.topicId) ?? lowering), to: lowering.to })
-      image.apply(settingRecord(image, STORE_RESOURCE, LOWERED_MIN_ISR, topic.topicId, entry))
-      image.apply(settingRecord(image, ResourceType.TOPIC, topic.name, MIN_ISR, String(lowering.to)))
+      const entry = { ...(lowered.get(topic.topicId) ?? lowering), to: lowering.to }
+      image.apply(loweredMinIsrTable.entry(topic.topicId).record(image, entry))
+      image.apply(minIsrRecord(image, topic.name, String(lowering.to)))
     }
     for (const [index, partition] of topic.partitions.entries()) {
       const best = bestReplicas(partition, survivorsOf(image, partition, facts))
@@ -155,20 +153,14 @@ export function decideRestoreMinIsr(image: MetadataImage): Decision<string[]> {
     const topic = image.topicsById.get(topicId)
     if (topic && image.configs(ResourceType.TOPIC, topic.name).get(MIN_ISR) === String(to)) {
       if (topic.partitions.some(({ isr, replicas }) => isr.length < Math.min(from, replicas.length))) continue
-      records.push(settingRecord(image, ResourceType.TOPIC, topic.name, MIN_ISR, setting))
+      records.push(minIsrRecord(image, topic.name, setting))
       restored.push(topic.name)
     }
-    records.push(settingRecord(image, STORE_RESOURCE, LOWERED_MIN_ISR, topicId, null))
+    records.push(loweredMinIsrTable.entry(topicId).record(image, null))
   }
   return { records, response: restored }
 }
 
-function settingRecord(
-  image: MetadataImage,
-  resourceType: number,
-  resourceName: string,
-  name: string,
-  value: string | null
-): MetadataRecord {
-  return recordFor(image)('ConfigRecord', { resourceType, resourceName, name, value })
+function minIsrRecord(image: MetadataImage, resourceName: string, value: string | null): MetadataRecord {
+  return recordFor(image)('ConfigRecord', { resourceType: ResourceType.TOPIC, resourceName, name: MIN_ISR, value })
 }

@@ -7,24 +7,23 @@ import { INTERNAL_TOPICS, ResourceType, TRANSACTION_STATE } from '../../protocol
 import { ErrorCode } from '../../protocol/errors.ts'
 import { topicNameRefusal } from '../../protocol/topic-names.ts'
 import type { TimestampMs, Uuid } from '../../protocol/types.ts'
+import { STORE_STATE } from '../metadata/feature-state.ts'
 import { type MetadataImage, quotaKeyOf } from '../metadata/image.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { isSoftDeleted } from '../metadata/soft-deleted-topics.ts'
 import { storeDeletionOf } from '../metadata/store-deletions.ts'
 import {
-  OF_CLUSTER,
-  RESTORE,
-  RESTORED,
   type Restore,
   resourceOf,
+  restoredEntry,
   restoredOf,
+  restoreEntry,
   restoreOf
 } from '../metadata/store-state.ts'
 import { type ConfigAlteration, decideIncrementalAlterConfigs } from './configs/configs.ts'
 import { type Decision, type Outcome, type Rules, recordFor } from './decision.ts'
 import { takeoverRecords } from './deletions/soft-deleted-entries.ts'
 import { cancelledStoreDeletion } from './deletions/store-deletions.ts'
-import { storeRecord } from './object-store/store-state.ts'
 import { oldNodeRefusal } from './object-store/tiering-checks.ts'
 import { decideCreateAcls } from './security/acls.ts'
 import { decideCreateTopics } from './topics/topics.ts'
@@ -96,7 +95,7 @@ export function decideRestoreStep(image: MetadataImage, step: RestoreStep, rules
     case 'entries': {
       const { topicId, entries } = step
       const recordOf = ({ partition, name, value }: RestoredEntry) =>
-        storeRecord(image, resourceOf({ topicId, partition }), name, value)
+        STORE_STATE.record(image, resourceOf({ topicId, partition }), name, value)
       return image.topicsById.has(topicId) ? NOTHING : { records: entries.map(recordOf), response: [] }
     }
     case 'topic':
@@ -110,11 +109,8 @@ export function decideRestoreStep(image: MetadataImage, step: RestoreStep, rules
     case 'users':
       return { records: userRecords(image, step.users), response: [] }
     case 'finish': {
-      const restored = JSON.stringify({ ...restore, finishedMs: step.finishedMs })
-      const records = [
-        storeRecord(image, OF_CLUSTER, RESTORE, null),
-        storeRecord(image, OF_CLUSTER, RESTORED, restored)
-      ]
+      const restored = { ...restore!, finishedMs: step.finishedMs }
+      const records = [restoreEntry.record(image, null), restoredEntry.record(image, restored)]
       return { records, response: [] }
     }
     default:
@@ -177,7 +173,7 @@ function begin(image: MetadataImage, wanted: Omit<Restore, 'sequence'>, rules: R
     ...(wanted.cut !== undefined && !hasTopicsOfUsers(image) && { cut: wanted.cut }),
     sequence: (running?.sequence ?? 0) + 1
   }
-  const records = [storeRecord(image, OF_CLUSTER, RESTORE, JSON.stringify(restore))]
+  const records = [restoreEntry.record(image, restore)]
   const nextProducerId = restore.firstProducerId
   if (nextProducerId > image.nextProducerId)
     records.push(recordFor(image)('ProducerIdsRecord', { brokerId: -1, brokerEpoch: -1, nextProducerId }))

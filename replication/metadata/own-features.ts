@@ -5,11 +5,11 @@
 import { type OwnFeature, ownFeatureText } from '../../protocol/calls/node-reports.ts'
 import { ResourceType } from '../../protocol/constants.ts'
 import type { BrokerId } from '../../protocol/types.ts'
+import { MIRROR_STATE, STORE_STATE } from './feature-state.ts'
 import type { MetadataImage } from './image.ts'
-import { MIRROR_RESOURCE } from './mirror-state.ts'
 import { kafkaNodeRefusal, nodeWithout, ORDERS_QUEUES, runsKafka } from './programs.ts'
-import { type MetadataRecord, recordAt } from './records.ts'
-import { isRestoring, STORE_RESOURCE } from './store-state.ts'
+import type { MetadataRecord } from './records.ts'
+import { isRestoring } from './store-state.ts'
 
 const OWN_SETTING = /^moldau\.|^(confluent|redpanda)\.(key|value)\.(schema|subject)\./
 const KINDS: Readonly<Record<number, string>> = {
@@ -26,7 +26,7 @@ export function ownFeaturesInUse(image: MetadataImage): OwnFeature[] {
   const found: OwnFeature[] = []
   let hasMirror = false
   for (const { resourceType, resourceName: name } of image.configResources()) {
-    hasMirror ||= resourceType === MIRROR_RESOURCE
+    hasMirror ||= resourceType === MIRROR_STATE.resourceType
     const kind = KINDS[resourceType]
     if (kind === undefined) continue
     const settings = image.configs(resourceType, name)
@@ -82,11 +82,5 @@ export function kafkaJoinRefusal(image: MetadataImage, nodeId: BrokerId): string
  *  have them or not, depending on who has written its snapshot. No topic is tiered then, so only back-ups end. */
 export function droppedStoreEntries(image: MetadataImage): MetadataRecord[] {
   if (ownFeaturesInUse(image).length > 0) return []
-  return [...image.configResources()]
-    .filter(({ resourceType }) => resourceType === STORE_RESOURCE)
-    .flatMap(({ resourceType, resourceName }) =>
-      [...image.configs(resourceType, resourceName).keys()].map(name =>
-        recordAt(image.metadataVersion, 'ConfigRecord', { resourceType, resourceName, name, value: null })
-      )
-    )
+  return STORE_STATE.allRemovals(image)
 }

@@ -3,8 +3,9 @@
 import { isStagedName } from '../../protocol/cluster/replacement.ts'
 import type { LeaderEpoch, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from './delta.ts'
+import { UNDELETE_STATE } from './feature-state.ts'
 import type { MetadataImage } from './image.ts'
-import { endingsResource, UNDELETE_RESOURCE } from './soft-deleted-topics.ts'
+import { detailsResource, endingsResource } from './soft-deleted-topics.ts'
 
 /** These resources have a token under the id of each paused topic. Each new pause has another token. */
 export const PAUSED_WRITES = 'paused-writes'
@@ -15,9 +16,10 @@ export type PauseKind = typeof PAUSED_WRITES | typeof PAUSED_READS
 export const stagingResource = (topicId: Uuid): string => `staging/${topicId}`
 export const RUN_ID = 'run'
 /** Among the details of a soft-deleted topic: another topic has had its name since the deletion. */
-export const NAME_REUSED = 'name-reused'
+export const nameReusedEntry = (topicId: Uuid) => UNDELETE_STATE.entry<true>(detailsResource(topicId), 'name-reused')
 /** Among the endings of a topic: the leader epoch in which it took over its name. */
-export const TAKEOVER_EPOCH = 'takeover-epoch'
+export const takeoverEntry = (topicId: Uuid) =>
+  UNDELETE_STATE.entry<LeaderEpoch>(endingsResource(topicId), 'takeover-epoch')
 
 export function areReadsPaused(image: MetadataImage, topicId: Uuid, name: string): boolean {
   return isStagedName(name) || pausesOf(image, PAUSED_READS).has(topicId)
@@ -29,16 +31,13 @@ export function areWritesPaused(image: MetadataImage, topicId: Uuid): boolean {
 }
 
 export function pausesOf(image: MetadataImage, kind: PauseKind): ReadonlyMap<Uuid, string> {
-  return image.configs(UNDELETE_RESOURCE, kind)
+  return UNDELETE_STATE.texts(image, kind)
 }
 
 export function takeoverEpochOf(image: MetadataImage, topicId: Uuid): LeaderEpoch {
-  return Number(image.configs(UNDELETE_RESOURCE, endingsResource(topicId)).get(TAKEOVER_EPOCH) ?? -1)
+  return takeoverEntry(topicId).read(image) ?? -1
 }
 
 export function havePausesChanged({ configs }: MetadataDelta): boolean {
-  return configs.some(
-    ({ resourceType, resourceName }) =>
-      resourceType === UNDELETE_RESOURCE && (resourceName === PAUSED_WRITES || resourceName === PAUSED_READS)
-  )
+  return UNDELETE_STATE.isAmong(configs, PAUSED_WRITES) || UNDELETE_STATE.isAmong(configs, PAUSED_READS)
 }

@@ -1,14 +1,14 @@
-// Deleted topics that can still be undeleted, as entries in the metadata log: ConfigRecords of a resource type that no
-// client can name (like store-state.ts). A topic gets its entries in the batch that removes it, and loses them in the
-// batch that creates it again. So no image has a topic that both exists and is kept.
+// Deleted topics that can still be undeleted, as entries in the metadata log (feature-state.ts). A topic gets its entries
+// in the batch that removes it, and loses them in the batch that creates it again. So no image has a topic that both
+// exists and is soft-deleted.
 import { type Acl, AclPattern, AclResource, WILDCARD } from '../../protocol/acls.ts'
 import type { Deleter, OpenTransaction } from '../../protocol/cluster/soft-deleted-topics.ts'
 import type { BrokerId, LeaderEpoch, TimestampMs, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from './delta.ts'
+import { joinValue, UNDELETE_STATE } from './feature-state.ts'
 import type { MetadataImage } from './image.ts'
 import type { Partition } from './partition.ts'
 
-export const UNDELETE_RESOURCE = 99
 /** This resource has a SoftDeletedTopic under each topic id, in the order of the deletions. */
 export const OF_TOPICS = 'topics'
 /** Has an entry under the id of each of the last purged topics, for the brokers that were away. */
@@ -16,17 +16,21 @@ export const OF_PURGED = 'purged'
 /** Bounds the memory of the entries, which the limit on the metadata does not count. */
 export const SOFT_DELETED_PARTITIONS_MAX = 50_000
 
+export const softDeletedTable = UNDELETE_STATE.table<SoftDeletedTopic>(OF_TOPICS)
+
 const DETAILS_PREFIX = 'kept/'
 export const detailsResource = (topicId: Uuid): string => DETAILS_PREFIX + topicId
 export const pieceName = (piece: number): string => `piece/${piece}`
 /** The broker has registered since the deletion, and may have lost records before it closed its logs. */
-export const uncleanName = (brokerId: BrokerId): string => `unclean/${brokerId}`
+export const uncleanEntry = (topicId: Uuid, brokerId: BrokerId) =>
+  UNDELETE_STATE.entry<true>(detailsResource(topicId), `unclean/${brokerId}`)
 /** Whether the producer's first transaction that has ended after the deletion was committed. */
-export const outcomeName = (producerId: number): string => `outcome/${producerId}`
+export const outcomeEntry = (topicId: Uuid, producerId: number) =>
+  UNDELETE_STATE.entry<boolean>(detailsResource(topicId), `outcome/${producerId}`)
 /** The markers that the leaders of an undeleted topic have to write. They stay as long as the topic's records. */
 export const endingsResource = (topicId: Uuid): string => `endings/${topicId}`
-export const endingName = (partition: number, { producerId, firstOffset }: OpenTransaction): string =>
-  `${partition}/${producerId}/${firstOffset}`
+export const endingEntry = (topicId: Uuid, partition: number, { producerId, firstOffset }: OpenTransaction) =>
+  UNDELETE_STATE.entry<boolean>(endingsResource(topicId), `${partition}/${producerId}/${firstOffset}`)
 
 export interface SoftDeletedTopic {
   readonly topicId: Uuid
@@ -61,7 +65,7 @@ export interface SoftDeletedDetails {
 }
 
 export function isSoftDeleted(image: MetadataImage, topicId: Uuid): boolean {
-  return image.configs(UNDELETE_RESOURCE, OF_TOPICS).has(topicId)
+  return softDeletedTable.has(image, topicId)
 }
 
 export function existsOrIsSoftDeleted(image: MetadataImage, topicId: Uuid): boolean {
@@ -69,12 +73,12 @@ export function existsOrIsSoftDeleted(image: MetadataImage, topicId: Uuid): bool
 }
 
 export function softDeletedTopicOf(image: MetadataImage, topicId: Uuid): SoftDeletedTopic | null {
-  return JSON.parse(image.configs(UNDELETE_RESOURCE, OF_TOPICS).get(topicId) ?? 'null')
+  return softDeletedTable.entry(topicId).read(image)
 }
 
 /** The first deletion comes first. */
 export function softDeletedTopics(image: MetadataImage): SoftDeletedTopic[] {
-  return Array.from(image.configs(UNDELETE_RESOURCE, OF_TOPICS).values(), each => JSON.parse(each))
+  return [...softDeletedTable.read(image).values()]
 }
 
 /** The topic must be kept. */
@@ -83,15 +87,12 @@ export function softDeletedDetailsOf(image: MetadataImage, topicId: Uuid): SoftD
 }
 
 export function joinedPieces(image: MetadataImage, resource: string): string {
-  const entries = image.configs(UNDELETE_RESOURCE, resource)
-  let text = ''
-  for (let piece = 0; entries.has(pieceName(piece)); piece++) text += entries.get(pieceName(piece))
-  return text
+  return joinValue(piece => UNDELETE_STATE.texts(image, resource).get(pieceName(piece)) ?? null)
 }
 
 /** True for a commit, false for an abort, and null if neither is recorded. */
 export function outcomeOf(image: MetadataImage, topicId: Uuid, producerId: number): boolean | null {
-  return JSON.parse(image.configs(UNDELETE_RESOURCE, detailsResource(topicId)).get(outcomeName(producerId)) ?? 'null')
+  return outcomeEntry(topicId, producerId).read(image)
 }
 
 /** Like `outcomeOf`, for a transaction that was open in the log at an undelete. */
@@ -101,25 +102,20 @@ export function endingOf(
   partition: number,
   open: OpenTransaction
 ): boolean | null {
-  return JSON.parse(
-    image.configs(UNDELETE_RESOURCE, endingsResource(topicId)).get(endingName(partition, open)) ?? 'null'
-  )
+  return endingEntry(topicId, partition, open).read(image)
 }
 
 export function haveSoftDeletedTopicsChanged({ configs }: MetadataDelta): boolean {
-  return configs.some(each => each.resourceType === UNDELETE_RESOURCE && each.resourceName === OF_TOPICS)
+  return UNDELETE_STATE.isAmong(configs, OF_TOPICS)
 }
 
 export function havePurgesChanged({ configs }: MetadataDelta): boolean {
-  return configs.some(each => each.resourceType === UNDELETE_RESOURCE && each.resourceName === OF_PURGED)
+  return UNDELETE_STATE.isAmong(configs, OF_PURGED)
 }
 
 /** The topics that were kept, and are now undeleted or gone for good. */
 export function noLongerSoftDeleted(image: MetadataImage, { configs }: MetadataDelta): Uuid[] {
-  return configs
-    .filter(each => each.resourceType === UNDELETE_RESOURCE && each.resourceName.startsWith(DETAILS_PREFIX))
-    .map(each => each.resourceName.slice(DETAILS_PREFIX.length))
-    .filter(topicId => !isSoftDeleted(image, topicId))
+  return [...UNDELETE_STATE.among(configs, DETAILS_PREFIX)].filter(topicId => !isSoftDeleted(image, topicId))
 }
 
 export function aclsOfTopic(image: MetadataImage, name: string): Acl[] {

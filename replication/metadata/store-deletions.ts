@@ -1,8 +1,8 @@
 // The recorded deletions of topics whose objects may still be in the store. Without such a record, no object of a topic
 // that the cluster does not have is ever deleted.
 import type { TimestampMs, Uuid } from '../../protocol/types.ts'
+import { STORE_STATE } from './feature-state.ts'
 import type { MetadataImage } from './image.ts'
-import { STORE_RESOURCE, storeEntry } from './store-state.ts'
 
 export const DELETION = 'deletion'
 const PREFIX = 'deleted.'
@@ -25,14 +25,14 @@ export function deletionResource(topicId: Uuid): string {
   return PREFIX + topicId
 }
 
+export const deletionEntry = (topicId: Uuid) => STORE_STATE.entry<StoreDeletion>(deletionResource(topicId), DELETION)
+
 export function storeDeletionOf(image: MetadataImage, topicId: Uuid): StoreDeletion | null {
-  return JSON.parse(storeEntry(image, deletionResource(topicId), DELETION) ?? 'null')
+  return deletionEntry(topicId).read(image)
 }
 
 export function* storeDeletions(image: MetadataImage): Generator<[topicId: Uuid, StoreDeletion]> {
-  for (const { resourceType, resourceName } of image.configResources()) {
-    if (resourceType !== STORE_RESOURCE || !resourceName.startsWith(PREFIX)) continue
-    const topicId = resourceName.slice(PREFIX.length)
+  for (const topicId of STORE_STATE.among(image.configResources(), PREFIX)) {
     const deletion = storeDeletionOf(image, topicId)
     if (deletion !== null) yield [topicId, deletion]
   }

@@ -1,13 +1,11 @@
-// What the cluster knows about its object store. The state consists of entries in the metadata log: ConfigRecords of a
-// resource type that no client can name, so every release and Kafka's tools can read such a log. The value of an entry is
+// What the cluster knows about its object store. Each of its entries in the metadata log (feature-state.ts) is
 // a JSON object with a `sequence`. The entries of a deleted topic stay until its objects are deleted.
 import { NO_REMOTE_LOG, parseRemoteLog, type RemoteLog } from '../../protocol/cluster/remote-log.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
 import type { ConfigResource } from './delta.ts'
+import { STORE_STATE } from './feature-state.ts'
 import type { MetadataImage } from './image.ts'
 
-/** Kafka's types are powers of two. */
-export const STORE_RESOURCE = 100
 /** The resource of the entries that belong to no partition. */
 export const OF_CLUSTER = 'cluster'
 /** The name of the entry with a partition's remote log. */
@@ -32,14 +30,14 @@ export function partitionIn(resource: string): PartitionId | null {
 
 /** The partitions that have entries among `resources`, which may come from an image or from a delta. */
 export function* partitionsAmong(resources: Iterable<ConfigResource>): Generator<PartitionId> {
-  for (const { resourceType, resourceName } of resources) {
-    const found = resourceType === STORE_RESOURCE ? partitionIn(resourceName) : null
+  for (const resource of STORE_STATE.among(resources)) {
+    const found = partitionIn(resource)
     if (found !== null) yield found
   }
 }
 
 export function storeEntry(image: MetadataImage, resource: string, name: string): string | null {
-  return image.configs(STORE_RESOURCE, resource).get(name) ?? null
+  return STORE_STATE.texts(image, resource).get(name) ?? null
 }
 
 /** 0 for a missing entry. */
@@ -61,9 +59,10 @@ export function lastSnapshotNumber(image: MetadataImage): number {
   return sequenceOf(storeEntry(image, OF_CLUSTER, HISTORY))
 }
 
-/** The names of the cluster's entries about its restore. The second replaces the first when the restore is finished. */
 export const RESTORE = 'restore'
-export const RESTORED = 'restored'
+export const restoreEntry = STORE_STATE.entry<Restore>(OF_CLUSTER, RESTORE)
+/** Replaces `restoreEntry` when the restore is finished. */
+export const restoredEntry = STORE_STATE.entry<Restore & { readonly finishedMs: number }>(OF_CLUSTER, 'restored')
 
 export interface Restore {
   readonly sequence: number
@@ -87,11 +86,11 @@ export function isRestoring(image: MetadataImage): boolean {
 
 /** The restore in progress, or null. */
 export function restoreOf(image: MetadataImage): Restore | null {
-  return JSON.parse(storeEntry(image, OF_CLUSTER, RESTORE) ?? 'null')
+  return restoreEntry.read(image)
 }
 
 export function restoredOf(image: MetadataImage): (Restore & { readonly finishedMs: number }) | null {
-  return JSON.parse(storeEntry(image, OF_CLUSTER, RESTORED) ?? 'null')
+  return restoredEntry.read(image)
 }
 
 /** The offset up to which a restored partition is filled from its backup, or 0. */

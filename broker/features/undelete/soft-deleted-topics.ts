@@ -6,14 +6,14 @@ import { isFailure } from '../../../protocol/failure.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import type { TimestampMs, Uuid } from '../../../protocol/types.ts'
 import type { Keeping } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
+import { UNDELETE_STATE } from '../../../replication/metadata/feature-state.ts'
 import {
   haveSoftDeletedTopicsChanged,
   OF_PURGED,
   outcomeOf,
   type SoftDeletedTopic,
   softDeletedTopicOf,
-  softDeletedTopics,
-  UNDELETE_RESOURCE
+  softDeletedTopics
 } from '../../../replication/metadata/soft-deleted-topics.ts'
 import type { Catalog } from '../../../storage/catalog/catalog.ts'
 import { expiryMs, latestMs } from '../../../storage/files/storage-clock.ts'
@@ -80,7 +80,7 @@ export class SoftDeletedTopics {
 
   /** Only the last purges are remembered. */
   wasPurged(topicId: Uuid): boolean {
-    return this.parts.metadata.image.configs(UNDELETE_RESOURCE, OF_PURGED).has(topicId)
+    return UNDELETE_STATE.texts(this.parts.metadata.image, OF_PURGED).has(topicId)
   }
 
   /** How to keep the topics that this request deletes. Null if none are to be kept. */

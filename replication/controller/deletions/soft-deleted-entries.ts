@@ -2,11 +2,12 @@
 import { isStagedName } from '../../../protocol/cluster/replacement.ts'
 import { INTERNAL_TOPICS, ResourceType } from '../../../protocol/constants.ts'
 import type { BrokerId, LeaderEpoch, Uuid } from '../../../protocol/types.ts'
+import { splitValue, UNDELETE_STATE } from '../../metadata/feature-state.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
 import type { Topic } from '../../metadata/partition.ts'
 import { KEEPS_TOPICS, kafkaNodeRefusal, nodeWithout, REPLACES_TOPICS } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
-import { NAME_REUSED, PAUSED_READS, stagingResource, TAKEOVER_EPOCH } from '../../metadata/replacements.ts'
+import { nameReusedEntry, PAUSED_READS, stagingResource, takeoverEntry } from '../../metadata/replacements.ts'
 import {
   aclsOfTopic,
   detailsResource,
@@ -19,14 +20,10 @@ import {
   type SoftDeletedLayout,
   type SoftDeletedTopic,
   softDeletedTopics,
-  UNDELETE_RESOURCE,
-  uncleanName
+  uncleanEntry
 } from '../../metadata/soft-deleted-topics.ts'
-import { recordFor } from '../decision.ts'
 
 const PROTECTION = 'moldau.deletion.protection'
-/** The value of a ConfigRecord has at most 32,767 bytes. */
-const PIECE_LENGTH = 30_000
 /** The entries of one request must fit into one batch. */
 const REQUEST_LENGTH_MAX = 4_000_000
 
@@ -85,16 +82,14 @@ export function keepingRecords(
     length += summary.length + details.length
     return [
       ...pieceRecords(image, detailsResource(topicId), details),
-      undeleteRecord(image, OF_TOPICS, topicId, summary)
+      UNDELETE_STATE.record(image, OF_TOPICS, topicId, summary)
     ]
   })
 }
 
 /** The text must be ASCII. */
 export function pieceRecords(image: MetadataImage, resource: string, text: string): MetadataRecord[] {
-  return Array.from({ length: Math.ceil(text.length / PIECE_LENGTH) }, (_, at) =>
-    undeleteRecord(image, resource, pieceName(at), text.slice(at * PIECE_LENGTH, (at + 1) * PIECE_LENGTH))
-  )
+  return splitValue(text).map((piece, at) => UNDELETE_STATE.record(image, resource, pieceName(at), piece))
 }
 
 /** For the batch that removes these topics: marks the soft-deleted topics whose names they have had. */
@@ -102,9 +97,9 @@ export function reusedNameRecords(image: MetadataImage, topics: readonly Topic[]
   const names = new Set(topics.map(each => each.name))
   return softDeletedTopics(image)
     .filter(each => names.has(each.name))
-    .map(each => detailsResource(each.topicId))
-    .filter(resource => !image.configs(UNDELETE_RESOURCE, resource).has(NAME_REUSED))
-    .map(resource => undeleteRecord(image, resource, NAME_REUSED, 'true'))
+    .map(each => nameReusedEntry(each.topicId))
+    .filter(entry => entry.read(image) === null)
+    .map(entry => entry.record(image, true))
 }
 
 /** For the batch that gives a topic with records a name under which clients may have used another topic. All its
@@ -117,8 +112,8 @@ export function takeoverRecords(
 ): MetadataRecord[] {
   if (isStagedName(name) || nodeWithout(REPLACES_TOPICS, image, voters) !== null) return []
   return [
-    undeleteRecord(image, endingsResource(topicId), TAKEOVER_EPOCH, String(leaderEpoch)),
-    undeleteRecord(image, PAUSED_READS, topicId, String(leaderEpoch))
+    takeoverEntry(topicId).record(image, leaderEpoch),
+    UNDELETE_STATE.record(image, PAUSED_READS, topicId, String(leaderEpoch))
   ]
 }
 
@@ -145,35 +140,20 @@ function detailsOf(image: MetadataImage, topic: Topic): SoftDeletedDetails {
 /** Removes all entries of a topic. Unless the same batch creates it, the brokers then delete its files. */
 export function droppingRecords(image: MetadataImage, topicId: Uuid): MetadataRecord[] {
   const resources = [detailsResource(topicId), endingsResource(topicId), stagingResource(topicId)]
-  const removals = resources.flatMap(each => removalsOf(image, each))
-  return isSoftDeleted(image, topicId) ? [undeleteRecord(image, OF_TOPICS, topicId, null), ...removals] : removals
+  const removals = resources.flatMap(each => UNDELETE_STATE.removals(image, each))
+  return isSoftDeleted(image, topicId)
+    ? [UNDELETE_STATE.record(image, OF_TOPICS, topicId, null), ...removals]
+    : removals
 }
 
 /** For the registration of a node of Kafka, whose snapshots would lack the entries. */
 export function droppedSoftDeletedEntries(image: MetadataImage): MetadataRecord[] {
-  return [...image.configResources()]
-    .filter(each => each.resourceType === UNDELETE_RESOURCE)
-    .flatMap(each => removalsOf(image, each.resourceName))
+  return UNDELETE_STATE.allRemovals(image)
 }
 
 /** For the registration of a broker that may have lost acknowledged records. */
 export function uncleanReturnRecords(image: MetadataImage, brokerId: BrokerId): MetadataRecord[] {
-  return Array.from(image.configs(UNDELETE_RESOURCE, OF_TOPICS).keys(), detailsResource)
-    .filter(resource => !image.configs(UNDELETE_RESOURCE, resource).has(uncleanName(brokerId)))
-    .map(resource => undeleteRecord(image, resource, uncleanName(brokerId), 'true'))
-}
-
-export function removalsOf(image: MetadataImage, resource: string): MetadataRecord[] {
-  return Array.from(image.configs(UNDELETE_RESOURCE, resource).keys(), name =>
-    undeleteRecord(image, resource, name, null)
-  )
-}
-
-export function undeleteRecord(
-  image: MetadataImage,
-  resourceName: string,
-  name: string,
-  value: string | null
-): MetadataRecord {
-  return recordFor(image)('ConfigRecord', { resourceType: UNDELETE_RESOURCE, resourceName, name, value })
+  return Array.from(UNDELETE_STATE.texts(image, OF_TOPICS).keys(), topicId => uncleanEntry(topicId, brokerId))
+    .filter(entry => entry.read(image) === null)
+    .map(entry => entry.record(image, true))
 }

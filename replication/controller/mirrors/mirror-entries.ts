@@ -1,20 +1,15 @@
-// What the steps of mirrors share: their outcome, and the records that change entries and follow settings.
+// What the steps of mirrors share: their outcome, and the records that follow settings.
 import type { MetadataImage } from '../../metadata/image.ts'
-import { MIRROR_RESOURCE, type MirroredTopic } from '../../metadata/mirror-state.ts'
+import type { MirroredTopic } from '../../metadata/mirror-state.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { ConfigOperation, decideIncrementalAlterConfigs } from '../configs/configs.ts'
-import { type Decision, type Outcome, type Rules, recordFor } from '../decision.ts'
+import type { Decision, Outcome, Rules } from '../decision.ts'
 
 /** The response has a line for each refusal. */
 export type Taken = Decision<string[]>
 
 export const accept = (records: readonly MetadataRecord[]): Taken => ({ records, response: [] })
 export const refuse = (reason: string): Taken => ({ records: [], response: [reason] })
-
-export function entryRecord(image: MetadataImage, resourceName: string, name: string, entry: unknown): MetadataRecord {
-  const value = entry === null ? null : JSON.stringify(entry)
-  return recordFor(image)('ConfigRecord', { resourceType: MIRROR_RESOURCE, resourceName, name, value })
-}
 
 type Settings = MirroredTopic['settings']
 

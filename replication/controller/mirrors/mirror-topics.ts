@@ -3,22 +3,23 @@ import type { Mirror, PromotedTopic, Stop, TopicEnds } from '../../../protocol/c
 import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Offset, TimestampMs, Uuid } from '../../../protocol/types.ts'
+import { MIRROR_STATE } from '../../metadata/feature-state.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
 import {
   isPromoted,
   isPromotedName,
   type MirroredTopic,
+  mirroredTopicEntry,
   mirroredTopicOf,
-  promotedResource,
-  stopName,
-  TOPIC,
+  promotedTable,
+  stopEntry,
   topicResource,
   writingMirrorOf
 } from '../../metadata/mirror-state.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import type { Outcome, Rules } from '../decision.ts'
-import { decideCreatePartitions, decideCreateTopics, mirrorEntryRemovals } from '../topics/topics.ts'
-import { accept, entryRecord, followSettings, refuse, type Taken } from './mirror-entries.ts'
+import { decideCreatePartitions, decideCreateTopics } from '../topics/topics.ts'
+import { accept, followSettings, refuse, type Taken } from './mirror-entries.ts'
 
 export interface CopiedTopic extends Omit<MirroredTopic, 'mirror'> {
   readonly name: string
@@ -106,7 +107,7 @@ export function reverseTopic(
       offset: ends[partition] ?? 0,
       isAccepted: false
     }
-    return entryRecord(image, topicResource(topicId), stopName(partition), stop)
+    return stopEntry(topicId, partition).record(image, stop)
   })
   return accept([...stops, topicRecord(image, mirror, topicId, wanted)])
 }
@@ -121,8 +122,8 @@ export function promoteTopics(image: MetadataImage, mirror: Mirror, topics: Topi
     if (entry?.mirror !== mirror.name) return refuse(`mirror ${mirror.name} has no topic ${name}`)
     const ends = JSON.stringify(given).length > ENDS_CHARACTERS_MAX ? null : given
     const promoted: PromotedTopic = { name, topicId, sourceTopicId: entry.sourceTopicId, promotedMs, ends }
-    records.push(entryRecord(image, promotedResource(mirror.name), name, promoted))
-    if (!isPromoted(mirror)) for (const each of mirrorEntryRemovals(image, topicId)) records.push(each)
+    records.push(promotedTable(mirror.name).entry(name).record(image, promoted))
+    if (!isPromoted(mirror)) for (const each of MIRROR_STATE.removals(image, topicResource(topicId))) records.push(each)
   }
   return accept(records)
 }
@@ -140,5 +141,5 @@ function topicRecord(image: MetadataImage, mirror: Mirror, topicId: Uuid, topic:
     createdMs,
     ...(isReversed && { isReversed })
   }
-  return entryRecord(image, topicResource(topicId), TOPIC, entry)
+  return mirroredTopicEntry(topicId).record(image, entry)
 }

@@ -6,23 +6,23 @@ import type { Mirror, MirrorSettings, Stop, TopicEnds } from '../../../protocol/
 import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { LeaderEpoch, Offset, TimestampMs, Uuid } from '../../../protocol/types.ts'
+import { MIRROR_STATE, splitValue } from '../../metadata/feature-state.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
 import {
   copiedGroupSettings,
   groupsResource,
+  groupTable,
   isPromoted,
-  MIRROR_RESOURCE,
   type MirroredTopic,
   mirroredTopicOf,
   mirrorOf,
   mirrorsOf,
-  OF_MIRRORS,
+  mirrorTable,
   OWN_PRODUCER_IDS,
   promotedResource,
-  SECRETS,
+  secretsEntry,
   secretsOf,
-  secretsResource,
-  stopName,
+  stopEntry,
   stopOf,
   topicResource,
   topicsAmong
@@ -33,8 +33,7 @@ import { RECORDS_MAX, type Rules, recordFor } from '../decision.ts'
 import { type Keeping, keepingRecords, protectionRefusal } from '../deletions/soft-deleted-entries.ts'
 import { storeDeletionRecords } from '../deletions/store-deletions.ts'
 import { decideCreateAcls } from '../security/acls.ts'
-import { mirrorEntryRemovals } from '../topics/topics.ts'
-import { accept, entryRecord, followSettings, refuse, type Taken } from './mirror-entries.ts'
+import { accept, followSettings, refuse, type Taken } from './mirror-entries.ts'
 import { type CopiedTopic, createTopics, followTopic, promoteTopics, reverseTopic } from './mirror-topics.ts'
 
 export interface Login extends Pick<Mirror, 'security'> {
@@ -73,8 +72,6 @@ export type MirrorStep =
   | (MirrorChange & Pick<Mirror, 'name' | 'id'>)
 
 const MIRRORS_MAX = 64
-/** A value of the metadata log has at most 32,767 bytes, and a list of authorities may have more. */
-const PIECE_CHARACTERS = 30_000
 
 export function decideMirrorStep(image: MetadataImage, step: MirrorStep, rules: Rules): Taken {
   if (step.kind === 'create') return create(image, step.mirror, step.secrets, rules)
@@ -112,7 +109,7 @@ export function decideMirrorStep(image: MetadataImage, step: MirrorStep, rules: 
       const { topicId, partition, leaderEpoch, stop } = step
       if (image.partition(topicId, partition)?.leaderEpoch !== leaderEpoch) return refuse('the leader has changed')
       if (mirroredTopicOf(image, topicId)?.mirror !== mirror.name) return refuse('the topic is promoted')
-      return accept([entryRecord(image, topicResource(topicId), stopName(partition), stop)])
+      return accept([stopEntry(topicId, partition).record(image, stop)])
     }
     case 'accept-losses':
       return accept(topicsOf(image, mirror).flatMap(topicId => acceptedStops(image, topicId)))
@@ -161,7 +158,7 @@ function followGroup(
   const { records, response } = followSettings(image, resource, { before, after, stays }, rules)
   if (response.errorCode !== ErrorCode.NONE) return refuse(response.errorMessage ?? '')
   const entry = Object.keys(after).length === 0 ? null : after
-  return accept([...records, entryRecord(image, groupsResource(mirror.name), groupId, entry)])
+  return accept([...records, groupTable(mirror.name).entry(groupId).record(image, entry)])
 }
 
 function changeAcls(image: MetadataImage, added: readonly (Acl & { id: Uuid })[], removed: readonly Uuid[]): Taken {
@@ -181,7 +178,7 @@ function acceptedStops(image: MetadataImage, topicId: Uuid): MetadataRecord[] {
   return (image.topicsById.get(topicId)?.partitions ?? []).flatMap((_, partition) => {
     const stop = stopOf(image, topicId, partition)
     if (stop?.reason !== 'dropped' && stop?.reason !== 'compacted') return []
-    return entryRecord(image, topicResource(topicId), stopName(partition), { ...stop, isAccepted: true })
+    return stopEntry(topicId, partition).record(image, { ...stop, isAccepted: true })
   })
 }
 
@@ -216,15 +213,15 @@ function remove(
         recordFor(image)('RemoveTopicRecord', { topicId }),
         ...storeDeletionRecords(image, { topicId, name: image.topicsById.get(topicId)?.name ?? '' })
       )
-    for (const each of mirrorEntryRemovals(image, topicId)) records.push(each)
+    for (const each of MIRROR_STATE.removals(image, topicResource(topicId))) records.push(each)
   }
   for (const resource of [promotedResource(name), groupsResource(name)]) {
-    for (const key of image.configs(MIRROR_RESOURCE, resource).keys()) {
+    for (const key of MIRROR_STATE.texts(image, resource).keys()) {
       if (records.length > RECORDS_MAX) return accept(records)
-      records.push(entryRecord(image, resource, key, null))
+      records.push(MIRROR_STATE.record(image, resource, key, null))
     }
   }
-  records.push(...secretsRecords(image, name, ''), entryRecord(image, OF_MIRRORS, name, null))
+  records.push(...secretsRecords(image, name, ''), mirrorTable.entry(name).record(image, null))
   return upTo(topicIds.length)
 }
 
@@ -233,14 +230,12 @@ function topicsOf(image: MetadataImage, { name }: Mirror): Uuid[] {
 }
 
 function mirrorRecord(image: MetadataImage, mirror: Mirror): MetadataRecord {
-  return entryRecord(image, OF_MIRRORS, mirror.name, mirror)
+  return mirrorTable.entry(mirror.name).record(image, mirror)
 }
 
 /** Replaces all pieces. */
 function secretsRecords(image: MetadataImage, mirror: string, sealed: string): MetadataRecord[] {
-  const length = Math.max(sealed.length, secretsOf(image, mirror)?.length ?? 0)
-  return Array.from({ length: Math.ceil(length / PIECE_CHARACTERS) }, (_, at) => {
-    const piece = sealed.slice(at * PIECE_CHARACTERS, (at + 1) * PIECE_CHARACTERS)
-    return entryRecord(image, secretsResource(mirror, at), SECRETS, piece || null)
-  })
+  const pieces = splitValue(sealed)
+  const length = Math.max(pieces.length, splitValue(secretsOf(image, mirror) ?? '').length)
+  return Array.from({ length }, (_, at) => secretsEntry(mirror, at).record(image, pieces[at] ?? null))
 }

@@ -7,17 +7,11 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import type { alterPartition } from '../../../protocol/messages/alter-partition.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
+import { STORE_STATE } from '../../metadata/feature-state.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
 import { kafkaNodes } from '../../metadata/programs.ts'
 import { type MetadataRecord, recordAt } from '../../metadata/records.ts'
-import {
-  partitionIn,
-  REMOTE_LOG,
-  resourceOf,
-  STORE_RESOURCE,
-  sequenceOf,
-  storeEntry
-} from '../../metadata/store-state.ts'
+import { partitionIn, REMOTE_LOG, resourceOf, sequenceOf, storeEntry } from '../../metadata/store-state.ts'
 import { brokerEpochRefusal, type Decision } from '../decision.ts'
 
 type Request = Pick<RequestOf<typeof alterPartition>, 'brokerId' | 'brokerEpoch' | 'storeChanges'>
@@ -46,20 +40,10 @@ export function decideStoreChanges(
     const errorCode = refusalOf(image, request.brokerId, change)
     if (errorCode !== ErrorCode.NONE) return errorCode
     changed.add(`${resource} ${name}`)
-    records.push(storeRecord(image, resource, name, value))
+    records.push(STORE_STATE.record(image, resource, name, value))
     return ErrorCode.NONE
   })
   return { records, response }
-}
-
-export function storeRecord(
-  image: MetadataImage,
-  resource: string,
-  name: string,
-  value: string | null
-): MetadataRecord {
-  const record = { resourceType: STORE_RESOURCE, resourceName: resource, name, value }
-  return recordAt(image.metadataVersion, 'ConfigRecord', record)
 }
 
 function refusalOf(image: MetadataImage, brokerId: BrokerId, change: Change): number {
@@ -93,6 +77,6 @@ export function emptiedRemoteLogs(image: MetadataImage, topicName: string): Meta
   return partitions.map((_, partition) => {
     const resource = resourceOf({ topicId, partition })
     const sequence = sequenceOf(storeEntry(image, resource, REMOTE_LOG)) + 1
-    return storeRecord(image, resource, REMOTE_LOG, formatRemoteLog({ ...NO_REMOTE_LOG, sequence }))
+    return STORE_STATE.record(image, resource, REMOTE_LOG, formatRemoteLog({ ...NO_REMOTE_LOG, sequence }))
   })
 }

@@ -11,8 +11,9 @@ import type { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import { collisionKey, mayCollide, topicNameRefusal } from '../../../protocol/topic-names.ts'
 import { type BrokerId, type Uuid, ZERO_UUID } from '../../../protocol/types.ts'
+import { MIRROR_STATE } from '../../metadata/feature-state.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
-import { MIRROR_RESOURCE, readOnlyMessage, topicResource, writingMirrorOf } from '../../metadata/mirror-state.ts'
+import { readOnlyMessage, topicResource, writingMirrorOf } from '../../metadata/mirror-state.ts'
 import { ownSettingRefusal } from '../../metadata/own-features.ts'
 import { type Partition, recordFieldsOf, type Topic } from '../../metadata/partition.ts'
 import { type MetadataRecord, partitionRecordAt } from '../../metadata/records.ts'
@@ -321,19 +322,16 @@ export function decideDeleteTopics(
     }
     if (!admits(found.partitions.length)) return { ...named, ...THROTTLED }
     doomed.add(found.topicId)
-    records.push(make('RemoveTopicRecord', { topicId: found.topicId }), ...mirrorEntryRemovals(image, found.topicId))
+    records.push(
+      make('RemoveTopicRecord', { topicId: found.topicId }),
+      ...MIRROR_STATE.removals(image, topicResource(found.topicId))
+    )
     records.push(...storeDeletionRecords(image, found))
     return { name: found.name, topicId: found.topicId, ...DONE }
   })
   const deleted = Array.from(doomed, topicId => image.topicsById.get(topicId)!)
   const entries = [...reusedNameRecords(image, deleted), ...keepingRecords(image, deleted, keeping, rules.voters)]
   return { records: entries.concat(records), response }
-}
-
-export function mirrorEntryRemovals(image: MetadataImage, topicId: Uuid): MetadataRecord[] {
-  const resource = { resourceType: MIRROR_RESOURCE, resourceName: topicResource(topicId) }
-  const names = image.configs(resource.resourceType, resource.resourceName).keys()
-  return Array.from(names, name => recordFor(image)('ConfigRecord', { ...resource, name, value: null }))
 }
 
 function nameOrId({ name, topicId }: Wanted): string {

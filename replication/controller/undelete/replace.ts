@@ -4,22 +4,15 @@ import { finalName, isStagedName } from '../../../protocol/cluster/replacement.t
 import { INTERNAL_TOPICS, ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'
+import { UNDELETE_STATE } from '../../metadata/feature-state.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
 import { writingMirrorOf } from '../../metadata/mirror-state.ts'
 import { NO_LEADER, recordFieldsOf, type Topic } from '../../metadata/partition.ts'
 import { kafkaNodeRefusal, nodeWithout, REPLACES_TOPICS } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { PAUSED_WRITES, type PauseKind, pausesOf, RUN_ID, stagingResource } from '../../metadata/replacements.ts'
-import { UNDELETE_RESOURCE } from '../../metadata/soft-deleted-topics.ts'
 import { type Decision, type Rules, recordFor } from '../decision.ts'
-import {
-  type Keeping,
-  pieceRecords,
-  protectionRefusal,
-  removalsOf,
-  takeoverRecords,
-  undeleteRecord
-} from '../deletions/soft-deleted-entries.ts'
+import { type Keeping, pieceRecords, protectionRefusal, takeoverRecords } from '../deletions/soft-deleted-entries.ts'
 import { decideDeleteTopics, newNameRefusal } from '../topics/topics.ts'
 import { refusedStep, takenStep, type UndeleteOutcome } from './undelete.ts'
 
@@ -61,7 +54,9 @@ export function replacementRefusal(image: MetadataImage, name: string, voters: r
 }
 
 export function decideResume(image: MetadataImage, { pause, topicId, token }: Resume): Decision<UndeleteOutcome> {
-  return takenStep(pausesOf(image, pause).get(topicId) === token ? [undeleteRecord(image, pause, topicId, null)] : [])
+  return takenStep(
+    pausesOf(image, pause).get(topicId) === token ? [UNDELETE_STATE.record(image, pause, topicId, null)] : []
+  )
 }
 
 export function decideReplacementStep(
@@ -74,21 +69,21 @@ export function decideReplacementStep(
   // A broker repeats a step whose answer was lost.
   if (!isStagedName(staged.name)) return step.kind === 'replace' ? takenStep([]) : refusedStep('it is replaced already')
   const resource = stagingResource(staged.topicId)
-  if (step.kind !== 'claim' && image.configs(UNDELETE_RESOURCE, resource).get(RUN_ID) !== step.runId)
+  if (step.kind !== 'claim' && UNDELETE_STATE.texts(image, resource).get(RUN_ID) !== step.runId)
     return refusedStep('another command has taken over the replacement')
   const name = finalName(staged.name)
   const refusal = replacementRefusal(image, name, rules.voters)
   if (refusal !== null) return refusedStep(refusal)
   if ('progress' in step)
     return takenStep([
-      ...removalsOf(image, resource),
-      undeleteRecord(image, resource, RUN_ID, step.runId),
+      ...UNDELETE_STATE.removals(image, resource),
+      UNDELETE_STATE.record(image, resource, RUN_ID, step.runId),
       ...pieceRecords(image, resource, step.progress)
     ])
   if ((image.topicsByName.get(name)?.topicId ?? null) !== step.presentId)
     return refusedStep(`${name} was created or deleted meanwhile`)
   if (step.kind === 'replace') return decideReplace(image, staged, step, rules)
-  return takenStep([undeleteRecord(image, PAUSED_WRITES, step.presentId, step.token)])
+  return takenStep([UNDELETE_STATE.record(image, PAUSED_WRITES, step.presentId, step.token)])
 }
 
 function decideReplace(image: MetadataImage, staged: Topic, step: Replace, rules: Rules): Decision<UndeleteOutcome> {
@@ -103,7 +98,7 @@ function decideReplace(image: MetadataImage, staged: Topic, step: Replace, rules
   if (failure !== undefined) return refusedStep(failure.errorMessage ?? errorMessage(failure.errorCode))
   return takenStep([
     ...deletion.records,
-    undeleteRecord(image, PAUSED_WRITES, presentId, null),
+    UNDELETE_STATE.record(image, PAUSED_WRITES, presentId, null),
     ...renamingRecords(image, staged, rules)
   ])
 }
@@ -118,7 +113,7 @@ function renamingRecords(image: MetadataImage, staged: Topic, { voters }: Rules)
   const resource = { resourceType: ResourceType.TOPIC, resourceName: name }
   const settings = [...image.configs(ResourceType.TOPIC, staged.name)]
   return [
-    ...removalsOf(image, stagingResource(topicId)),
+    ...UNDELETE_STATE.removals(image, stagingResource(topicId)),
     ...takeoverRecords(image, { topicId, name }, leaderEpoch, voters),
     make('RemoveTopicRecord', { topicId }),
     make('TopicRecord', { name, topicId }),

@@ -2,22 +2,22 @@
 
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs, Uuid } from '../../../protocol/types.ts'
+import { UNDELETE_STATE } from '../../metadata/feature-state.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import {
   detailsResource,
   OF_PURGED,
-  OF_TOPICS,
-  outcomeName,
+  outcomeEntry,
   outcomeOf,
   type SoftDeletedTopic,
+  softDeletedTable,
   softDeletedTopicOf,
-  softDeletedTopics,
-  UNDELETE_RESOURCE
+  softDeletedTopics
 } from '../../metadata/soft-deleted-topics.ts'
 import { storeDeletions } from '../../metadata/store-deletions.ts'
 import type { Decision, Rules } from '../decision.ts'
-import { droppingRecords, keepingRefusal, undeleteRecord } from '../deletions/soft-deleted-entries.ts'
+import { droppingRecords, keepingRefusal } from '../deletions/soft-deleted-entries.ts'
 import { storeDeletionRecords } from '../deletions/store-deletions.ts'
 import { decideReplacementStep, decideResume, type ReplacementStep, type Resume } from './replace.ts'
 import { decideUndelete, refusedStep, takenStep, type Undelete, type UndeleteOutcome } from './undelete.ts'
@@ -80,15 +80,15 @@ export function decideUndeleteStep(image: MetadataImage, step: UndeleteStep, rul
     case 'set-time':
       return forEach(image, step.topics, each => {
         const agreed: SoftDeletedTopic = { ...each, deletedMs: step.deletedMs, isTimeAgreed: true }
-        return each.isTimeAgreed ? [] : [undeleteRecord(image, OF_TOPICS, each.topicId, JSON.stringify(agreed))]
+        return each.isTimeAgreed ? [] : [softDeletedTable.entry(each.topicId).record(image, agreed)]
       })
     case 'end-transaction':
       return forEach(image, step.topics, ({ topicId }) => {
         const resource = detailsResource(topicId)
         // The producer's later transactions have written to another topic of the same name.
         if (outcomeOf(image, topicId, step.producerId) !== null) return []
-        if (image.configs(UNDELETE_RESOURCE, resource).size >= ENTRIES_MAX) return []
-        return [undeleteRecord(image, resource, outcomeName(step.producerId), String(step.commits === true))]
+        if (UNDELETE_STATE.texts(image, resource).size >= ENTRIES_MAX) return []
+        return [outcomeEntry(topicId, step.producerId).record(image, step.commits === true)]
       })
     default:
       step satisfies never
@@ -113,12 +113,12 @@ function decidePurge(
 }
 
 function purgeMarks(image: MetadataImage, topicIds: readonly Uuid[]): MetadataRecord[] {
-  const known = image.configs(UNDELETE_RESOURCE, OF_PURGED)
+  const known = UNDELETE_STATE.texts(image, OF_PURGED)
   const added = topicIds.filter(each => !known.has(each)).slice(-PURGED_MAX)
   const forgotten = [...known.keys(), ...added].slice(0, -PURGED_MAX)
   return [
-    ...forgotten.map(each => undeleteRecord(image, OF_PURGED, each, null)),
-    ...added.map(each => undeleteRecord(image, OF_PURGED, each, 'true'))
+    ...forgotten.map(each => UNDELETE_STATE.record(image, OF_PURGED, each, null)),
+    ...added.map(each => UNDELETE_STATE.record(image, OF_PURGED, each, 'true'))
   ]
 }
 

@@ -17,22 +17,19 @@ import {
   recordFieldsOf
 } from '../../metadata/partition.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
-import { NAME_REUSED } from '../../metadata/replacements.ts'
+import { nameReusedEntry } from '../../metadata/replacements.ts'
 import { isUnassigned } from '../../metadata/replica-directory.ts'
 import {
-  detailsResource,
-  endingName,
+  endingEntry,
   endingOf,
-  endingsResource,
   outcomeOf,
   type SoftDeletedDetails,
   softDeletedDetailsOf,
   softDeletedTopicOf,
-  UNDELETE_RESOURCE,
-  uncleanName
+  uncleanEntry
 } from '../../metadata/soft-deleted-topics.ts'
 import { type Decision, defaultDirectory, isActive, type Rules, recordFor } from '../decision.ts'
-import { droppingRecords, keepingRefusal, takeoverRecords, undeleteRecord } from '../deletions/soft-deleted-entries.ts'
+import { droppingRecords, keepingRefusal, takeoverRecords } from '../deletions/soft-deleted-entries.ts'
 import { cancelledStoreDeletion } from '../deletions/store-deletions.ts'
 import { tieredTopicRefusal } from '../object-store/tiering-checks.ts'
 import { newPartition } from '../partitions/election.ts'
@@ -114,8 +111,7 @@ export function decideUndelete(
     return refusedStep(`${risks.join('; ')}; try again later, or discard those records with --accept-loss`)
   const make = recordFor(image)
   const resource = { resourceType: ResourceType.TOPIC, resourceName: name }
-  const isTakeover =
-    name !== softDeleted.name || image.configs(UNDELETE_RESOURCE, detailsResource(topicId)).has(NAME_REUSED)
+  const isTakeover = name !== softDeleted.name || nameReusedEntry(topicId).read(image) !== null
   const records = [
     ...droppingRecords(image, topicId),
     ...(isTakeover ? takeoverRecords(image, step, leaderEpoch, rules.voters) : []),
@@ -176,7 +172,7 @@ function undeletePartition(
     if (open.producerId >= MIRRORED_PRODUCER_IDS) continue
     const commits = endingOf(image, topicId, index, open) ?? outcomeOf(image, topicId, open.producerId)
     if (commits === null) remarks.push({ index, text: UNDECIDED, isRisk: true })
-    records.push(undeleteRecord(image, endingsResource(topicId), endingName(index, open), String(commits ?? false)))
+    records.push(endingEntry(topicId, index, open).record(image, commits ?? false))
   }
   return { records, remarks }
 }
@@ -198,7 +194,7 @@ function replicaOf(
   return {
     brokerId,
     wasComplete: before.isr.includes(brokerId) && isInPlace,
-    isUnclean: image.configs(UNDELETE_RESOURCE, detailsResource(topicId)).has(uncleanName(brokerId)),
+    isUnclean: uncleanEntry(topicId, brokerId).read(image) !== null,
     hasAnswered: answer !== undefined,
     isDamaged: answer?.damaged.has(index) === true,
     copy

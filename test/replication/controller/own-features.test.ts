@@ -6,7 +6,8 @@ import { controllerFeatures, decideRegisterController } from '../../../replicati
 import { decideIncrementalAlterConfigs } from '../../../replication/controller/configs/configs.ts'
 import { decideStoreChanges } from '../../../replication/controller/object-store/store-state.ts'
 import { decideCreateTopics } from '../../../replication/controller/topics/topics.ts'
-import { MIRROR_RESOURCE, OF_MIRRORS } from '../../../replication/metadata/mirror-state.ts'
+import { MIRROR_STATE } from '../../../replication/metadata/feature-state.ts'
+import { OF_MIRRORS } from '../../../replication/metadata/mirror-state.ts'
 import { ownFeaturesInUse } from '../../../replication/metadata/own-features.ts'
 import { ORDERS_QUEUES } from '../../../replication/metadata/programs.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
@@ -126,8 +127,8 @@ test('the entries of a tiered topic stay when a node of Kafka starts again', asy
 
 test('only entries of the resource type of mirrors count as a mirror', async t => {
   const on = withTopic([1, 2], [1])
-  put(on, MIRROR_RESOURCE + 1, 'other', 'name', '{}')
+  put(on, MIRROR_STATE.resourceType + 1, 'other', 'name', '{}')
   t.strictSame(ownFeaturesInUse(on.image), [])
-  put(on, MIRROR_RESOURCE, OF_MIRRORS, 'name', '{}')
+  put(on, MIRROR_STATE.resourceType, OF_MIRRORS, 'name', '{}')
   t.match(ownFeaturesInUse(on.image)[0]?.text, /has a mirror/)
 })

@@ -2,11 +2,11 @@
 import { test } from 'tap'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { controllerFeatures } from '../../../replication/controller/activation.ts'
-import { storeRecord } from '../../../replication/controller/object-store/store-state.ts'
 import { decideDeleteTopics } from '../../../replication/controller/topics/topics.ts'
 import { decideUndeleteStep } from '../../../replication/controller/undelete/steps.ts'
 import { deltaBetween } from '../../../replication/metadata/difference.ts'
-import { isSoftDeleted, UNDELETE_RESOURCE } from '../../../replication/metadata/soft-deleted-topics.ts'
+import { STORE_STATE, UNDELETE_STATE } from '../../../replication/metadata/feature-state.ts'
+import { isSoftDeleted } from '../../../replication/metadata/soft-deleted-topics.ts'
 import { storeDeletionOf } from '../../../replication/metadata/store-deletions.ts'
 import { OF_CLUSTER } from '../../../replication/metadata/store-state.ts'
 import { shows } from '../../harness/shows.ts'
@@ -23,7 +23,7 @@ function deleted(upgraded = [1, 2, 3], replicas = [1, 2, 3]) {
   const on = withTopic([1, 2, 3], replicas)
   const { image } = on
   for (const id of upgraded) image.brokers.set(id, { ...image.brokers.get(id)!, features: controllerFeatures(true) })
-  image.apply(storeRecord(image, OF_CLUSTER, 'owner', '{"sequence":1}'))
+  image.apply(STORE_STATE.record(image, OF_CLUSTER, 'owner', '{"sequence":1}'))
   const before = image.copy()
   const { topicId } = image.topicsByName.get('a')!
   run(on, decideDeleteTopics(image, [{ name: 'a', topicId: ZERO_UUID }], on.rules, undefined, KEEPING))
@@ -48,7 +48,7 @@ function deleted(upgraded = [1, 2, 3], replicas = [1, 2, 3]) {
         on.rules
       )
     ).refusal
-  const entries = () => [...image.configResources()].filter(each => each.resourceType === UNDELETE_RESOURCE)
+  const entries = () => [...image.configResources()].filter(each => each.resourceType === UNDELETE_STATE.resourceType)
   return { on, image, before, topicId, report, undelete, entries }
 }
 

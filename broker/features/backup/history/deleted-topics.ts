@@ -4,6 +4,7 @@
 
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { Uuid } from '../../../../protocol/types.ts'
+import { STORE_STATE } from '../../../../replication/metadata/feature-state.ts'
 import { isSoftDeleted } from '../../../../replication/metadata/soft-deleted-topics.ts'
 import {
   DELETION,
@@ -17,7 +18,6 @@ import {
   lastSnapshotNumber,
   partitionsAmong,
   resourceOf,
-  STORE_RESOURCE,
   sequenceOf
 } from '../../../../replication/metadata/store-state.ts'
 import { severalAtOnce } from '../../../../storage/files/limiter.ts'
@@ -151,7 +151,7 @@ export class DeletedTopics {
       .filter(each => topics.has(each.topicId))
       .map(resourceOf)
     const removals = resources.flatMap(resource =>
-      Array.from(image.configs(STORE_RESOURCE, resource), ([name, entry]) =>
+      Array.from(STORE_STATE.texts(image, resource), ([name, entry]) =>
         this.#o.tiering.state.commit({
           resource,
           name,

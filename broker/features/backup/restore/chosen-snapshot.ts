@@ -1,8 +1,9 @@
 // Finds the snapshot that a restore goes back to.
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../../protocol/types.ts'
+import { STORE_STATE } from '../../../../replication/metadata/feature-state.ts'
 import type { MetadataImage } from '../../../../replication/metadata/image.ts'
-import { HISTORY, OF_CLUSTER, restoreOf, storeEntry } from '../../../../replication/metadata/store-state.ts'
+import { HISTORY, OF_CLUSTER, restoreOf } from '../../../../replication/metadata/store-state.ts'
 import type { PackExtent } from '../../../../storage/remote/packs.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import { entriesIn } from '../stored/folders.ts'
@@ -40,7 +41,7 @@ export async function snapshotsUpTo(
 
 /** Its document may not have been written. */
 export function lastOwnSnapshot(image: MetadataImage): SnapshotName | undefined {
-  return JSON.parse(storeEntry(image, OF_CLUSTER, HISTORY) ?? '{}').cut
+  return STORE_STATE.entry<{ cut?: SnapshotName }>(OF_CLUSTER, HISTORY).read(image)?.cut
 }
 
 /** This cluster's snapshots in the series of its last one, oldest first. */

@@ -2,9 +2,10 @@
 // `owners/GENERATION-WRITER.SEQUENCE.TOKEN`. It counts for its cluster only while the entry names it, and against every
 // other cluster as long as it exists.
 
+import { STORE_STATE } from '../../../../replication/metadata/feature-state.ts'
 import type { MetadataImage } from '../../../../replication/metadata/image.ts'
-import { type MetadataRecord, recordAt } from '../../../../replication/metadata/records.ts'
-import { OF_CLUSTER, STORE_RESOURCE, storeEntry } from '../../../../replication/metadata/store-state.ts'
+import type { MetadataRecord } from '../../../../replication/metadata/records.ts'
+import { OF_CLUSTER } from '../../../../replication/metadata/store-state.ts'
 import { newObjectId } from '../../../../storage/remote/keys.ts'
 import type { Random } from '../../../runtime/clock.ts'
 
@@ -34,11 +35,11 @@ export interface Claim {
   readonly sequence: number
 }
 
+const ownerEntry = STORE_STATE.entry<Owner>(OF_CLUSTER, OWNER)
 const NO_OWNER: Owner = { sequence: 0, writer: '', claim: null, place: null }
 
 export function ownerOf(image: MetadataImage): Owner {
-  const entry = storeEntry(image, OF_CLUSTER, OWNER)
-  return entry === null ? NO_OWNER : JSON.parse(entry)
+  return ownerEntry.read(image) ?? NO_OWNER
 }
 
 /** Gives a cluster that is recovered from a lost majority a writer of its own. */
@@ -51,8 +52,7 @@ export function recoveredOwnerRecords(image: MetadataImage, random: Random): Met
     writer: newObjectId(random),
     inheritedClaim: owner.claim
   }
-  const entry = { resourceType: STORE_RESOURCE, resourceName: OF_CLUSTER, name: OWNER, value: JSON.stringify(next) }
-  return [recordAt(image.metadataVersion, 'ConfigRecord', entry)]
+  return [ownerEntry.record(image, next)]
 }
 
 /** Null unless a recovered cluster has yet to make its own claim. */

@@ -1,8 +1,10 @@
 // Shows whether the store has seen a state of the cluster that its metadata does not know: after a start on an old disk,
 // or beside a clone. From time to time, the cluster commits a random token, and only then writes it into the name of an
 // object `owners/at.WRITER.SEQUENCE.TOKEN`.
+
+import { STORE_STATE } from '../../../../replication/metadata/feature-state.ts'
 import type { MetadataImage } from '../../../../replication/metadata/image.ts'
-import { OF_CLUSTER, storeEntry } from '../../../../replication/metadata/store-state.ts'
+import { OF_CLUSTER } from '../../../../replication/metadata/store-state.ts'
 
 export const PROGRESS = 'progress'
 /** An older mark is a late write of this cluster. One of a clone would have stopped it before. */
@@ -22,7 +24,7 @@ export interface ProgressMark {
 }
 
 export function progressOf(image: MetadataImage): Progress {
-  return JSON.parse(storeEntry(image, OF_CLUSTER, PROGRESS) ?? '{"sequence":0,"tokens":[]}')
+  return STORE_STATE.entry<Progress>(OF_CLUSTER, PROGRESS).read(image) ?? { sequence: 0, tokens: [] }
 }
 
 export function advanced({ sequence, tokens }: Progress, token: string): Progress {

@@ -9,7 +9,8 @@ import { ResourceType } from '../../../../protocol/constants.ts'
 import { createAcls } from '../../../../protocol/messages/create-acls.ts'
 import { createPartitions } from '../../../../protocol/messages/create-partitions.ts'
 import { deleteAcls } from '../../../../protocol/messages/delete-acls.ts'
-import { MIRROR_RESOURCE, secretsOf } from '../../../../replication/metadata/mirror-state.ts'
+import { MIRROR_STATE } from '../../../../replication/metadata/feature-state.ts'
+import { secretsOf } from '../../../../replication/metadata/mirror-state.ts'
 import { until } from '../../../harness/waiting.ts'
 import { Pair, type Site, WITH_ACLS } from './fixture.ts'
 
@@ -18,7 +19,7 @@ const settingsOf = (site: Site, name: string) => Object.fromEntries(site.service
 const namesIn = (site: Site) =>
   [...site.services.metadata.image.topicsByName.keys()].filter(name => !name.startsWith('__')).sort()
 const entriesIn = (site: Site) =>
-  [...site.services.metadata.image.configResources()].filter(each => each.resourceType === MIRROR_RESOURCE)
+  [...site.services.metadata.image.configResources()].filter(each => each.resourceType === MIRROR_STATE.resourceType)
 
 test('topics, partitions and changes of settings follow, and a topic of the target is left alone', async t => {
   const pair = await Pair.start(t, { source: { 'log.retention.ms': -1 } })

@@ -5,13 +5,12 @@ import { RELEASES } from '../../../../broker/features/rollback/releases.ts'
 import { type RollbackFacts, rollbackFindings } from '../../../../broker/features/rollback/rules.ts'
 import { stagedName } from '../../../../protocol/cluster/replacement.ts'
 import { ResourceType, TRANSACTION_STATE } from '../../../../protocol/constants.ts'
+import { MIRROR_STATE, STORE_STATE, UNDELETE_STATE } from '../../../../replication/metadata/feature-state.ts'
 import { MetadataImage } from '../../../../replication/metadata/image.ts'
-import { MIRROR_RESOURCE, OF_MIRRORS, promotedResource } from '../../../../replication/metadata/mirror-state.ts'
+import { OF_MIRRORS, promotedResource } from '../../../../replication/metadata/mirror-state.ts'
 import { type MetadataRecord, recordAt } from '../../../../replication/metadata/records.ts'
 import { LOWERED_MIN_ISR, RECOVERY, RECOVERY_OFFSET } from '../../../../replication/metadata/recovery-state.ts'
 import { PAUSED_READS, PAUSED_WRITES } from '../../../../replication/metadata/replacements.ts'
-import { UNDELETE_RESOURCE } from '../../../../replication/metadata/soft-deleted-topics.ts'
-import { STORE_RESOURCE } from '../../../../replication/metadata/store-state.ts'
 
 const ID = `${'A'.repeat(21)}w`
 const ORDINARY = {
@@ -27,7 +26,7 @@ const topic = (name = 'orders') => recordAt(30, 'TopicRecord', { name, topicId: 
 const entry = (resourceType: number, resourceName: string, name: string, value: unknown) =>
   recordAt(30, 'ConfigRecord', { resourceType, resourceName, name, value: JSON.stringify(value) })
 const mirror = (more: object = {}) =>
-  entry(MIRROR_RESOURCE, OF_MIRRORS, 'old', { name: 'old', promotedMs: -1, settings: {}, ...more })
+  entry(MIRROR_STATE.resourceType, OF_MIRRORS, 'old', { name: 'old', promotedMs: -1, settings: {}, ...more })
 
 /** The level of the matching finding for 0.1.0 to 0.4.0. */
 function levelsOf(text: RegExp, records: readonly MetadataRecord[], more: Partial<RollbackFacts> = {}): string {
@@ -54,7 +53,7 @@ test('what 0.1.0 and 0.2.0 lack', async t => {
 
 test('0.3.0 keeps a mirror, unless it is reversed or partly promoted', async t => {
   const settings = { isReverse: true }
-  const promoted = entry(MIRROR_RESOURCE, promotedResource('old'), 'orders', {})
+  const promoted = entry(MIRROR_STATE.resourceType, promotedResource('old'), 'orders', {})
   t.equal(levelsOf(/mirror old/, [mirror()]), 'blocker blocker note -')
   t.equal(levelsOf(/reversed mirror/, [mirror({ settings })]), 'blocker blocker blocker -')
   t.equal(levelsOf(/partly promoted/, [mirror(), promoted]), 'blocker blocker blocker -')
@@ -62,15 +61,18 @@ test('0.3.0 keeps a mirror, unless it is reversed or partly promoted', async t =
 })
 
 test('an undelete must be finished, and in a snapshot', async t => {
-  const paused = [PAUSED_READS, PAUSED_WRITES].map(kind => [topic(), entry(UNDELETE_RESOURCE, kind, ID, 'token')])
+  const paused = [PAUSED_READS, PAUSED_WRITES].map(kind => [
+    topic(),
+    entry(UNDELETE_STATE.resourceType, kind, ID, 'token')
+  ])
   for (const records of [[topic(stagedName('orders'))], ...paused])
     t.equal(levelsOf(/unfinished undelete/, records), 'blocker blocker blocker blocker')
   t.equal(levelsOf(/no metadata snapshot/, [], { awaitsSnapshot: true }), 'blocker blocker blocker -')
 })
 
 test('a quorum recovery blocks a rollback until min.insync.replicas is restored', async t => {
-  const recovered = [topic(), entry(STORE_RESOURCE, RECOVERY, RECOVERY_OFFSET, 1000)]
-  const lowered = entry(STORE_RESOURCE, LOWERED_MIN_ISR, ID, { setting: null, from: 2, to: 1 })
+  const recovered = [topic(), entry(STORE_STATE.resourceType, RECOVERY, RECOVERY_OFFSET, 1000)]
+  const lowered = entry(STORE_STATE.resourceType, LOWERED_MIN_ISR, ID, { setting: null, from: 2, to: 1 })
   t.equal(levelsOf(/lost majority/, recovered), 'note note note note')
   t.equal(levelsOf(/min.insync.replicas/, recovered), '- - - -')
   t.equal(levelsOf(/min.insync.replicas/, [...recovered, lowered]), 'blocker blocker blocker blocker')

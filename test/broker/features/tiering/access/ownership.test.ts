@@ -5,8 +5,8 @@ import { Access } from '../../../../../broker/features/tiering/access/access.ts'
 import type { StoreState } from '../../../../../broker/features/tiering/ports.ts'
 import { createLogger } from '../../../../../broker/runtime/logger.ts'
 import { formatRemoteLog, NO_REMOTE_LOG } from '../../../../../protocol/cluster/remote-log.ts'
-import { storeRecord } from '../../../../../replication/controller/object-store/store-state.ts'
 import { MetadataDelta } from '../../../../../replication/metadata/delta.ts'
+import { STORE_STATE } from '../../../../../replication/metadata/feature-state.ts'
 import { MetadataImage } from '../../../../../replication/metadata/image.ts'
 import { MetadataCache } from '../../../../../replication/metadata/metadata-cache.ts'
 import { type MetadataRecord, recordAt } from '../../../../../replication/metadata/records.ts'
@@ -35,7 +35,7 @@ function worldOf(seed = 1) {
       catchUp: async () => {},
       async commit({ resource, name, value, expectedSequence }) {
         if (sequenceOf(storeEntry(metadata.image, resource, name)) !== expectedSequence) return false
-        apply(storeRecord(metadata.image, resource, name, value))
+        apply(STORE_STATE.record(metadata.image, resource, name, value))
         return true
       }
     }
@@ -56,7 +56,7 @@ function worldOf(seed = 1) {
             name: 'remote.storage.enable',
             value: 'true'
           }),
-          storeRecord(
+          STORE_STATE.record(
             metadata.image,
             `${TOPIC_ID}/0`,
             'log',
