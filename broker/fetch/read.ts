@@ -2,7 +2,7 @@
 // disk, and for consumers also from the cache of the object store. Followers can read up to the log end offset, consumers up to the high watermark, or with read_committed up to
 // the last stable offset. A follower's fetch offset also confirms that the follower has synced all earlier records.
 // Followers serve only kafkajs, consumers in their rack (nearest-replica.ts) and debugging consumers (replica id -2).
-import { REPLACING_CLIENT_ID } from '../../protocol/cluster/replacement.ts'
+import { REPLACING_CLIENT_ID } from '../../protocol/calls/replacement.ts'
 import { READ_COMMITTED } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Holds } from '../../protocol/memory-pool.ts'

@@ -2,8 +2,8 @@
 // groups of that partition. For each request, this class finds the shard, or returns an error if this broker does not
 // coordinate the group. The error codes follow GroupCoordinatorService.java.
 
+import type { SoftDeletedPositions } from '../../protocol/calls/undelete.ts'
 import type { Marker } from '../../protocol/cluster/marker.ts'
-import type { SoftDeletedPositions } from '../../protocol/cluster/soft-deleted-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'
 import type { Uuid } from '../../protocol/types.ts'

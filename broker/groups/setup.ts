@@ -1,6 +1,6 @@
 // Creates the group coordinator of this broker, and gives it the logs of the `__consumer_offsets` partitions that the
 // broker leads or follows.
-import { isStagedName } from '../../protocol/cluster/replacement.ts'
+import { isStagedName } from '../../protocol/calls/replacement.ts'
 import { CONSUMER_OFFSETS } from '../../protocol/constants.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'

@@ -1,8 +1,8 @@
 // The groups of one partition of __consumer_offsets. On the leader, this class runs the groups' steps and decisions,
 // and answers requests. coordination/shard.ts loads the state and appends the records.
 
+import type { SoftDeletedPositions } from '../../protocol/calls/undelete.ts'
 import type { Marker } from '../../protocol/cluster/marker.ts'
-import type { SoftDeletedPositions } from '../../protocol/cluster/soft-deleted-topics.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
 import type { MemoryLimit } from '../../protocol/memory-limit.ts'

@@ -1,7 +1,8 @@
 // The transactions that a mirror has copied without their markers. No coordinator of this cluster knows them, so the
 // leader ends them itself.
+
+import { MIRRORED_PRODUCER_IDS } from '../../protocol/calls/mirror-description.ts'
 import { buildMarker } from '../../protocol/cluster/marker.ts'
-import { MIRRORED_PRODUCER_IDS } from '../../protocol/cluster/mirror.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { setBaseOffset, setPartitionLeaderEpoch } from '../../protocol/records/batch.ts'
 import type { LeaderEpoch, TimestampMs } from '../../protocol/types.ts'

@@ -1,6 +1,6 @@
 // Offsets before which consumers have to wait, until a tool has moved their groups past them (clients/admin/replace/).
 // Holds are only in memory and expire by themselves: without one, a group repeats records, but loses none.
-import type { PartitionRange } from '../../protocol/cluster/replacement.ts'
+import type { PartitionRange } from '../../protocol/calls/replacement.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { Partition } from './partition/partition.ts'

@@ -1,7 +1,7 @@
 // Finds the dead-letter topics of consumer groups. Unlike a queue, a consumer names that topic only in its code, so the
 // topics are recognised by the headers of their latest records.
 import { AclOperation } from '../../protocol/acls.ts'
-import { isStagedName } from '../../protocol/cluster/replacement.ts'
+import { isStagedName } from '../../protocol/calls/replacement.ts'
 import { ignoreFailure } from '../../protocol/failure.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'

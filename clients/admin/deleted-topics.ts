@@ -1,7 +1,7 @@
 // Lists, undeletes and purges deleted topics that the cluster still keeps. Any broker answers for all.
 
 import { servedOutcome, unpackOutcome } from '../../protocol/calls/outcome.ts'
-import type { UndeleteAnswers } from '../../protocol/cluster/soft-deleted-topics.ts'
+import type { UndeleteAnswers } from '../../protocol/calls/undelete.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'

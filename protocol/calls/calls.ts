@@ -1,11 +1,11 @@
 // The list of moldau's private calls. Each travels in a tagged field of one of Kafka's requests, so that it takes no API
 // key that Kafka could use, and Kafka skips it. The key of a call is the name of that field. See README.md.
 
-import type { UndeleteAnswers } from '../cluster/soft-deleted-topics.ts'
 import { array, bool, bytes, type Field, type Fields, i16, i32, i64, text } from '../schema.ts'
 import { details, measures, status, trafficHistory } from './node-reports.ts'
 import { packedOutcome } from './outcome.ts'
 import type { StoreReports } from './store.ts'
+import type { UndeleteAnswers } from './undelete.ts'
 
 export interface Call {
   /** For a command or a report, also the label of its metrics. */

@@ -1,9 +1,10 @@
 // What commands ask a broker about mirrors, and what it answers. Both travel as JSON in a field of DescribeCluster. Each
 // broker reports its own share of the work, so a command asks all of them.
-import type { Mirror, MirrorSettings, PromotedTopic, Stop, TopicEnds } from '../cluster/mirror.ts'
+
 import { listed } from '../listing.ts'
 import type { BrokerId, Offset } from '../types.ts'
 import { jsonBytes } from './json.ts'
+import type { Mirror, MirrorSettings, PromotedTopic, Stop, TopicEnds } from './mirror-description.ts'
 
 /** The client settings for the source, with Kafka's names. Certificates and keys must be inline PEM, not files. */
 export type SourceProperties = Readonly<Record<string, string>>

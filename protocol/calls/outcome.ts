@@ -1,11 +1,11 @@
 // The result of the calls that have actions: a failure, the progress of a job, or a report as JSON.
 
-import type { UndeleteAnswers } from '../cluster/soft-deleted-topics.ts'
 import { MoldauError } from '../failure.ts'
 import { array, bytes, EMPTY_BYTES, text } from '../schema.ts'
 import { jsonBytes } from './json.ts'
 import type { MirrorReports } from './mirror.ts'
 import type { StoreReports } from './store.ts'
+import type { UndeleteAnswers } from './undelete.ts'
 
 /** One element. */
 export const packedOutcome = array({ failure: text.orNull(), message: text, report: bytes })

@@ -1,7 +1,8 @@
 // What `moldau restore` and `moldau store` ask a broker, and what it answers. The reports travel as JSON, and the
 // commands print them with `-o json`.
-import type { PartitionRange } from '../cluster/replacement.ts'
+
 import type { Offset, TimestampMs, Uuid } from '../types.ts'
+import type { PartitionRange } from './replacement.ts'
 
 /** The report for each action. */
 export interface StoreReports {

@@ -1,6 +1,6 @@
 // The mirrors of a cluster, as entries in the metadata log (feature-state.ts). A topic gets its entry in the batch that
 // creates it, so no leader ever sees a mirrored topic as an ordinary one.
-import type { Mirror, PromotedTopic, Stop } from '../../protocol/cluster/mirror.ts'
+import type { Mirror, PromotedTopic, Stop } from '../../protocol/calls/mirror-description.ts'
 import type { TimestampMs, Uuid } from '../../protocol/types.ts'
 import type { ConfigResource } from './delta.ts'
 import { joinValue, MIRROR_STATE } from './feature-state.ts'

@@ -1,6 +1,6 @@
 // The entries for a name that passes from one topic to another while clients use it. Clients keep positions and sequence
 // numbers by name, and these do not fit the other topic. The entries have the resource type of soft-deleted-topics.ts.
-import { isStagedName } from '../../protocol/cluster/replacement.ts'
+import { isStagedName } from '../../protocol/calls/replacement.ts'
 import type { LeaderEpoch, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from './delta.ts'
 import { UNDELETE_STATE } from './feature-state.ts'

@@ -2,7 +2,7 @@
 // in the batch that removes it, and loses them in the batch that creates it again. So no image has a topic that both
 // exists and is soft-deleted.
 import { type Acl, AclPattern, AclResource, WILDCARD } from '../../protocol/acls.ts'
-import type { Deleter, OpenTransaction } from '../../protocol/cluster/soft-deleted-topics.ts'
+import type { Deleter, OpenTransaction } from '../../protocol/calls/undelete.ts'
 import type { BrokerId, LeaderEpoch, TimestampMs, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from './delta.ts'
 import { joinValue, UNDELETE_STATE } from './feature-state.ts'

@@ -1,5 +1,5 @@
 // Computes the write rules of a topic from the entries of mirrors and replacements.
-import { isStagedName } from '../../protocol/cluster/replacement.ts'
+import { isStagedName } from '../../protocol/calls/replacement.ts'
 import type { Uuid } from '../../protocol/types.ts'
 import { USUAL_RULES, type WriteRules } from '../write-rules.ts'
 import type { MetadataImage } from './image.ts'

@@ -4,7 +4,7 @@
 
 import path from 'node:path'
 import { crc32 } from 'node:zlib'
-import type { SoftDeletedCopy } from '../../protocol/cluster/soft-deleted-topics.ts'
+import type { SoftDeletedCopy } from '../../protocol/calls/undelete.ts'
 import { ignoreFailure, MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { DiskSpace } from '../files/disk-space.ts'

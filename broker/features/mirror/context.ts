@@ -1,5 +1,5 @@
 // What the parts of one running mirror share.
-import type { Mirror } from '../../../protocol/cluster/mirror.ts'
+import type { Mirror } from '../../../protocol/calls/mirror-description.ts'
 import type { MirroredTopic } from '../../../replication/metadata/mirror-state.ts'
 import type { Topic } from '../../../replication/metadata/partition.ts'
 import type { MirrorParts } from './parts.ts'

@@ -2,7 +2,7 @@
 // work. Nothing runs in a cluster without a mirror.
 
 import type { MirrorReport, PartitionReport } from '../../../protocol/calls/mirror.ts'
-import type { Mirror } from '../../../protocol/cluster/mirror.ts'
+import type { Mirror } from '../../../protocol/calls/mirror-description.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import type { MetadataDelta } from '../../../replication/metadata/delta.ts'

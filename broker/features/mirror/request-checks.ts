@@ -1,7 +1,7 @@
 // Parses a request about mirrors. What it lets through is stored in the metadata, and read by every node.
 
 import type { MirrorRequest } from '../../../protocol/calls/mirror.ts'
-import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../protocol/cluster/mirror.ts'
+import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../protocol/calls/mirror-description.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { matcherOfList } from './patterns.ts'
 

@@ -7,7 +7,7 @@ import {
   type Preview,
   type SourceProperties
 } from '../../../protocol/calls/mirror.ts'
-import type { Mirror, MirrorSettings, TopicEnds } from '../../../protocol/cluster/mirror.ts'
+import type { Mirror, MirrorSettings, TopicEnds } from '../../../protocol/calls/mirror-description.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { clusterIdOf } from '../../../replication/controller/activation.ts'

@@ -1,7 +1,7 @@
 // One mirror on this broker, from its creation to its promotion: the connection to the source, and three kinds of rounds.
 
 import type { MirrorReport } from '../../../protocol/calls/mirror.ts'
-import type { Mirror } from '../../../protocol/cluster/mirror.ts'
+import type { Mirror } from '../../../protocol/calls/mirror-description.ts'
 import { ignoreFailure, MoldauError } from '../../../protocol/failure.ts'
 import { secretsOf } from '../../../replication/metadata/mirror-state.ts'
 import { isFirstBroker } from '../../controller/first-broker.ts'

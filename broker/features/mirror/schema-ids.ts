@@ -1,5 +1,5 @@
 // Before the registry's topic is promoted: keeps the registry from giving ids that clients know and the topic lacks.
-import type { Mirror, TopicEnds } from '../../../protocol/cluster/mirror.ts'
+import type { Mirror, TopicEnds } from '../../../protocol/calls/mirror-description.ts'
 import { ignoreFailure } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { isPromotedName } from '../../../replication/metadata/mirror-state.ts'

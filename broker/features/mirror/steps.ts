@@ -1,5 +1,5 @@
 // Sends a step of a mirror to the controller, and waits until this broker's metadata shows its outcome.
-import type { Mirror } from '../../../protocol/cluster/mirror.ts'
+import type { Mirror } from '../../../protocol/calls/mirror-description.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { MirrorChange, MirrorStep } from '../../../replication/controller/mirrors/mirrors.ts'
 import { whenShown } from '../../controller/shown.ts'

@@ -1,7 +1,7 @@
 // Reads the positions of groups in a soft-deleted topic, and marks records of a staged topic as finished for a share group.
 
-import type { PartitionRange } from '../../../protocol/cluster/replacement.ts'
-import type { SoftDeletedPositions } from '../../../protocol/cluster/soft-deleted-topics.ts'
+import type { PartitionRange } from '../../../protocol/calls/replacement.ts'
+import type { SoftDeletedPositions } from '../../../protocol/calls/undelete.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { Uuid } from '../../../protocol/types.ts'

@@ -1,7 +1,7 @@
 // What the work on soft-deleted topics needs of the broker, and its way to the controller.
 
 import type { ArgumentOf } from '../../../protocol/calls/calls.ts'
-import type { SoftDeletedPositions } from '../../../protocol/cluster/soft-deleted-topics.ts'
+import type { SoftDeletedPositions } from '../../../protocol/calls/undelete.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'

@@ -1,4 +1,4 @@
-// Answers the requests of a tool that replaces a topic (protocol/cluster/replacement.ts). The caller's permissions on both names
+// Answers the requests of a tool that replaces a topic (protocol/calls/replacement.ts). The caller's permissions on both names
 // have been checked.
 
 import { parseObject } from '../../../protocol/calls/json.ts'
@@ -10,7 +10,7 @@ import {
   type ReplacementFacts,
   stagedName,
   type TopicIdentity
-} from '../../../protocol/cluster/replacement.ts'
+} from '../../../protocol/calls/replacement.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { topicNameRefusal } from '../../../protocol/topic-names.ts'
 import type { Offset, Uuid } from '../../../protocol/types.ts'

@@ -1,8 +1,8 @@
 // Lists, undeletes and purges soft-deleted topics. The caller's permissions on the names have been checked.
 
 import { CLUSTER_NAME } from '../../../protocol/acls.ts'
-import { finalName, isStagedName } from '../../../protocol/cluster/replacement.ts'
-import { lastOfNameNote, type UndeleteAnswers } from '../../../protocol/cluster/soft-deleted-topics.ts'
+import { finalName, isStagedName } from '../../../protocol/calls/replacement.ts'
+import { lastOfNameNote, type UndeleteAnswers } from '../../../protocol/calls/undelete.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { keepingRefusal } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
 import { purgeableIds } from '../../../replication/controller/undelete/steps.ts'

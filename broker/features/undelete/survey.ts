@@ -1,8 +1,8 @@
 // Asks the running brokers what they have of soft-deleted topics and know of paused ones, and gives this broker's answers.
 
 import { unpackOutcome } from '../../../protocol/calls/outcome.ts'
-import type { PartitionRange } from '../../../protocol/cluster/replacement.ts'
-import type { CopiesReport, SoftDeletedCopy, UndeleteAnswers } from '../../../protocol/cluster/soft-deleted-topics.ts'
+import type { PartitionRange } from '../../../protocol/calls/replacement.ts'
+import type { CopiesReport, SoftDeletedCopy, UndeleteAnswers } from '../../../protocol/calls/undelete.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { BrokerId, Offset, Uuid } from '../../../protocol/types.ts'

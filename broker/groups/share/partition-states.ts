@@ -1,7 +1,7 @@
 // Asks the share coordinator to create and delete the states of a group's partitions. Before each call, the group
 // coordinator commits a record that lists the affected partitions. So after a failure, the group still lists every
 // state that may exist, and assigns no partition that lacks a state.
-import { isStagedName, stagedName } from '../../../protocol/cluster/replacement.ts'
+import { isStagedName, stagedName } from '../../../protocol/calls/replacement.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Offset, Uuid } from '../../../protocol/types.ts'
 import type { StateResult } from '../../coordination/share-persister.ts'

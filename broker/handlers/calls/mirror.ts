@@ -1,7 +1,7 @@
 // The requests of `moldau mirror`.
 
 import type { MirrorRequest } from '../../../protocol/calls/mirror.ts'
-import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../protocol/cluster/mirror.ts'
+import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../protocol/calls/mirror-description.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import { parseMirrorRequest } from '../../features/mirror/request-checks.ts'
 import { carryOut } from '../../features/mirror/requests.ts'

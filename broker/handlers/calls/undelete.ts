@@ -1,7 +1,7 @@
 // The requests about soft-deleted topics.
 
 import { CLUSTER_NAME } from '../../../protocol/acls.ts'
-import { stagedName } from '../../../protocol/cluster/replacement.ts'
+import { stagedName } from '../../../protocol/calls/replacement.ts'
 import type { UndeleteRequest } from '../../features/undelete/parts.ts'
 import { carryOut } from '../../features/undelete/requests.ts'
 import type { RequestContext } from '../../net/request-context.ts'

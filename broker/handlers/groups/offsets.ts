@@ -1,5 +1,5 @@
 // The APIs for the committed offsets of groups. The permission on the group is checked before the permissions on topics.
-import { isStagedName } from '../../../protocol/cluster/replacement.ts'
+import { isStagedName } from '../../../protocol/calls/replacement.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetDelete } from '../../../protocol/messages/offset-delete.ts'

@@ -2,8 +2,8 @@
 // counts as written when it is committed. Markers are accepted even when free space is below the disk reserve, so that
 // a full disk does not keep transactions open.
 
+import { MIRRORED_PRODUCER_IDS } from '../../../protocol/calls/mirror-description.ts'
 import { buildMarker, type Marker } from '../../../protocol/cluster/marker.ts'
-import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure } from '../../../protocol/failure.ts'

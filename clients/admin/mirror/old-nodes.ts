@@ -1,6 +1,6 @@
 // What a mirror cannot do during an upgrade from 0.3.0. Commands check it too, because such a broker ignores new fields.
 import { oldNodeRefusal } from '../../../protocol/calls/mirror.ts'
-import type { Mirror } from '../../../protocol/cluster/mirror.ts'
+import type { Mirror } from '../../../protocol/calls/mirror-description.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { type MirrorCluster, surveyMirrors } from './requests.ts'
 import { reportsOf, type Survey } from './status.ts'

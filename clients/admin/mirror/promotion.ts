@@ -3,7 +3,7 @@
 
 import type { BrokerMirrors, MirrorReport } from '../../../protocol/calls/mirror.ts'
 import { someOf } from '../../../protocol/calls/mirror.ts'
-import type { TopicEnds } from '../../../protocol/cluster/mirror.ts'
+import type { TopicEnds } from '../../../protocol/calls/mirror-description.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { mayPass } from '../../remote/remote.ts'

@@ -1,6 +1,6 @@
 // Merges the reports of all brokers into one status for each mirror. Runs in the browser too.
 import type { BrokerMirrors, MirrorReport, PartitionReport, PartitionState } from '../../../protocol/calls/mirror.ts'
-import type { Mirror, Stop } from '../../../protocol/cluster/mirror.ts'
+import type { Mirror, Stop } from '../../../protocol/calls/mirror-description.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { commandText } from '../../shell-command.ts'

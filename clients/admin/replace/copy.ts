@@ -1,6 +1,6 @@
 // Appends the committed records of the present topic to the staged topic, with their keys, headers and timestamps.
 
-import { type PartitionRange, stagedName } from '../../../protocol/cluster/replacement.ts'
+import { type PartitionRange, stagedName } from '../../../protocol/calls/replacement.ts'
 import { listed } from '../../../protocol/listing.ts'
 import type { Codec } from '../../../protocol/records/batch.ts'
 import { partitionOfKey } from '../../../protocol/records/partitioner.ts'

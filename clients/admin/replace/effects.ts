@@ -1,6 +1,6 @@
 // Predicts which records a recovery leaves out, repeats or reorders. It names every range that may be affected, so it
 // must agree with copy.ts, groups.ts and skips.ts.
-import type { PartitionRange } from '../../../protocol/cluster/replacement.ts'
+import type { PartitionRange } from '../../../protocol/calls/replacement.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { plural } from '../quantities.ts'
 import { type Offsets, possiblyMissed } from './positions.ts'

@@ -1,7 +1,7 @@
 // Collects what effects.ts needs to know of the present topic and its groups. Nothing is changed.
 
-import { type PartitionRange, stagedName } from '../../../protocol/cluster/replacement.ts'
-import type { SoftDeletedPositions } from '../../../protocol/cluster/soft-deleted-topics.ts'
+import { type PartitionRange, stagedName } from '../../../protocol/calls/replacement.ts'
+import type { SoftDeletedPositions } from '../../../protocol/calls/undelete.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import type { Bounds } from '../../ranges.ts'
 import { settingsOf } from '../../remote/configs.ts'

@@ -1,5 +1,5 @@
 // Gives the groups that read the present topic their offsets in the staged topic. The rename takes these along.
-import { type PartitionRange, stagedName } from '../../../protocol/cluster/replacement.ts'
+import { type PartitionRange, stagedName } from '../../../protocol/calls/replacement.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import { positionsOf } from '../../remote/groups.ts'

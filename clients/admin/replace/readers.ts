@@ -1,8 +1,8 @@
 // Finds the groups that read the recovered or the present topic, and where they stand in both.
 import { partitionFor } from '../../../broker/coordination/placement.ts'
 import { decodeRecord, orNull } from '../../../broker/groups/state/records.ts'
-import { stagedName } from '../../../protocol/cluster/replacement.ts'
-import type { SoftDeletedPositions } from '../../../protocol/cluster/soft-deleted-topics.ts'
+import { stagedName } from '../../../protocol/calls/replacement.ts'
+import type { SoftDeletedPositions } from '../../../protocol/calls/undelete.ts'
 import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
 import type { Offset, TimestampMs } from '../../../protocol/types.ts'
 import { severalAtOnce } from '../../../storage/files/limiter.ts'

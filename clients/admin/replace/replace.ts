@@ -1,6 +1,6 @@
 // Runs a replacement. Until its last step, clients use the present topic, so it can be interrupted and repeated.
 import { isDeepStrictEqual } from 'node:util'
-import { REPLACING_CLIENT_ID, stagedName, type TopicIdentity } from '../../../protocol/cluster/replacement.ts'
+import { REPLACING_CLIENT_ID, stagedName, type TopicIdentity } from '../../../protocol/calls/replacement.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { pause } from '../../pause.ts'

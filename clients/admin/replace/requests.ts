@@ -1,6 +1,6 @@
-// The requests of one run of a replacement (protocol/cluster/replacement.ts).
+// The requests of one run of a replacement (protocol/calls/replacement.ts).
 import { randomUUID } from 'node:crypto'
-import { type ReplacementAnswers, type ReplacementDetails, stagedName } from '../../../protocol/cluster/replacement.ts'
+import { type ReplacementAnswers, type ReplacementDetails, stagedName } from '../../../protocol/calls/replacement.ts'
 import type { Offset, Uuid } from '../../../protocol/types.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { askAboutDeleted } from '../deleted-topics.ts'

@@ -1,7 +1,7 @@
 // Restores a topic from the backup in the place of the topic that has its name.
 
+import { stagedName, type TopicIdentity } from '../../../protocol/calls/replacement.ts'
 import type { TopicRestoreOptions, TopicRestoreReport } from '../../../protocol/calls/store.ts'
-import { stagedName, type TopicIdentity } from '../../../protocol/cluster/replacement.ts'
 import { READ_COMMITTED } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'

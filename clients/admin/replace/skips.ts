@@ -1,7 +1,7 @@
 // Takes a group past the records that it has read in the present topic, although it has yet to read earlier ones. A share
 // group stores that range as finished. A consumer group has only one offset, so the brokers hold the range back until the
 // group has reached it and is moved to its end. If any of this fails, the group repeats the range.
-import type { PartitionRange } from '../../../protocol/cluster/replacement.ts'
+import type { PartitionRange } from '../../../protocol/calls/replacement.ts'
 import { ignoreFailure } from '../../../protocol/failure.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { listed } from '../../../protocol/listing.ts'

@@ -1,7 +1,7 @@
 // Undeletes a topic under a name that running clients may have taken.
 
-import { stagedName } from '../../../protocol/cluster/replacement.ts'
-import { type ListedSoftDeletedTopic, lastOfNameNote } from '../../../protocol/cluster/soft-deleted-topics.ts'
+import { stagedName } from '../../../protocol/calls/replacement.ts'
+import { type ListedSoftDeletedTopic, lastOfNameNote } from '../../../protocol/calls/undelete.ts'
 import { ignoreFailure, isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { topicsOf } from '../../remote/topics.ts'

@@ -7,7 +7,7 @@ import {
   DEFAULT_MIRROR_SETTINGS,
   DEFAULT_SKIPPING_TOPICS,
   type MirrorSettings
-} from '../../../protocol/cluster/mirror.ts'
+} from '../../../protocol/calls/mirror-description.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { requireUpgraded } from '../../admin/mirror/old-nodes.ts'
 import { askAny, mirrorCluster } from '../../admin/mirror/requests.ts'

@@ -1,8 +1,8 @@
 // Checks that the committed records of each mirrored topic are a prefix of the source's. Both sides are read from their
 // disks whenever a high watermark has risen. All topics have one partition.
 import type { Partition } from '../../../broker/partitions/partition/partition.ts'
+import { MIRRORED_PRODUCER_IDS } from '../../../protocol/calls/mirror-description.ts'
 import { readMarker } from '../../../protocol/cluster/marker.ts'
-import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
 import { batchesOf, isControl, lastOffset, producerId } from '../../../protocol/records/batch.ts'
 import { decodeRecords, type LogRecord } from '../../../protocol/records/records.ts'
 import { firstIndexNotBefore } from '../../../protocol/search.ts'

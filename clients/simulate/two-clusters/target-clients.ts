@@ -1,7 +1,7 @@
 // The clients of the target: the operator of the mirror, who runs the code of `moldau mirror`, and an application that
 // writes after the promotion.
 import type { MirrorRequest } from '../../../protocol/calls/mirror.ts'
-import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings, type Stop } from '../../../protocol/cluster/mirror.ts'
+import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings, type Stop } from '../../../protocol/calls/mirror-description.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'

@@ -1,5 +1,5 @@
 // The records that begin and end the keeping of a deleted topic (../../metadata/soft-deleted-topics.ts).
-import { isStagedName } from '../../../protocol/cluster/replacement.ts'
+import { isStagedName } from '../../../protocol/calls/replacement.ts'
 import { INTERNAL_TOPICS, ResourceType } from '../../../protocol/constants.ts'
 import type { BrokerId, LeaderEpoch, Uuid } from '../../../protocol/types.ts'
 import { splitValue, UNDELETE_STATE } from '../../metadata/feature-state.ts'

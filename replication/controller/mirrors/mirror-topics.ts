@@ -1,5 +1,5 @@
 // The steps of a mirror (mirrors.ts) that make topics its copies, change them, and promote them.
-import type { Mirror, PromotedTopic, Stop, TopicEnds } from '../../../protocol/cluster/mirror.ts'
+import type { Mirror, PromotedTopic, Stop, TopicEnds } from '../../../protocol/calls/mirror-description.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Offset, TimestampMs, Uuid } from '../../../protocol/types.ts'

@@ -2,7 +2,7 @@
 // two brokers at once. Nothing that comes from the source is taken after the promotion.
 
 import type { Acl } from '../../../protocol/acls.ts'
-import type { Mirror, MirrorSettings, Stop, TopicEnds } from '../../../protocol/cluster/mirror.ts'
+import type { Mirror, MirrorSettings, Stop, TopicEnds } from '../../../protocol/calls/mirror-description.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { LeaderEpoch, Offset, TimestampMs, Uuid } from '../../../protocol/types.ts'

@@ -1,7 +1,7 @@
 // Chooses the leader and the in-sync set of a partition that is undeleted. The in-sync set at the deletion is not enough
 // for that, because nothing has watched the files since. A replica counts only if its running broker has reported them.
 import assert from 'node:assert/strict'
-import type { SoftDeletedCopy } from '../../../protocol/cluster/soft-deleted-topics.ts'
+import type { SoftDeletedCopy } from '../../../protocol/calls/undelete.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 
 export interface SoftDeletedReplica {

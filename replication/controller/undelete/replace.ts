@@ -1,6 +1,6 @@
 // The steps by which a staged topic replaces the topic that has its final name. One batch deletes that topic and renames
 // the staged one, so the name never is free. Brokers apply a rename like a deletion and an undelete.
-import { finalName, isStagedName } from '../../../protocol/cluster/replacement.ts'
+import { finalName, isStagedName } from '../../../protocol/calls/replacement.ts'
 import { INTERNAL_TOPICS, ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'

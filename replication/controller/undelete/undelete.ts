@@ -1,8 +1,8 @@
 // Creates a soft-deleted topic again, with its id and its settings. Each partition begins a new leader epoch, so a broker that has
 // missed both the deletion and the undelete sees an ordinary election.
 
-import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
-import type { CopiesReport, SoftDeletedCopy } from '../../../protocol/cluster/soft-deleted-topics.ts'
+import { MIRRORED_PRODUCER_IDS } from '../../../protocol/calls/mirror-description.ts'
+import type { CopiesReport, SoftDeletedCopy } from '../../../protocol/calls/undelete.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import type { BrokerId, LeaderEpoch, Uuid } from '../../../protocol/types.ts'

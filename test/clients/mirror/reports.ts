@@ -2,7 +2,7 @@
 
 import type { Survey } from '../../../clients/admin/mirror/status.ts'
 import type { GroupRound, MirrorReport, PartitionReport, Round } from '../../../protocol/calls/mirror.ts'
-import { DEFAULT_MIRROR_SETTINGS, type Mirror, type StopReason } from '../../../protocol/cluster/mirror.ts'
+import { DEFAULT_MIRROR_SETTINGS, type Mirror, type StopReason } from '../../../protocol/calls/mirror-description.ts'
 
 export const MIRROR: Mirror = {
   name: 'old',

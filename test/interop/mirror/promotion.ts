@@ -1,6 +1,6 @@
 // The move of all clients to the target, and the checks that nothing was lost or doubled on the way.
 import assert from 'node:assert/strict'
-import { MIRRORED_PRODUCER_IDS } from '../../../protocol/cluster/mirror.ts'
+import { MIRRORED_PRODUCER_IDS } from '../../../protocol/calls/mirror-description.ts'
 import { CODECS } from '../../../protocol/records/batch.ts'
 import { LOADED_TOPICS } from './following.ts'
 import { READERS, type Reader, type Reads } from './load.ts'

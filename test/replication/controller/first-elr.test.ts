@@ -1,6 +1,6 @@
 // The eligible leader replicas of a partition that is created while some of its brokers are away.
 import { test } from 'tap'
-import type { Mirror } from '../../../protocol/cluster/mirror.ts'
+import type { Mirror } from '../../../protocol/calls/mirror-description.ts'
 import { createTopics, followTopic } from '../../../replication/controller/mirrors/mirror-topics.ts'
 import { decideCreatePartitions, decideCreateTopics } from '../../../replication/controller/topics/topics.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'

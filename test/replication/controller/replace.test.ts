@@ -1,6 +1,6 @@
 // The steps by which the controller puts a staged topic in the place of the present one.
 import { test } from 'tap'
-import { stagedName } from '../../../protocol/cluster/replacement.ts'
+import { stagedName } from '../../../protocol/calls/replacement.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { controllerFeatures } from '../../../replication/controller/activation.ts'
 import { recordFor } from '../../../replication/controller/decision.ts'

@@ -1,6 +1,6 @@
 // Continues a topic of one snapshot with the snapshots after it. They have records that the topic has lost since, and show up to
 // where each group has read without being overtaken by the start of the log.
-import type { PartitionRange } from '../../../../protocol/cluster/replacement.ts'
+import type { PartitionRange } from '../../../../protocol/calls/replacement.ts'
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { Offset, Uuid } from '../../../../protocol/types.ts'
 import type { MetadataImage } from '../../../../replication/metadata/image.ts'

@@ -1,7 +1,7 @@
 // Brings one topic from the store's history into the running cluster, as a new topic with copies of the objects.
 
+import { finalName, type PartitionRange } from '../../../../protocol/calls/replacement.ts'
 import type { TopicRestoreOptions, TopicRestoreReport } from '../../../../protocol/calls/store.ts'
-import { finalName, type PartitionRange } from '../../../../protocol/cluster/replacement.ts'
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import type { TimestampMs, Uuid } from '../../../../protocol/types.ts'
 import { newTopicRefusals } from '../../../../replication/controller/restore.ts'

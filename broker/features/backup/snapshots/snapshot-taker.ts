@@ -1,6 +1,6 @@
 // Leads all brokers through the steps of a snapshot, checks that they were the leaders, and writes the snapshot's document. The live
 // broker with the lowest id does this. If two believe that they are this one, only one gets the snapshot's number.
-import { isStagedName } from '../../../../protocol/cluster/replacement.ts'
+import { isStagedName } from '../../../../protocol/calls/replacement.ts'
 import { CONSUMER_OFFSETS, TRANSACTION_STATE } from '../../../../protocol/constants.ts'
 import { ignoreFailure, isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import type { BrokerId, TimestampMs } from '../../../../protocol/types.ts'

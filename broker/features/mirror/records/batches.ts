@@ -1,6 +1,6 @@
 // What a mirror does to batches. It changes only their leader epochs and their producer ids, which mean something else
 // in each cluster.
-import { MIRRORED_PRODUCER_IDS } from '../../../../protocol/cluster/mirror.ts'
+import { MIRRORED_PRODUCER_IDS } from '../../../../protocol/calls/mirror-description.ts'
 import {
   BATCH_HEADER_BYTES,
   baseOffset,

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { backoffMs } from '../../../../protocol/backoff.ts'
 import type { PartitionReport } from '../../../../protocol/calls/mirror.ts'
-import type { Stop } from '../../../../protocol/cluster/mirror.ts'
+import type { Stop } from '../../../../protocol/calls/mirror-description.ts'
 import { ErrorCode, errorName } from '../../../../protocol/errors.ts'
 import { isBug } from '../../../../protocol/failure.ts'
 import { baseOffset as baseOffsetOf } from '../../../../protocol/records/batch.ts'

@@ -1,5 +1,5 @@
 // What the settings of the mirror and of the source's topic say about a copy.
-import { DEFAULT_SKIPPING_TOPICS } from '../../../../protocol/cluster/mirror.ts'
+import { DEFAULT_SKIPPING_TOPICS } from '../../../../protocol/calls/mirror-description.ts'
 import type { MirrorContext, OwnTopic } from '../context.ts'
 import { matcherOfList } from '../patterns.ts'
 import { mayBeHidden } from '../rounds/topic-settings.ts'

@@ -4,7 +4,7 @@
 // compared, before anything is appended. (3) No offset is passed over that the source has deleted, except at the
 // beginning or with the user's consent.
 import assert from 'node:assert/strict'
-import type { Stop, StopReason } from '../../../../protocol/cluster/mirror.ts'
+import type { Stop, StopReason } from '../../../../protocol/calls/mirror-description.ts'
 import type { Offset, TimestampMs } from '../../../../protocol/types.ts'
 import { type BatchSummary, isCompacted, isSameBatch, type Received, SPAN_MAX } from './batches.ts'
 

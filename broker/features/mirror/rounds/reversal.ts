@@ -2,8 +2,8 @@
 // mirrored and promoted, if they have got no record since.
 
 import { type BrokerMirrors, mirrorFields } from '../../../../protocol/calls/mirror.ts'
+import type { Mirror, PromotedTopic } from '../../../../protocol/calls/mirror-description.ts'
 import { unpackOutcome } from '../../../../protocol/calls/outcome.ts'
-import type { Mirror, PromotedTopic } from '../../../../protocol/cluster/mirror.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import { describeCluster } from '../../../../protocol/messages/describe-cluster.ts'

@@ -1,7 +1,7 @@
 // Compares the source's topics with those of this cluster, and plans which to create, to change and to reverse.
 
 import { someOf } from '../../../../protocol/calls/mirror.ts'
-import type { Mirror, MirrorSettings } from '../../../../protocol/cluster/mirror.ts'
+import type { Mirror, MirrorSettings } from '../../../../protocol/calls/mirror-description.ts'
 import { ErrorCode, errorName } from '../../../../protocol/errors.ts'
 import { type Offset, type Uuid, ZERO_UUID } from '../../../../protocol/types.ts'
 import type { CopiedTopic } from '../../../../replication/controller/mirrors/mirror-topics.ts'

@@ -1,7 +1,7 @@
 // The cluster from which a mirror copies, as one broker sees it: its brokers, and the connections to them.
 
 import type { SourceProperties } from '../../../../protocol/calls/mirror.ts'
-import type { Mirror } from '../../../../protocol/cluster/mirror.ts'
+import type { Mirror } from '../../../../protocol/calls/mirror-description.ts'
 import { ErrorCode, errorName } from '../../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import { metadata } from '../../../../protocol/messages/metadata.ts'

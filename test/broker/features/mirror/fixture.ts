@@ -5,7 +5,7 @@ import { askAny, mirrorCluster } from '../../../../clients/admin/mirror/requests
 import { differenceText, verifyMirror } from '../../../../clients/admin/mirror/verify.ts'
 import { parseAddresses } from '../../../../clients/remote/addresses.ts'
 import type { MirrorReport, PartitionReport } from '../../../../protocol/calls/mirror.ts'
-import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../../protocol/cluster/mirror.ts'
+import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../../protocol/calls/mirror-description.ts'
 import { deleteRecords } from '../../../../protocol/messages/delete-records.ts'
 import { deleteTopics } from '../../../../protocol/messages/delete-topics.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'

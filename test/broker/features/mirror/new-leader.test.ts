@@ -1,6 +1,6 @@
 // The leader that sees a promotion aborts the source's open transactions, but it may die before its markers are replicated.
 import { test } from 'tap'
-import { MIRRORED_PRODUCER_IDS } from '../../../../protocol/cluster/mirror.ts'
+import { MIRRORED_PRODUCER_IDS } from '../../../../protocol/calls/mirror-description.ts'
 import { TieredCluster } from '../tiering/uploads/tiered-cluster.ts'
 
 const READ_COMMITTED = 1

@@ -14,7 +14,7 @@ import {
 } from '../../../../broker/features/mirror/records/step.ts'
 import { seal, unseal } from '../../../../broker/features/mirror/source/secrets.ts'
 import { systemRandom } from '../../../../broker/runtime/clock.ts'
-import { MIRRORED_PRODUCER_IDS } from '../../../../protocol/cluster/mirror.ts'
+import { MIRRORED_PRODUCER_IDS } from '../../../../protocol/calls/mirror-description.ts'
 import { checkBatch, partitionLeaderEpoch, producerId } from '../../../../protocol/records/batch.ts'
 import { type BatchDraft, buildBatch } from '../../../../protocol/records/builder.ts'
 import { emptyBatch } from '../../../../protocol/records/empty-batch.ts'
