@@ -171,18 +171,8 @@ export async function assemble(
     persister: parts.shareState.persister
   })
   const softDeletedTopics = new SoftDeletedTopics({ ...ofBroker, catalog, network: toBrokers, coordinators })
-  const base = {
-    catalog,
-    controller,
-    channel,
-    partitions,
-    stalls,
-    measures,
-    health,
-    producerIds,
-    tiering,
-    softDeletedTopics
-  }
+  const core = { catalog, controller, channel, partitions, stalls, measures, health, producerIds }
+  const base = { ...core, tiering, softDeletedTopics }
   const parts = { ...base, ...coordinatorsOf({ ...o, network: toBrokers }, base) }
   const identity = { incarnationId, endpoints: advertised(config, bound), controllerEndPoints }
   const registration: Registration = registrationOf(o, base, identity)
