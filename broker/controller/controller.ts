@@ -33,7 +33,7 @@ import {
   decideIncrementalAlterConfigs
 } from '../../replication/controller/configs/configs.ts'
 import { type Decision, isActive, type Rules } from '../../replication/controller/decision.ts'
-import type { Keeping } from '../../replication/controller/deletions/soft-deleted-entries.ts'
+import type { SoftDeletion } from '../../replication/controller/deletions/soft-deleted-entries.ts'
 import { mustDelayDeparture, WAITS_FOR_OTHERS } from '../../replication/controller/elections/isr-departure.ts'
 import { decideAllocateProducerIds, type ElectionRequest } from '../../replication/controller/elections/leaders.ts'
 import { decideDemotions } from '../../replication/controller/health/demotions.ts'
@@ -355,10 +355,10 @@ export class Controller implements MachineState<MetadataRecord> {
   async deleteTopics(
     topics: RequestOf<typeof deleteTopics>['topics'],
     admits?: AdmitsPartitions,
-    keeping?: Keeping | null
+    softDeletion?: SoftDeletion | null
   ) {
     const response = await this.decideAndShow((image, rules) =>
-      decideDeleteTopics(image, topics, rules, admits, keeping)
+      decideDeleteTopics(image, topics, rules, admits, softDeletion)
     )
     for (const { name, topicId, errorCode } of response) {
       if (errorCode === ErrorCode.NONE) this.#o.logger.info({ topic: name, topicId }, 'topic-deleted')

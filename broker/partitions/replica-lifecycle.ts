@@ -161,12 +161,12 @@ export class ReplicaLifecycle {
       roles.dropped(name, index)
     }
     for (const partition of partitions.values()) await this.#released(partition)
-    const keeping = softDeleted.keep(topic, [...partitions.values()])
-    void keeping?.then(onDirectoriesRemoved)
+    const softDeletion = softDeleted.keep(topic, [...partitions.values()])
+    void softDeletion?.then(onDirectoriesRemoved)
     const removals: Promise<void>[] = []
     for (const partition of topic.partitions.keys()) {
       const action = actionAfterDeletion({
-        isSoftDeleted: keeping !== null,
+        isSoftDeleted: softDeletion !== null,
         isUndeleted: metadata.image.topicsById.get(topicId)?.name === name,
         isCaughtUp: softDeleted.isCaughtUp,
         wasOpen: partitions.has(partition),

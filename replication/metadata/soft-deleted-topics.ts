@@ -81,7 +81,7 @@ export function softDeletedTopics(image: MetadataImage): SoftDeletedTopic[] {
   return [...softDeletedTable.read(image).values()]
 }
 
-/** The topic must be kept. */
+/** The topic must be soft-deleted. */
 export function softDeletedDetailsOf(image: MetadataImage, topicId: Uuid): SoftDeletedDetails {
   return JSON.parse(joinedPieces(image, detailsResource(topicId)))
 }
@@ -113,7 +113,7 @@ export function havePurgesChanged({ configs }: MetadataDelta): boolean {
   return UNDELETE_STATE.isAmong(configs, OF_PURGED)
 }
 
-/** The topics that were kept, and are now undeleted or gone for good. */
+/** The topics that were soft-deleted, and are now undeleted or gone for good. */
 export function noLongerSoftDeleted(image: MetadataImage, { configs }: MetadataDelta): Uuid[] {
   return [...UNDELETE_STATE.among(configs, DETAILS_PREFIX)].filter(topicId => !isSoftDeleted(image, topicId))
 }

@@ -175,7 +175,7 @@ async function bytesIn(files: Files, directory: string): Promise<number> {
   return bytes
 }
 
-/** The files of one cut. Each is durable when its method resolves. If one cannot be kept, the cut still goes on, because
+/** The files of one truncation. Each is durable when its method resolves. If one cannot be kept, the truncation still goes on, because
  *  the partition needs the replica. */
 class SavedTruncation {
   readonly directory: string

@@ -11,7 +11,7 @@ import type { Mirror, MirrorSettings, TopicEnds } from '../../../protocol/calls/
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { clusterIdOf } from '../../../replication/controller/activation.ts'
-import type { Keeping } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
+import type { SoftDeletion } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
 import { type Login, type MirrorChange, newMirrorRefusal } from '../../../replication/controller/mirrors/mirrors.ts'
 import { isPromoted, mirrorOf, secretsOf } from '../../../replication/metadata/mirror-state.ts'
 import { usesSasl } from '../../config/endpoints.ts'
@@ -35,7 +35,7 @@ const TOPICS_PER_STEP = 100
 export async function carryOut(
   mirrors: Mirrors,
   request: MirrorRequest,
-  keeping: Keeping | null = null
+  keeping: SoftDeletion | null = null
 ): Promise<Preview | BrokerMirrors | JobState> {
   const { parts } = mirrors
   if (request.action === 'create') return await create(mirrors, request)
@@ -186,7 +186,7 @@ async function remove(
   parts: MirrorParts,
   mirror: Mirror,
   deletesTopics: boolean,
-  keeping: Keeping | null
+  keeping: SoftDeletion | null
 ): Promise<void> {
   while (mirrorOf(parts.metadata.image, mirror.name)?.id === mirror.id)
     await take(parts, mirror, { kind: 'delete', deletesTopics, keeping })

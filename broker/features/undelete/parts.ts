@@ -5,7 +5,7 @@ import type { SoftDeletedPositions } from '../../../protocol/calls/undelete.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'
-import { keepingRefusal } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
+import { softDeletionRefusal } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
 import type { UndeleteStep } from '../../../replication/controller/undelete/steps.ts'
 import type { UndeleteOutcome } from '../../../replication/controller/undelete/undelete.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
@@ -61,5 +61,5 @@ export async function takeStep(o: UndeleteParts, step: UndeleteStep): Promise<Un
 
 /** Another broker may have answered a deletion or an undelete a moment ago. */
 export async function catchUp(o: UndeleteParts): Promise<void> {
-  if (keepingRefusal(o.metadata.image, []) === null) await takeStep(o, { kind: 'drop', topics: [] })
+  if (softDeletionRefusal(o.metadata.image, []) === null) await takeStep(o, { kind: 'drop', topics: [] })
 }

@@ -14,7 +14,7 @@ import {
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { topicNameRefusal } from '../../../protocol/topic-names.ts'
 import type { Offset, Uuid } from '../../../protocol/types.ts'
-import type { Keeping } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
+import type { SoftDeletion } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
 import { replacementRefusal } from '../../../replication/controller/undelete/replace.ts'
 import type { Topic } from '../../../replication/metadata/partition.ts'
 import { PAUSED_READS, PAUSED_WRITES, pausesOf, stagingResource } from '../../../replication/metadata/replacements.ts'
@@ -98,7 +98,7 @@ export async function pauseWrites(o: UndeleteParts, request: UndeleteRequest): P
 export async function replace(
   o: UndeleteParts,
   request: UndeleteRequest,
-  keeping: Keeping | null
+  keeping: SoftDeletion | null
 ): Promise<ReplacementAnswers['replace']> {
   const { stagedId, runId, presentId = null, ends } = await runOf(o, request)
   const answer = (obstacle: string | null) => ({

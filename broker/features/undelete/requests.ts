@@ -4,7 +4,7 @@ import { CLUSTER_NAME } from '../../../protocol/acls.ts'
 import { finalName, isStagedName } from '../../../protocol/calls/replacement.ts'
 import { lastOfNameNote, type UndeleteAnswers } from '../../../protocol/calls/undelete.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { keepingRefusal } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
+import { softDeletionRefusal } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
 import { purgeableIds } from '../../../replication/controller/undelete/steps.ts'
 import { decideUndelete } from '../../../replication/controller/undelete/undelete.ts'
 import {
@@ -55,7 +55,7 @@ export function carryOut(
     case 'pause':
       return pauseWrites(o, request)
     case 'replace':
-      return replace(o, request, topics.keepingFor(context))
+      return replace(o, request, topics.softDeletionFor(context))
     case 'hold':
       return holdReads(o, request)
     case 'finish':
@@ -139,7 +139,7 @@ function chosenTopic(
   const named = softDeletedTopics(o.metadata.image).filter(each => each.name === request.name)
   const softDeleted = named.findLast(each => request.topicId === null || each.topicId === request.topicId)
   if (softDeleted === undefined) {
-    const advice = keepingRefusal(o.metadata.image, []) ?? "see 'moldau topic list --deleted'"
+    const advice = softDeletionRefusal(o.metadata.image, []) ?? "see 'moldau topic list --deleted'"
     throw new MoldauError('ERR_UNKNOWN_NAME', `there is no such soft-deleted topic; ${advice}`)
   }
   if (check) checkReaders(o, softDeleted, name, check.maySeeAcls)

@@ -5,7 +5,7 @@ import type { Marker } from '../../../protocol/cluster/marker.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import type { TimestampMs, Uuid } from '../../../protocol/types.ts'
-import type { Keeping } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
+import type { SoftDeletion } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
 import { UNDELETE_STATE } from '../../../replication/metadata/feature-state.ts'
 import {
   haveSoftDeletedTopicsChanged,
@@ -84,7 +84,7 @@ export class SoftDeletedTopics {
   }
 
   /** How to keep the topics that this request deletes. Null if none are to be kept. */
-  keepingFor({ principal, clientHost, clientId }: RequestContext): Keeping | null {
+  softDeletionFor({ principal, clientHost, clientId }: RequestContext): SoftDeletion | null {
     const { config, dataClock } = this.parts
     if (config.get('moldau.deleted.topics.retention.ms') === 0) return null
     return {

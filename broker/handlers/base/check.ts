@@ -63,7 +63,7 @@ export class Check<A extends Api, Key extends string> {
   }
 
   /**
-   * Whether the caller has a permission. A denial is not logged, so use this to filter lists, or if another right can
+   * Whether the caller has a permission. A denial is not logged, so use this to filter lists, or if another one can
    * substitute for this permission.
    */
   has(key: Key, name = CLUSTER_NAME): boolean {
@@ -71,7 +71,7 @@ export class Check<A extends Api, Key extends string> {
     return this.services.authorizer.wouldAllow(this.context, operation, kind, name)
   }
 
-  /** Whether the caller has a permission on at least one resource of the right's resource type. */
+  /** Whether the caller has a permission on at least one resource of its resource type. */
   hasOnSome(key: Key): boolean {
     const { operation, kind } = this.#permissions[key]
     return this.services.authorizer.allowsSome(this.context, operation, kind)

@@ -31,7 +31,7 @@ export const onMirror: CallHandler<'mirrorRequest'> = {
   audit,
   handle: async (json, { context, services: { mirrors, softDeletedTopics } }) => ({
     mirrorResponse: await runOnBroker(context, async () => ({
-      report: await carryOut(mirrors, parseMirrorRequest(json), softDeletedTopics.keepingFor(context))
+      report: await carryOut(mirrors, parseMirrorRequest(json), softDeletedTopics.softDeletionFor(context))
     }))
   })
 }

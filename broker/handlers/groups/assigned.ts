@@ -67,7 +67,7 @@ export async function describeEach<G extends AssignedGroup, T extends object>(
   return { groups: await entries.during(Promise.all(groups)) }
 }
 
-/** A member needs the permission on its group, and the `topic` right on every topic that its heartbeat names. */
+/** A member needs the permission on its group, and the `topic` permission on every topic that its heartbeat names. */
 export function heartbeatGuard<A extends Api>(
   topicsIn: (request: RequestOf<A>) => Iterable<string>
 ): Guard<A, 'group' | 'topic'> {

@@ -148,11 +148,11 @@ export const onDeleteTopics = handler({
   },
   handle: async (request, context, services) => {
     const mutations = mutationsFor(deleteTopics, request, context, services)
-    const keeping = services.softDeletedTopics.keepingFor(context)
+    const softDeletion = services.softDeletedTopics.softDeletionFor(context)
     const responses = await services.controller.deleteTopics(
       namedIn(request, context.apiVersion),
       mutations.admits,
-      keeping
+      softDeletion
     )
     return { throttleTimeMs: mutations.finish(), responses }
   },

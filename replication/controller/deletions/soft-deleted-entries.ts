@@ -1,4 +1,4 @@
-// The records that begin and end the keeping of a deleted topic (../../metadata/soft-deleted-topics.ts).
+// The records that begin and end the softDeletion of a deleted topic (../../metadata/soft-deleted-topics.ts).
 import { isStagedName } from '../../../protocol/calls/replacement.ts'
 import { INTERNAL_TOPICS, ResourceType } from '../../../protocol/constants.ts'
 import type { BrokerId, LeaderEpoch, Uuid } from '../../../protocol/types.ts'
@@ -27,7 +27,8 @@ const PROTECTION = 'moldau.deletion.protection'
 /** The entries of one request must fit into one batch. */
 const REQUEST_LENGTH_MAX = 4_000_000
 
-export interface Keeping extends Pick<SoftDeletedTopic, 'deletedMs' | 'isTimeAgreed' | 'deletedBy' | 'isReplaced'> {
+export interface SoftDeletion
+  extends Pick<SoftDeletedTopic, 'deletedMs' | 'isTimeAgreed' | 'deletedBy' | 'isReplaced'> {
   readonly topicsMax: number
 }
 
@@ -42,26 +43,26 @@ export function protectionSettingRefusal(
   changes: ReadonlyMap<string, string | null>,
   voters: readonly BrokerId[]
 ): string | null {
-  const refusal = changes.get(PROTECTION) ? keepingRefusal(image, voters) : null
+  const refusal = changes.get(PROTECTION) ? softDeletionRefusal(image, voters) : null
   return refusal && `${PROTECTION}: ${refusal}`
 }
 
 /** Why this cluster can neither keep nor undelete a topic now, or null. */
-export function keepingRefusal(image: MetadataImage, voters: readonly BrokerId[]): string | null {
+export function softDeletionRefusal(image: MetadataImage, voters: readonly BrokerId[]): string | null {
   const old = nodeWithout(KEEPS_TOPICS, image, voters)
   return kafkaNodeRefusal(image, voters) ?? (old && `${old} runs an older release; upgrade it, or unregister it`)
 }
 
-/** For the batch that removes these topics. With a `keeping` of null, none of them is kept. */
-export function keepingRecords(
+/** For the batch that removes these topics. With a `softDeletion` of null, none of them is kept. */
+export function softDeletionRecords(
   image: MetadataImage,
   topics: readonly Topic[],
-  keeping: Keeping | null,
+  softDeletion: SoftDeletion | null,
   voters: readonly BrokerId[]
 ): MetadataRecord[] {
-  if (keeping === null || keepingRefusal(image, voters) !== null)
+  if (softDeletion === null || softDeletionRefusal(image, voters) !== null)
     return topics.flatMap(each => droppingRecords(image, each.topicId))
-  const { topicsMax, ...deletion } = keeping
+  const { topicsMax, ...deletion } = softDeletion
   let count = 0
   let length = 0
   return topics.flatMap(topic => {

@@ -30,7 +30,7 @@ import {
 import { KNOWS_MIRRORS, kafkaNodeRefusal, nodeWithout } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { RECORDS_MAX, type Rules, recordFor } from '../decision.ts'
-import { type Keeping, keepingRecords, protectionRefusal } from '../deletions/soft-deleted-entries.ts'
+import { type SoftDeletion, softDeletionRecords, protectionRefusal } from '../deletions/soft-deleted-entries.ts'
 import { storeDeletionRecords } from '../deletions/store-deletions.ts'
 import { decideCreateAcls } from '../security/acls.ts'
 import { accept, followSettings, refuse, type Taken } from './mirror-entries.ts'
@@ -65,7 +65,7 @@ export type MirrorChange =
   | { readonly kind: 'promote-topics'; readonly topics: TopicEnds; readonly nowMs: TimestampMs }
   | { readonly kind: 'promote'; readonly nowMs: TimestampMs }
   /** With many topics, it has to be repeated until the mirror is gone. */
-  | { readonly kind: 'delete'; readonly deletesTopics: boolean; readonly keeping?: Keeping | null }
+  | { readonly kind: 'delete'; readonly deletesTopics: boolean; readonly keeping?: SoftDeletion | null }
 
 export type MirrorStep =
   | { readonly kind: 'create'; readonly mirror: Mirror; readonly secrets: string }
@@ -204,7 +204,7 @@ function remove(
   const records: MetadataRecord[] = []
   const upTo = (count: number): Taken => {
     const deleted = deletesTopics ? topicIds.slice(0, count).flatMap(each => image.topicsById.get(each) ?? []) : []
-    return accept(keepingRecords(image, deleted, keeping, rules.voters).concat(records))
+    return accept(softDeletionRecords(image, deleted, keeping, rules.voters).concat(records))
   }
   for (const [count, topicId] of topicIds.entries()) {
     if (records.length > RECORDS_MAX) return upTo(count)

@@ -32,8 +32,8 @@ import {
   refused
 } from '../decision.ts'
 import {
-  type Keeping,
-  keepingRecords,
+  type SoftDeletion,
+  softDeletionRecords,
   protectionRefusal,
   protectionSettingRefusal,
   reusedNameRecords
@@ -303,7 +303,7 @@ export function decideDeleteTopics(
   topics: readonly Wanted[],
   rules: Rules,
   admits: AdmitsPartitions = ALWAYS,
-  keeping: Keeping | null = null
+  softDeletion: SoftDeletion | null = null
 ): Decision<DeletedTopic[]> {
   const records: MetadataRecord[] = []
   const make = recordFor(image)
@@ -330,7 +330,10 @@ export function decideDeleteTopics(
     return { name: found.name, topicId: found.topicId, ...DONE }
   })
   const deleted = Array.from(doomed, topicId => image.topicsById.get(topicId)!)
-  const entries = [...reusedNameRecords(image, deleted), ...keepingRecords(image, deleted, keeping, rules.voters)]
+  const entries = [
+    ...reusedNameRecords(image, deleted),
+    ...softDeletionRecords(image, deleted, softDeletion, rules.voters)
+  ]
   return { records: entries.concat(records), response }
 }
 

@@ -12,7 +12,12 @@ import { kafkaNodeRefusal, nodeWithout, REPLACES_TOPICS } from '../../metadata/p
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { PAUSED_WRITES, type PauseKind, pausesOf, RUN_ID, stagingResource } from '../../metadata/replacements.ts'
 import { type Decision, type Rules, recordFor } from '../decision.ts'
-import { type Keeping, pieceRecords, protectionRefusal, takeoverRecords } from '../deletions/soft-deleted-entries.ts'
+import {
+  type SoftDeletion,
+  pieceRecords,
+  protectionRefusal,
+  takeoverRecords
+} from '../deletions/soft-deleted-entries.ts'
 import { decideDeleteTopics, newNameRefusal } from '../topics/topics.ts'
 import { refusedStep, takenStep, type UndeleteOutcome } from './undelete.ts'
 
@@ -26,7 +31,7 @@ interface Replace extends OfRun {
   readonly presentId: Uuid | null
   /** Of the pause during which the present topic was found to be copied completely. */
   readonly token: string
-  readonly keeping: Keeping | null
+  readonly keeping: SoftDeletion | null
 }
 
 export type ReplacementStep =

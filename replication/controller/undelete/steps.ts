@@ -17,7 +17,7 @@ import {
 } from '../../metadata/soft-deleted-topics.ts'
 import { storeDeletions } from '../../metadata/store-deletions.ts'
 import type { Decision, Rules } from '../decision.ts'
-import { droppingRecords, keepingRefusal } from '../deletions/soft-deleted-entries.ts'
+import { droppingRecords, softDeletionRefusal } from '../deletions/soft-deleted-entries.ts'
 import { storeDeletionRecords } from '../deletions/store-deletions.ts'
 import { decideReplacementStep, decideResume, type ReplacementStep, type Resume } from './replace.ts'
 import { decideUndelete, refusedStep, takenStep, type Undelete, type UndeleteOutcome } from './undelete.ts'
@@ -108,7 +108,7 @@ function decidePurge(
     ...droppingRecords(image, topicId),
     ...storeDeletionRecords(image, { topicId, name }, { isPurged: true })
   ])
-  if (keepingRefusal(image, rules.voters) === null) records.push(...purgeMarks(image, purged))
+  if (softDeletionRefusal(image, rules.voters) === null) records.push(...purgeMarks(image, purged))
   return takenStep(records)
 }
 

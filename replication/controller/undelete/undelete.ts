@@ -29,7 +29,7 @@ import {
   uncleanEntry
 } from '../../metadata/soft-deleted-topics.ts'
 import { type Decision, defaultDirectory, isActive, type Rules, recordFor } from '../decision.ts'
-import { droppingRecords, keepingRefusal, takeoverRecords } from '../deletions/soft-deleted-entries.ts'
+import { droppingRecords, softDeletionRefusal, takeoverRecords } from '../deletions/soft-deleted-entries.ts'
 import { cancelledStoreDeletion } from '../deletions/store-deletions.ts'
 import { tieredTopicRefusal } from '../object-store/tiering-checks.ts'
 import { newPartition } from '../partitions/election.ts'
@@ -93,7 +93,7 @@ export function decideUndelete(
     )
   const details = softDeletedDetailsOf(image, topicId)
   const refusal =
-    keepingRefusal(image, rules.voters) ??
+    softDeletionRefusal(image, rules.voters) ??
     newNameRefusal(image, name) ??
     tieredTopicRefusal(image, name, new Map(details.settings), rules.voters)
   if (refusal !== null) return refusedStep(refusal)

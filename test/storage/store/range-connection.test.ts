@@ -61,7 +61,7 @@ test('an answer may come byte by byte, and may end its connection', async t => {
   t.strictSame([await get(), await get()], ['direct', 'direct'])
 })
 
-test('a request is repeated after a backup snapshot, after other bytes than it asked for, and after a refusal that passes', async t => {
+test('a request is repeated after a closed connection, after other bytes than it asked for, and after a refusal that passes', async t => {
   const { replies, get } = await served(t)
   replies.push(({ socket }) => socket!.end(`${HEAD}x`))
   replies.push(({ socket }) => socket!.end(`${HEAD.replace('2-4', '3-5')}xyz`))
