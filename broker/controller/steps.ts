@@ -41,12 +41,23 @@ export function hasStep(request: RequestDraft<typeof alterPartition>): boolean {
   return Object.keys(STEPS).some(field => field in request)
 }
 
+/** Each returns null if the request lacks its step. */
+const HANDLERS: Record<keyof typeof STEPS, (controller: Controller, request: Request) => Promise<Response> | null> = {
+  restoreStep: (controller, request) =>
+    request.restoreStep && takeRestoreStep(controller, request, request.restoreStep),
+  mirrorStep: (controller, request) => request.mirrorStep && takeMirrorStep(controller, request, request.mirrorStep),
+  undeleteStep: (controller, request) =>
+    request.undeleteStep && takeUndeleteStep(controller, request, request.undeleteStep),
+  storeChanges: (controller, request) =>
+    request.storeChanges.length > 0 ? changeStoreState(controller, request) : null
+}
+
 /** Null if the request has no step. */
 export function answerStep(controller: Controller, request: Request): Promise<Response> | null {
-  if (request.restoreStep !== null) return takeRestoreStep(controller, request, request.restoreStep)
-  if (request.mirrorStep !== null) return takeMirrorStep(controller, request, request.mirrorStep)
-  if (request.undeleteStep !== null) return takeUndeleteStep(controller, request, request.undeleteStep)
-  if (request.storeChanges.length > 0) return changeStoreState(controller, request)
+  for (const handle of Object.values(HANDLERS)) {
+    const response = handle(controller, request)
+    if (response !== null) return response
+  }
   return null
 }
 

@@ -108,6 +108,8 @@ export class Dispatch {
       connection.isMoldauKafkajs ||= (request as RequestOf<typeof apiVersions>).clientSoftwareName === KAFKAJS_SOFTWARE
     const holds = found.isBulky ? new Holds() : undefined
     const context = contextOf(header, connection, listener, holds)
+    // Both are undefined unless the client is kafkajs, whose requests brokers forward to each other. A stamp has
+    // the age of a forwarded request.
     if (listener === 'broker') context.kafkajs = kafkajs.recognise(connection, header)
     context.stamp = context.kafkajs?.takeStamp()
     let metered: MeteredRequest | null = null

@@ -6,6 +6,10 @@ interface Schema {
   readonly description?: string
   readonly properties?: Readonly<Record<string, Schema>>
   readonly enum?: readonly string[]
+  readonly anyOf?: readonly Schema[]
+  readonly const?: string
+  readonly default?: unknown
+  readonly maximum?: number
   readonly required?: readonly string[]
 }
 
@@ -21,7 +25,15 @@ export function routesAsMarkdown(): string {
 function fields({ properties = {}, required = [] }: Schema = {}): string[] {
   return Object.entries(properties).map(([name, field]) => {
     const shown = required.includes(name) ? `**\`${name}\`**` : `\`${name}\``
-    const description = field.description ?? field.enum?.join(', ')
-    return description === undefined ? shown : `${shown} (${plainText(description)})`
+    const description = field.description ?? valuesOf(field)
+    return description === '' ? shown : `${shown} (${plainText(description)})`
   })
+}
+
+function valuesOf(field: Schema): string {
+  const choices = field.enum ?? (field.anyOf ?? [field]).flatMap(choice => choice.const ?? [])
+  if (choices.length > 0) return choices.join(', ')
+  return field.default === undefined || field.maximum === undefined
+    ? ''
+    : `${field.default} by default, up to ${field.maximum}`
 }

@@ -1,4 +1,4 @@
-// The records that begin and end the softDeletion of a deleted topic (../../metadata/soft-deleted-topics.ts).
+// The records that begin and end the soft deletion of a topic (../../metadata/soft-deleted-topics.ts).
 import { isStagedName } from '../../../protocol/calls/replacement.ts'
 import { INTERNAL_TOPICS, ResourceType } from '../../../protocol/constants.ts'
 import type { BrokerId, LeaderEpoch, Uuid } from '../../../protocol/types.ts'
