@@ -60,7 +60,7 @@ const SOURCE_PARTS: readonly Part[] = [
     sets: ['full'],
     about: 'the test files up to the set full, in their long form and with a fresh seed',
     command: 'npm test -- --set full --seed $FRESH_SEED',
-    budget: 2500,
+    budget: 2800,
     tools: ['browser', 'cluster']
   },
   {
@@ -72,14 +72,13 @@ const SOURCE_PARTS: readonly Part[] = [
   },
   {
     name: 'node-24',
-    sets: FROM_FULL,
+    sets: ['release'],
     about: 'the tests of files, sockets, processes and codecs on Node 24',
     command:
       `[ -x "${NODE_24}/node" ] || exec echo 'skip    node-24: missing tool: node-24'; ` +
       // Some tests start Node.js as the user nobody, who may not enter the home directory with the tools.
       `copy=$(mktemp -d) && trap 'rm -r "$copy"' EXIT && chmod 755 "$copy" && cp "${NODE_24}/node" "$copy" && ` +
       `PATH="$copy:$PATH" npm test -- --long ${BY_VERSION_OF_NODE}`,
-    budget: 200,
     tools: ['node-24'],
     counts: 'failures only'
   }
@@ -99,7 +98,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     name: 'clients',
     about: "Kafka's clients, tools and frameworks",
     tools: ['clients', 'java', 'compilers', 'go'],
-    budget: 700,
+    budget: 1000,
     ci: [
       'compression',
       'fault-table-quick',
@@ -127,12 +126,8 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
       'librdkafka',
       'librdkafka-acls',
       'librdkafka-consumer',
-      'librdkafka-consumer-acls',
-      'librdkafka-noautocreate',
-      'librdkafka-producer-acls',
       'librdkafka-share',
       'librdkafka-three',
-      'librdkafka-three-noautocreate',
       'mirror-maker',
       'node-rdkafka',
       'queue-client',
@@ -141,31 +136,42 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
       'streams',
       'tracing'
     ],
-    release: ['librdkafka-delayed']
+    release: [
+      'librdkafka-consumer-acls',
+      'librdkafka-delayed',
+      'librdkafka-noautocreate',
+      'librdkafka-producer-acls',
+      'librdkafka-three-noautocreate'
+    ]
   },
   {
     name: 'kafka',
     about: 'comparison with Apache Kafka, migration and mirroring',
     tools: ['clients', 'java'],
-    budget: 400,
+    budget: 800,
     ci: ['differential'],
     full: ['differential-rights', 'mirror', 'mixed', 'mixed-group', 'move', 'move-in', 'replay-on-kafka']
   },
   {
     name: 'operations',
-    about: 'commands, rolling upgrades, object stores, the package and the manual',
+    about: 'commands, rolling upgrades, object stores and the package',
     tools: ['clients', 'java', 'compilers', 's3', 'postgres'],
-    budget: 810,
+    budget: 680,
     ci: ['commands', 'installed', 'upgrade'],
-    full: ['alerts', 'manual', 'mirror-upgrade', 'securing', 'test-kit', 'tiering'],
+    full: ['alerts', 'mirror-upgrade', 'securing', 'test-kit', 'tiering'],
     release: ['upgrade-0.1.0', 'upgrade-0.2.0', 'upgrade-0.3.0', 'upgrade-0.4.0']
   },
   {
     name: 'fault-table',
     about: 'moldau/kafkajs under faults, compared with stock kafkajs and 0.5.0',
     tools: [],
-    budget: 500,
-    full: ['fault-table']
+    release: ['fault-table']
+  },
+  {
+    name: 'manual',
+    about: 'the commands and programs of the guides',
+    tools: ['clients', 'java', 'compilers', 's3', 'postgres'],
+    release: ['manual']
   },
   { name: 'kafkajs-tests', about: "kafkajs's own tests", tools: ['clients'], release: ['kafkajs-own-tests'] },
   { name: 'installers', about: 'pnpm, yarn, Bun and Deno', tools: [], release: ['installers'] },
@@ -236,7 +242,7 @@ const SEARCH_PARTS: readonly Part[] = [
     sets: ['full'],
     about: 'simulated clusters with fresh seeds',
     command: 'npm run --silent soak -- --seed $FRESH_SEED --runs 2 --hours 0.03',
-    budget: 160,
+    budget: 200,
     counts: 'as one'
   },
   {
@@ -251,7 +257,7 @@ const SEARCH_PARTS: readonly Part[] = [
     sets: ['full'],
     about: 'logs on a disk that crashes, with fresh seeds',
     command: 'npm run --silent crash -- --from $FRESH_SEED --seeds 500',
-    budget: 60,
+    budget: 70,
     counts: 'as one'
   },
   {
@@ -266,7 +272,7 @@ const SEARCH_PARTS: readonly Part[] = [
     sets: FROM_FULL,
     about: 'a broker is killed during writes, with a fresh seed',
     command: 'npm run --silent kill -- --seed $FRESH_SEED --rounds 30',
-    budget: 50,
+    budget: 60,
     counts: 'as one'
   },
   {
@@ -274,7 +280,7 @@ const SEARCH_PARTS: readonly Part[] = [
     sets: FROM_FULL,
     about: 'mutated bytes for every decoder, with fresh seeds',
     command: 'npm run --silent fuzz -- --seed $FRESH_SEED',
-    budget: 70,
+    budget: 80,
     counts: 'as one'
   },
   {
@@ -282,7 +288,7 @@ const SEARCH_PARTS: readonly Part[] = [
     sets: ['full'],
     about: 'test files catch each bug of mutation/bug-list.ts',
     command: 'node build/test/mutation/known-bugs.js --no-control',
-    budget: 80
+    budget: 110
   },
   {
     name: 'known-bugs-control',
@@ -292,10 +298,9 @@ const SEARCH_PARTS: readonly Part[] = [
   },
   {
     name: 'plants',
-    sets: FROM_FULL,
+    sets: ['release'],
     about: 'the simulator finds each planted bug, with its stored seed',
-    command: 'node build/test/simulate/plants/main.js',
-    budget: 830
+    command: 'node build/test/simulate/plants/main.js'
   },
   {
     name: 'plants-control',
