@@ -30,7 +30,7 @@ import {
 import { KNOWS_MIRRORS, kafkaNodeRefusal, nodeWithout } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { RECORDS_MAX, type Rules, recordFor } from '../decision.ts'
-import { type SoftDeletion, softDeletionRecords, protectionRefusal } from '../deletions/soft-deleted-entries.ts'
+import { protectionRefusal, type SoftDeletion, softDeletionRecords } from '../deletions/soft-deleted-entries.ts'
 import { storeDeletionRecords } from '../deletions/store-deletions.ts'
 import { decideCreateAcls } from '../security/acls.ts'
 import { accept, followSettings, refuse, type Taken } from './mirror-entries.ts'

@@ -32,11 +32,11 @@ import {
   refused
 } from '../decision.ts'
 import {
-  type SoftDeletion,
-  softDeletionRecords,
   protectionRefusal,
   protectionSettingRefusal,
-  reusedNameRecords
+  reusedNameRecords,
+  type SoftDeletion,
+  softDeletionRecords
 } from '../deletions/soft-deleted-entries.ts'
 import { storeDeletionRecords } from '../deletions/store-deletions.ts'
 import { tieredTopicRefusal } from '../object-store/tiering-checks.ts'

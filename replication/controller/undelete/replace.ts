@@ -13,9 +13,9 @@ import type { MetadataRecord } from '../../metadata/records.ts'
 import { PAUSED_WRITES, type PauseKind, pausesOf, RUN_ID, stagingResource } from '../../metadata/replacements.ts'
 import { type Decision, type Rules, recordFor } from '../decision.ts'
 import {
-  type SoftDeletion,
   pieceRecords,
   protectionRefusal,
+  type SoftDeletion,
   takeoverRecords
 } from '../deletions/soft-deleted-entries.ts'
 import { decideDeleteTopics, newNameRefusal } from '../topics/topics.ts'
