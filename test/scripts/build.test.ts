@@ -35,10 +35,12 @@ function clone(): string {
     },
     broker: {
       partitions: { 'validation-worker.ts': 'export {}\n' },
-      schemas: {
-        'registry-worker.ts': 'export {}\n',
-        'comparison-worker.ts': 'export {}\n',
-        checks: { 'check-worker.ts': 'export {}\n' }
+      features: {
+        schemas: {
+          'registry-worker.ts': 'export {}\n',
+          'comparison-worker.ts': 'export {}\n',
+          checks: { 'check-worker.ts': 'export {}\n' }
+        }
       }
     },
     scripts: {
