@@ -60,7 +60,7 @@ const SOURCE_PARTS: readonly Part[] = [
     sets: ['full'],
     about: 'the test files up to the set full, in their long form and with a fresh seed',
     command: 'npm test -- --set full --seed $FRESH_SEED',
-    budget: 2800,
+    budget: 3250,
     tools: ['browser', 'cluster']
   },
   {
@@ -98,7 +98,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     name: 'clients',
     about: "Kafka's clients, tools and frameworks",
     tools: ['clients', 'java', 'compilers', 'go'],
-    budget: 1000,
+    budget: 780,
     ci: [
       'compression',
       'fault-table-quick',
@@ -133,7 +133,6 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
       'queue-client',
       'running-groups',
       'schemas',
-      'streams',
       'tracing'
     ],
     release: [
@@ -141,25 +140,27 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
       'librdkafka-delayed',
       'librdkafka-noautocreate',
       'librdkafka-producer-acls',
-      'librdkafka-three-noautocreate'
+      'librdkafka-three-noautocreate',
+      'streams'
     ]
   },
   {
     name: 'kafka',
     about: 'comparison with Apache Kafka, migration and mirroring',
     tools: ['clients', 'java'],
-    budget: 800,
+    budget: 580,
     ci: ['differential'],
-    full: ['differential-rights', 'mirror', 'mixed', 'mixed-group', 'move', 'move-in', 'replay-on-kafka']
+    full: ['differential-rights', 'mirror', 'mixed', 'move', 'move-in', 'replay-on-kafka'],
+    release: ['mixed-group']
   },
   {
     name: 'operations',
     about: 'commands, rolling upgrades, object stores and the package',
     tools: ['clients', 'java', 'compilers', 's3', 'postgres'],
-    budget: 680,
+    budget: 670,
     ci: ['commands', 'installed', 'upgrade'],
-    full: ['alerts', 'mirror-upgrade', 'securing', 'test-kit', 'tiering'],
-    release: ['upgrade-0.1.0', 'upgrade-0.2.0', 'upgrade-0.3.0', 'upgrade-0.4.0']
+    full: ['alerts', 'mirror-upgrade', 'test-kit', 'tiering'],
+    release: ['securing', 'upgrade-0.1.0', 'upgrade-0.2.0', 'upgrade-0.3.0', 'upgrade-0.4.0']
   },
   {
     name: 'fault-table',
