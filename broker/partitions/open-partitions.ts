@@ -194,7 +194,9 @@ export class OpenPartitions {
       if (metadata.image.topicsById.has(topicId))
         for (const each of this.of(topicId)?.values() ?? []) this.#applyRules(each)
     }
-    if (havePausesChanged(delta) || haveMirrorsChanged(configs)) for (const each of this.all()) this.#applyRules(each)
+    if (havePausesChanged(delta)) for (const each of this.all()) this.#applyRules(each)
+    if (!haveMirrorsChanged(configs)) return
+    for (const each of this.all()) if (each.isReadOnly) this.#applyRules(each)
   }
 
   /** Updates all topics, because a changed broker setting affects every topic that does not override it. */
