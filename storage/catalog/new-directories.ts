@@ -54,10 +54,9 @@ export class NewDirectories {
     await files.mkdir(directory)
     const parent = path.dirname(directory)
     if (++this.#count % LINKS_MAX === 0) await markUpkeep(files, parent)
-    await markTopicId(files, directory, topicId, path.join(parent, UPKEEP_MARK))
     const segment = pathIn(directory, fileName(0, 'log'))
     files.close(files.open(segment, 'create'), true)
-    await files.syncDirectory(directory)
+    await markTopicId(files, directory, topicId, path.join(parent, UPKEEP_MARK))
     if (files.lacksDirectorySyncs?.())
       await allSynced([syncTopicId(files, { directory }, topicId), syncFile(files, segment)])
   }

@@ -42,11 +42,11 @@ export function writeTopicId(files: Files, directory: string, topicId: Uuid): Pr
   return files.writeFileAtomically(pathIn(directory, PARTITION_METADATA), contentOf(topicId))
 }
 
-/** The id is durable once the caller has synced the directory. `emptyFile` must be durable. */
+/** Makes the id and all names in the directory durable, with one sync. `emptyFile` must be durable. */
 export async function markTopicId(files: Files, directory: string, topicId: Uuid, emptyFile: string): Promise<void> {
   const mark = pathIn(directory, markOf(topicId))
   if (!files.link?.(emptyFile, mark)) await syncFile(files, mark)
-  writeUnsynced(files, directory, topicId)
+  await writeAfterMark(files, directory, topicId)
 }
 
 /** `names` are the entries of the log's directory. */
@@ -54,9 +54,11 @@ export function hasMark(topicId: Uuid, names: readonly string[]): boolean {
   return names.includes(markOf(topicId))
 }
 
-function writeUnsynced(files: Files, directory: string, topicId: Uuid): void {
+/** The file gets its content only when the mark is durable, because a torn file without a mark counts as corrupt. */
+async function writeAfterMark(files: Files, directory: string, topicId: Uuid): Promise<void> {
   const fd = files.open(pathIn(directory, PARTITION_METADATA), 'create')
   try {
+    await files.syncDirectory(directory)
     files.ftruncate(fd, 0)
     files.writev(fd, [contentOf(topicId)], 0)
   } finally {
@@ -68,8 +70,7 @@ function writeUnsynced(files: Files, directory: string, topicId: Uuid): void {
 export async function restoreTopicId(files: Files, directory: string, topicId: Uuid): Promise<void> {
   const found = files.readFileSync(pathIn(directory, PARTITION_METADATA))
   try {
-    if (!found?.equals(contentOf(topicId))) writeUnsynced(files, directory, topicId)
-    if (found === null) await files.syncDirectory(directory)
+    if (!found?.equals(contentOf(topicId))) await writeAfterMark(files, directory, topicId)
   } catch (error) {
     // The mark is enough until the first checkpoint.
     if (!isOutOfSpace(error)) throw error

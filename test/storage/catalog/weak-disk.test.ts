@@ -38,6 +38,21 @@ test('records that bypass the journal keep their topic id, with and without hard
   }
 })
 
+test('a power loss during the creation of a log leaves its topic id or none, and never a corrupt one', async t => {
+  const found = new Set<string | null>()
+  for (let steps = 0, isDone = false; !isDone; steps++) {
+    const machine = new Machine({ journalBytes: 0 })
+    await machine.start()
+    const log = await machine.log(0)
+    put(log, 'first')
+    isDone = await machine.agenda.happens(log.flush(), steps)
+    for (let count = 0; count < 200; count++) {
+      found.add(await readTopicId(machine.files.crash(machine.dice).copy({}), '/data/t-0'))
+    }
+  }
+  t.strictSame(found, new Set([null, topicId(1)]))
+})
+
 test('a new log does not continue after a segment that was lost before its sync', async t => {
   for (const compacts of [false, true]) {
     const machine = new Machine({ policy: 'page-cache' })
