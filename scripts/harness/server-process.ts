@@ -2,7 +2,10 @@
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, statSync } from 'node:fs'
+import { pause } from '../../clients/pause.ts'
 import { end, type LaunchOptions, launch } from '../kafka/process.ts'
+
+const POLL_MS = 20
 
 export interface NodeProgram {
   readonly kind: 'moldau' | 'kafka'
@@ -51,6 +54,12 @@ export class ServerProcess {
   hasPrinted(pattern: RegExp): boolean {
     this.checkRunning()
     return pattern.test(this.output)
+  }
+
+  /** Waits for a match in the output. */
+  async prints(pattern: RegExp): Promise<RegExpExecArray> {
+    while (!this.hasPrinted(pattern)) await pause(POLL_MS)
+    return pattern.exec(this.output)!
   }
 
   /** Sends the signal at once, and resolves with the exit code. */

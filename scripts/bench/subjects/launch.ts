@@ -1,12 +1,13 @@
 // Starts broker processes, waits until they are ready, and ends them by their process ids, even after Ctrl-C. A
 // `Launch` contains only plain data, so it can be sent to the load process, which also starts brokers.
-import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { type ChildProcess, execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { pause } from '../../../clients/pause.ts'
-import type { NodeProgram } from '../../harness/server-process.ts'
+import { type NodeProgram, ServerProcess } from '../../harness/server-process.ts'
+import { setFlags } from '../../program.ts'
 import { CannotRun, type Lives } from '../workload.ts'
 
 /** How to start brokers of one kind. */
@@ -68,18 +69,19 @@ export async function said(child: ChildProcess, what: RegExp): Promise<RegExpExe
   })
 }
 
-export function spawnMoldau({ program, settings, flags }: Launch, more: readonly string[], stdio: 'pipe' | 'ignore') {
-  // The HTTP server provides the event loop measurements (/metrics). Benchmark rows that measure startup do not need
-  // these measurements, so their brokers run without the server.
-  const http = stdio === 'pipe' ? '127.0.0.1:0' : 'off'
-  const all = [`moldau.http.listener=${http}`, 'moldau.log.level=warn', ...SAME_FOR_BOTH, ...more, ...settings]
-  const words = [...flags, program, 'start', ...all.flatMap(each => ['--set', each])]
-  const child = spawn(process.execPath, words, { stdio: ['ignore', stdio, stdio === 'pipe' ? 'inherit' : 'ignore'] })
-  child.once(
-    'exit',
-    atWorst(() => child.kill('SIGKILL'))
-  )
-  return child
+/** Starts a node, which ends with this process at the latest. */
+export function startNode(command: readonly string[], output: string, env: Record<string, string> = {}): ServerProcess {
+  const node = new ServerProcess(command, { env, output, sharesSession: true })
+  const forget = atWorst(() => node.child.kill('SIGKILL'))
+  node.child.once('exit', forget)
+  return node
+}
+
+/** Starts one broker, with its output and data in `directory`. */
+export function startMoldau(launch: Launch, directory: string, settings: readonly string[]): ServerProcess {
+  const own = [`log.dirs=${join(directory, 'data')}`, 'moldau.http.listener=off', 'moldau.log.level=warn']
+  const flags = setFlags([...own, ...SAME_FOR_BOTH, ...settings, ...launch.settings])
+  return startNode([process.execPath, ...launch.flags, launch.program, 'start', ...flags], join(directory, 'output'))
 }
 
 /** Apache Kafka with the data of its nodes in one directory. It is controlled with `PROGRAM start DIR -n COUNT -p PORT
@@ -170,13 +172,12 @@ export function livesOf(launch: Launch): Lives {
   return {
     prepare: async () => {},
     launch: async (directory, port, own = []) => {
-      const child = spawnMoldau(
-        launch,
-        [`listeners=PLAINTEXT://127.0.0.1:${port}`, `log.dirs=${directory}`, ...own],
-        'ignore'
-      )
-      const isRunning = () => child.exitCode === null && child.signalCode === null
-      return { pid: child.pid as number, isRunning, end: signal => ended(child, signal) }
+      const node = startMoldau(launch, directory, [`listeners=PLAINTEXT://127.0.0.1:${port}`, ...own])
+      return {
+        pid: node.child.pid as number,
+        isRunning: () => node.isRunning,
+        end: signal => ended(node.child, signal)
+      }
     }
   }
 }

@@ -1,11 +1,11 @@
 // Nodes of moldau or Apache Kafka, each with a file of settings and an environment of its own.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { nodeCommand, ServerProcess } from '../../harness/server-process.ts'
+import { nodeCommand, type ServerProcess } from '../../harness/server-process.ts'
 import { kafkaJars } from '../../kafka/java-program.ts'
 import { run } from '../../kafka/process.ts'
 import { SHORT_LIVED_JVM } from '../../kafka/tools.ts'
-import { atWorst, type Launch } from './launch.ts'
+import { type Launch, startNode } from './launch.ts'
 
 const CLUSTER_ID = 'aGFsZi1icm9rZW4tbm9kZQ'
 /** As in Kafka's own start script. */
@@ -54,11 +54,7 @@ export class NodeProcesses {
       launch.kind === 'kafka'
         ? ['java', ...JVM, '-cp', this.#classPath, 'kafka.Kafka', file]
         : nodeCommand(launch, file)
-    const output = join(logs, `${id}.log`)
-    const node = new ServerProcess(commandOn(id, command), { env: environmentOf(id), output, sharesSession: true })
-    const forget = atWorst(() => node.child.kill('SIGKILL'))
-    node.child.once('exit', forget)
-    this.#processes.set(id, node)
+    this.#processes.set(id, startNode(commandOn(id, command), join(logs, `${id}.log`), environmentOf(id)))
   }
 
   async kill(id: number): Promise<void> {

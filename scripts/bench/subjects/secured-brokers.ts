@@ -6,7 +6,7 @@ import { createAuthority, issue } from '../../../clients/admin/secure/authority.
 import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
 import { CIPHER, MECHANISM } from '../client/secure-client.ts'
 import type { SecuredBroker, SecuredKind } from '../workload.ts'
-import { ended, freshDirectory, KafkaHome, type Launch, said, spawnMoldau } from './launch.ts'
+import { freshDirectory, KafkaHome, type Launch, startMoldau } from './launch.ts'
 
 const PROTOCOLS = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL'] as const
 const AUTHORIZER = [
@@ -17,7 +17,7 @@ const AUTHORIZER = [
 export class SecuredBrokers {
   readonly #launch: Launch
   readonly #directory: string
-  readonly #stops: (() => Promise<void>)[] = []
+  readonly #stops: (() => Promise<unknown>)[] = []
 
   constructor(launch: Launch, directory: string) {
     this.#launch = launch
@@ -63,11 +63,10 @@ export class SecuredBrokers {
       await home.start(port, settings)
       return home.pid
     }
-    const own = [`log.dirs=${join(directory, 'data')}`, 'moldau.log.flush.policy=page-cache']
-    const child = spawnMoldau(this.#launch, [...settings, ...own], 'pipe')
-    this.#stops.push(() => ended(child, 'SIGTERM'))
-    await said(child, /ready on/)
-    return child.pid as number
+    const node = startMoldau(this.#launch, directory, [...settings, 'moldau.log.flush.policy=page-cache'])
+    this.#stops.push(() => node.end('SIGTERM'))
+    await node.prints(/ready on/)
+    return node.child.pid as number
   }
 }
 

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { freePort } from '../../../clients/launch/processes/free-ports.ts'
 import type { Durability, Nodes, Row, Scene } from '../workload.ts'
-import { atWorst, ended, freshDirectory, KafkaHome, type Launch, readyOn, said, spawnMoldau } from './launch.ts'
+import { atWorst, ended, freshDirectory, KafkaHome, type Launch, readyOn, startMoldau } from './launch.ts'
 import { SecuredBrokers } from './secured-brokers.ts'
 
 export type Place = Pick<
@@ -76,10 +76,15 @@ export function moldauOf(name: string, build: string, options: SubjectOptions): 
   const launch: Launch = { kind: 'moldau', program, settings: options.set, flags: options.nodeFlags ?? [] }
   const running = new Map<string, { child: ChildProcess; place: Place }>()
   const start = async (policy: string) => {
-    const directory = freshDirectory(options.directory)
-    const settings = ['listeners=PLAINTEXT://127.0.0.1:0', `log.dirs=${directory}`, `moldau.log.flush.policy=${policy}`]
-    const child = spawnMoldau(launch, settings, 'pipe')
-    const [bootstrap, [url]] = await Promise.all([readyOn(child), said(child, /http:\/\/\S+:\d+/)])
+    const node = startMoldau(launch, freshDirectory(options.directory), [
+      'listeners=PLAINTEXT://127.0.0.1:0',
+      // For the measurements of the event loop.
+      'moldau.http.listener=127.0.0.1:0',
+      `moldau.log.flush.policy=${policy}`
+    ])
+    const { child } = node
+    const bootstrap = `127.0.0.1:${(await node.prints(/ready on \S+:(\d+)/))[1]}`
+    const [url] = await node.prints(/http:\/\/\S+:\d+/)
     const place = { bootstrap, pids: [child.pid as number], configs: {}, isFloor: false, metricsUrl: `${url}/metrics` }
     return { child, place }
   }
