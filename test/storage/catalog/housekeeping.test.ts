@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { hasDeleteHorizon } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { shows } from '../../harness/shows.ts'
 import { until } from '../../harness/waiting.ts'
 import { Machine } from '../journal/fixture.ts'
@@ -126,6 +127,8 @@ test('one task compacts all logs, and the checkpoint file records how far each l
     log.appendAsLeader(batch, { leaderEpoch: 0, origin: 'client', nowMs: 1_700_000_000_000 })
     await log.flush()
   }
+  // Only segments below the recovery point are compacted, and a roll advances it in the background.
+  await checkpoint(log.state)
   catalog.recordHighWatermark('orders-0', log.logEndOffset)
   const size = log.state.segments.sizeInBytes
   life.clock.advance(15_000)
