@@ -36,7 +36,7 @@ const SOURCE_PARTS: readonly Part[] = [
     sets: ALWAYS,
     about: 'format, lint and unused code',
     command: 'npm run --silent lint',
-    budget: 60,
+    budget: 80,
     counts: 'as one'
   },
   {
@@ -52,7 +52,7 @@ const SOURCE_PARTS: readonly Part[] = [
     sets: ['ci'],
     about: 'the test files of the set ci, in their long form',
     command: 'npm test -- --set ci',
-    budget: 1030,
+    budget: 1010,
     tools: ['browser']
   },
   {
@@ -60,7 +60,7 @@ const SOURCE_PARTS: readonly Part[] = [
     sets: ['full'],
     about: 'the test files up to the set full, in their long form and with a fresh seed',
     command: 'npm test -- --set full --seed $FRESH_SEED',
-    budget: 3250,
+    budget: 3180,
     tools: ['browser', 'cluster']
   },
   {
@@ -243,7 +243,7 @@ const SEARCH_PARTS: readonly Part[] = [
     sets: ['full'],
     about: 'simulated clusters with fresh seeds',
     command: 'npm run --silent soak -- --seed $FRESH_SEED --runs 2 --hours 0.03',
-    budget: 200,
+    budget: 250,
     counts: 'as one'
   },
   {

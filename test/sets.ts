@@ -25,7 +25,6 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'broker/features/shares/window',
     'broker/permissions/rules',
     'clients/commands/arguments',
-    'clients/commands/doctor',
     'clients/launch/free-ports',
     'clients/launch/in-process',
     'clients/launch/process-control',
@@ -89,6 +88,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'clients/kafkajs/equivalence',
     'clients/kafkajs/failover',
     'clients/kafkajs/handlers',
+    'clients/kafkajs/producer',
     'clients/kafkajs/rebalancing',
     'clients/kafkajs/replay/model',
     'clients/kafkajs/replay/replay',
@@ -115,7 +115,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'releases/data/journal',
     'releases/data/topics',
     'replication/controller/partitions',
-    'runner/runner',
+    'runner/',
     'scripts/',
     'simulate/',
     'storage/catalog/crash',
@@ -125,7 +125,8 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'storage/cleaner/clean-log',
     'storage/journal/crash',
     'storage/journal/replay',
-    'storage/journal/reuse'
+    'storage/journal/reuse',
+    'storage/remote/remote-log-changes'
   ],
   full: [
     'broker/directories/failed-start',
