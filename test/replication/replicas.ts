@@ -1,6 +1,7 @@
 // Three simulated brokers that crash, are elected and fetch in any order. They run the real code of leaders and
 // followers, and their logs are arrays. After every step, three rules are checked: every broker that may be elected has
-// synced all committed records; no committed record is truncated; no offset is used twice in one epoch.
+// synced all committed records; no follower truncates what was committed up to its epoch;
+// no offset is used twice in one epoch.
 import assert from 'node:assert/strict'
 import { ErrorCode } from '../../protocol/errors.ts'
 import {
@@ -74,6 +75,8 @@ export class SimulatedReplicas {
   late: Request[] = []
   /** The records that any node has reported as committed, by offset. */
   readonly committed: Item[] = []
+  /** For each of them, the leader epoch in which it was committed. */
+  readonly #commitEpochs: number[] = []
   readonly #given = new Map<string, number>()
 
   constructor() {
@@ -131,7 +134,8 @@ export class SimulatedReplicas {
     node.highWatermark = to
     for (let offset = 0; offset < to; offset++) {
       const item = node.items[offset]!
-      if (offset === this.committed.length) this.committed.push(item)
+      this.committed[offset] ??= item
+      this.#commitEpochs[offset] ??= node.leaderEpoch
       assert.deepEqual(item, this.committed[offset], `the committed record at ${offset} has changed`)
     }
   }
@@ -146,7 +150,7 @@ export class SimulatedReplicas {
         }
         this.stepFollower(node, { kind: 'appended', log: this.logOf(node) }, [])
       } else if (effect.kind === 'truncate') {
-        assert.ok(effect.to >= this.committed.length || this.#isForeign(node, effect.to), 'committed records were cut')
+        assert.ok(this.#mayTruncate(node, effect.to), 'committed records were truncated')
         node.items.length = Math.min(node.items.length, effect.to)
         node.synced = Math.min(node.synced, effect.to)
         node.epochs.truncateFromEnd(effect.to)
@@ -158,12 +162,12 @@ export class SimulatedReplicas {
     }
   }
 
-  /** Whether a follower may remove all records at and after `from`. This is allowed if each of these records differs
-   *  from the committed record at the same offset. */
-  #isForeign(node: Node, from: number): boolean {
-    return node.items
-      .slice(from, this.committed.length)
-      .every((item, i) => item.value !== this.committed[from + i]?.value)
+  /** Whether a follower may remove all records at and after `from`. A leader that it has not heard of may have committed
+   *  some of them without it. `check` fails if the follower is in sync then. */
+  #mayTruncate({ items, leaderEpoch }: Node, from: number): boolean {
+    const isCommitted = (item: Item, offset: number): boolean =>
+      item.value === this.committed[offset]?.value && this.#commitEpochs[offset]! <= leaderEpoch
+    return !items.some((item, offset) => offset >= from && isCommitted(item, offset))
   }
 
   logOf({ items, synced, epochs }: Node) {
