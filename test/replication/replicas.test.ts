@@ -71,7 +71,9 @@ test('a follower ignores the response to a fetch sent before a truncation, even 
 
 test('a replica outside the ISR may truncate for a former leader, and gets the record again', async t => {
   const cluster = new SimulatedReplicas()
-  const [first, second, third] = [cluster.node(1), cluster.node(2), cluster.node(3)]
+  const first = cluster.node(1)
+  const second = cluster.node(2)
+  const third = cluster.node(3)
   const fetch = ({ id }: { id: number }): void => perform(cluster, { what: 4, who: id - 1, by: 0 })
   for (const node of [first, third]) cluster.hear(node)
   cluster.append(first)
