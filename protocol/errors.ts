@@ -154,11 +154,11 @@ interface Row {
 }
 
 const rows = new Map<number, Row>()
-const codes: { [name: string]: number } = {}
 for (const [name, [code, message, retriable]] of Object.entries<readonly [number, string, true?]>(ERRORS)) {
   rows.set(code, { name: name as ErrorName, message, retriable: retriable === true })
-  codes[name] = code
 }
+/** V8 would store an object that gets this many properties by assignment as a hash table, and look up each use. */
+const codes = Object.fromEntries(Array.from(rows, ([code, { name }]) => [name, code]))
 
 /** Maps names to codes: ErrorCode.NOT_COORDINATOR is 16. */
 export const ErrorCode = codes as { readonly [N in ErrorName]: (typeof ERRORS)[N][0] }

@@ -84,6 +84,15 @@ const givenTimers: Plugin = {
     onLoad({ filter: /./, namespace: 'timers' }, () => ({ contents: `module.exports = { ${TIME_NAMES.join(', ')} }` }))
   }
 }
+/** esbuild would give each importer its own copy of the module's properties, which V8 stores as a hash table. Each
+ *  assertion on the path of a request would then begin with a lookup. */
+const directAssert: Plugin = {
+  name: 'direct-assert',
+  setup({ onResolve, onLoad }) {
+    onResolve({ filter: /^node:assert\/strict$/, namespace: 'file' }, ({ path }) => ({ path, namespace: 'assert' }))
+    onLoad({ filter: /./, namespace: 'assert' }, ({ path }) => ({ contents: `export default require('${path}')` }))
+  }
+}
 const BUNDLE = {
   absWorkingDir: root,
   write: false,
@@ -129,12 +138,13 @@ const { outputFiles } = await build({
     resolveDir: root
   },
   external: [...EXTERNAL, ...['level', 'classic-level'].filter(isMissing)],
-  plugins: [levelBinding, givenKafkajs],
+  plugins: [levelBinding, givenKafkajs, directAssert],
   // A script that is loaded from V8's code cache cannot use import().
   supported: { 'dynamic-import': false },
   define: { 'import.meta.url': '__url' },
+  // The global Buffer is a getter, which V8 calls at each use.
   banner: {
-    js: `(function (require, __file, __onLibrary, __kafkajs, ${TIME}) { const __url = require('node:url').pathToFileURL(__file).href;`
+    js: `(function (require, __file, __onLibrary, __kafkajs, ${TIME}) { const { Buffer } = require('node:buffer'), __url = require('node:url').pathToFileURL(__file).href;`
   },
   footer: { js: '})' }
 })

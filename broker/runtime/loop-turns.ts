@@ -159,7 +159,8 @@ function cpuSource(): () => number {
   const files = new NodeFiles()
   try {
     const fd = files.open('/proc/thread-self/schedstat', 'read')
-    const account = Buffer.alloc(64)
+    // Room for the first number only. A buffer that is not filled costs a second read.
+    const account = Buffer.alloc(19)
     const ranMs = (): number => Number.parseInt(account.toString('latin1', 0, files.readSync(fd, account, 0)), 10) / 1e6
     return ranMs() > 0 ? ranMs : wholeProcess
   } catch {
