@@ -44,8 +44,11 @@ export class Send {
   hasEnded = false
   /** A partition of this send that has failed. While it does, the progress of others does not extend the deadline. */
   blockedBy: { readonly isFailing: boolean; readonly progressMs: number } | undefined
+  /** Its neighbours among the open sends. */
+  earlier: Send | undefined
+  later: Send | undefined
   readonly #owner: OpenSends
-  readonly #results: RecordMetadata[] = []
+  #results: RecordMetadata[] | undefined
   #parts = 0
   #openParts = 0
   #error: Error | undefined
@@ -83,12 +86,15 @@ export class Send {
       return
     }
     this.#owner.remove(this)
-    this.#resolve(this.#results)
+    this.#resolve(this.#results ?? [])
   }
 
   /** There is no result with acks 0. */
   confirmPart(index: number, result: RecordMetadata | undefined): void {
-    if (result !== undefined) this.#results[index] = result
+    if (result !== undefined) {
+      this.#results ??= new Array(this.#parts)
+      this.#results[index] = result
+    }
     this.#setOpenParts(this.#openParts - 1)
   }
 
@@ -110,8 +116,10 @@ export class OpenSends {
   /** The latest error that was retried, to explain a missed deadline. */
   #lastFailure: { error: Failure; ms: number } | undefined
   readonly #limits: Limits
-  /** In the order of their calls. */
-  readonly #sends = new Set<Send>()
+  /** A linked list, in the order of the calls. The replaced tables of a long-lived Set would keep ended sends alive until
+   *  a full garbage collection. */
+  #first: Send | undefined
+  #last: Send | undefined
   #bytes = 0
   #nextId = 0
   #timer: NodeJS.Timeout | undefined
@@ -140,7 +148,12 @@ export class OpenSends {
 
   add(settings: Settings): Send {
     const send = new Send(this, this.#nextId++, settings)
-    if (this.#sends.add(send).size === 1) this.#busySinceMs = send.calledMs
+    if (this.#last === undefined) {
+      this.#first = send
+      this.#busySinceMs = send.calledMs
+    } else this.#last.later = send
+    send.earlier = this.#last
+    this.#last = send
     if (this.#timer === undefined) this.#checkIn(this.#limits.timeoutMs)
     return send
   }
@@ -171,8 +184,24 @@ export class OpenSends {
   }
 
   remove(send: Send): void {
-    if (this.#sends.delete(send)) this.#bytes -= send.bytes
+    if (send.hasEnded) return
     send.hasEnded = true
+    this.#bytes -= send.bytes
+    const { earlier, later } = send
+    if (earlier === undefined) this.#first = later
+    else earlier.later = later
+    if (later === undefined) this.#last = earlier
+    else later.earlier = earlier
+    send.earlier = send.later = undefined
+  }
+
+  /** The caller may remove the send that it has just got. */
+  *#all(): Generator<Send> {
+    for (let send = this.#first; send !== undefined; ) {
+      const { later } = send
+      yield send
+      send = later
+    }
   }
 
   noteFailure(error: Failure): void {
@@ -181,8 +210,8 @@ export class OpenSends {
 
   /** Resolves when the sends that were called until now have ended. */
   async idle(): Promise<void> {
-    await Promise.allSettled(Array.from(this.#sends, each => each.outcome))
-    if (this.#sends.size === 0) this.#endTimer()
+    await Promise.allSettled(Array.from(this.#all(), each => each.outcome))
+    if (this.#first === undefined) this.#endTimer()
   }
 
   #checkIn(ms: number): void {
@@ -204,7 +233,7 @@ export class OpenSends {
     const expiredMs = this.nowMs() - timeoutMs
     let nextMs = LONGEST_CHECK_MS
     let error: Error | undefined
-    for (const send of this.#sends) {
+    for (const send of this.#all()) {
       if (send.calledMs > expiredMs) {
         if (isTimeoutHard) nextMs = Math.ceil(send.calledMs - expiredMs)
         break
@@ -214,7 +243,7 @@ export class OpenSends {
       error ??= this.#timeoutOf(send)
       send.fail(error)
     }
-    if (this.#sends.size > 0) this.#checkIn(nextMs)
+    if (this.#first !== undefined) this.#checkIn(nextMs)
     if (error !== undefined) this.listener.onExpiry(error)
   }
 

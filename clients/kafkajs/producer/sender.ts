@@ -138,9 +138,7 @@ function checkSettings({ acks, compression }: Settings): void {
 function contentsOf(topicMessages: TopicMessages[]): TopicContent[] {
   const contents = topicMessages.map(({ topic, messages }) => {
     if (!topic || typeof topic !== 'string') throw new kafkajs.KafkaJSNonRetriableError('The topic must be a string')
-    const checked: CheckedMessage[] = []
-    for (const each of messages) checked.push(checkMessage(each))
-    return { topic, messages: checked }
+    return { topic, messages: [...messages].map(checkMessage) }
   })
   if (contents.length === 1) return contents
   const groups = groupedBy(contents, each => each.topic)

@@ -70,3 +70,13 @@ for (const isHard of [false, true]) {
     t.strictSame([isAccepted(), isAccepted(2 ** 50)], [!isHard, false])
   })
 }
+
+withClock('sends that end out of order or twice leave the others their deadlines', true, (t, { sends, add, wait }) => {
+  const all = Array.from({ length: 6 }, add)
+  for (const send of all.slice(0, 3)) sends.reserve(send, 0)
+  for (const index of [2, 0, 5, 2, 3]) sends.remove(all[index]!)
+  all.push(add())
+  t.match(sends.reserve(all[6]!, 1000), { message: /full: 256 bytes wait/ })
+  wait(45)
+  t.ok(all.every(each => each.hasEnded))
+})
