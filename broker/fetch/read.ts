@@ -112,6 +112,9 @@ const STORE_ERRORS_SINCE = 12
 /** A response counts as full after this many batches have not fitted into its remainder. Each attempt can read as much
  *  as that remainder from the disk, and a fetch can have thousands of partitions. */
 const MISFITS_MAX = 4
+/** Checking this many bytes of spans blocks the event loop for about a millisecond, and a fetch can have 25 times as many.
+ *  Producers can write less in a turn (net/turn-work.ts), so a consumer still catches up. */
+const SPAN_BYTES_PER_TURN = 2 * 1024 * 1024
 
 /** The parts of the broker that a fetch uses. */
 export interface FetchServices {
@@ -216,16 +219,23 @@ async function readRest(pass: Pass, first: Promise<Result>): Promise<Pass> {
   return pass
 }
 
-/** Reads the partitions that have no result yet. Returns a promise if a partition has to be read from the disk, and
- *  null when all partitions have been read. */
+/** Reads the partitions that have no result yet. Returns a promise if the rest has to wait for the disk or for another
+ *  turn of the event loop, and null when all partitions have been read. */
 function readOn(pass: Pass): Promise<Result> | null {
-  const { targets } = pass.plan
+  const { targets, services } = pass.plan
+  let spanBytes = 0
   for (let index = pass.results.length; index < targets.length; index++) {
     const result = readOne(pass, targets[index]!)
     if (result instanceof Promise) return result
+    if (result.span) spanBytes += result.sizeInBytes
+    if (spanBytes >= SPAN_BYTES_PER_TURN && index + 1 < targets.length) return atEndOfTurn(services.clock, result)
     pass.add(result)
   }
   return null
+}
+
+function atEndOfTurn(clock: Clock, result: Result): Promise<Result> {
+  return new Promise(resolve => clock.endOfTurn(() => resolve(result)))
 }
 
 function readOne(pass: Pass, target: FetchTarget): Result | Promise<Result> {

@@ -2,6 +2,7 @@
 
 import { chosen, listOf } from '../options.ts'
 import type { Goal, Row } from '../workload.ts'
+import { setUpCatchUp } from './catch-up.ts'
 import { CORES } from './cores.ts'
 import { setUpFetch } from './fetch.ts'
 import { setUpJoin } from './groups.ts'
@@ -127,7 +128,15 @@ const FETCH: readonly Row[] = [
     'as fetch-cold while a producer appends, so that moldau checks the records in every read',
     { connections: 4, depth: 1, partitionBytes: MB, logBytes: 768 * MB, inOrder: true, isGrowing: true },
     {}
-  )
+  ),
+  {
+    name: 'catch-up',
+    what: 'the latency of 500 small writes a second, while a consumer reads 200 MB/s of old records from 32 partitions',
+    group: 'fetch',
+    durability: 'page-cache',
+    unit: 'bytes',
+    setUp: setUpCatchUp
+  }
 ]
 
 const smallRow = (shape: SmallShape, name: string, what: string, more: Partial<Row>): Row => ({
