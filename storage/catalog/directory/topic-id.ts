@@ -56,9 +56,12 @@ export function hasMark(topicId: Uuid, names: readonly string[]): boolean {
 
 /** The file gets its content only when the mark is durable, because a torn file without a mark counts as corrupt. */
 async function writeAfterMark(files: Files, directory: string, topicId: Uuid): Promise<void> {
-  const fd = files.open(pathIn(directory, PARTITION_METADATA), 'create')
+  const file = pathIn(directory, PARTITION_METADATA)
+  // Closed during the sync, which needs a descriptor itself.
+  files.close(files.open(file, 'create'), true)
+  await files.syncDirectory(directory)
+  const fd = files.open(file, 'write')
   try {
-    await files.syncDirectory(directory)
     files.ftruncate(fd, 0)
     files.writev(fd, [contentOf(topicId)], 0)
   } finally {
