@@ -88,6 +88,7 @@ test('a replica outside the ISR may truncate for a former leader, and gets the r
   cluster.sync(third, 1)
   t.equal(cluster.committed.length, 1)
   cluster.take(first)
+  cluster.check()
   t.strictSame(first.items, [])
   heal(cluster)
 })

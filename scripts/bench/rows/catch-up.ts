@@ -24,12 +24,19 @@ function exchange(pipe: Pipe, frame: Buffer): Promise<{ head: Buffer; size: numb
 }
 
 /** Starts a request at each interval, whether or not the earlier ones have ended. */
-async function every(intervalMs: number, seconds: number, request: (index: number) => Promise<void>): Promise<void> {
+async function every(
+  intervalMs: number,
+  seconds: number,
+  request: (index: number, dueMs: number) => Promise<void>
+): Promise<void> {
   const startedMs = performance.now()
   const requests: Promise<void>[] = []
   while (requests.length * intervalMs < seconds * 1000) {
-    requests.push(request(requests.length))
-    await pause(Math.max(0, startedMs + requests.length * intervalMs - performance.now()))
+    // A timer can fire a millisecond early.
+    const dueMs = Math.min(performance.now(), startedMs + requests.length * intervalMs)
+    requests.push(request(requests.length, dueMs))
+    const waitMs = startedMs + requests.length * intervalMs - performance.now()
+    if (waitMs > 0) await pause(waitMs)
   }
   await Promise.all(requests)
 }
@@ -52,13 +59,13 @@ export async function setUpCatchUp(scene: Scene): Promise<Stage> {
     let bytes = 0
     const read = async (): Promise<void> => {
       const { head, size } = await exchange(consumer, fetchFrame)
-      if (recordBytesOf(head) === 0) throw new Error('a fetch returned no records')
+      if (size < Math.max(MIB / 2, recordBytesOf(head)) * indexes.length)
+        throw new Error(`a fetch gave only ${size} bytes`)
       bytes += size
     }
-    const write = async (index: number): Promise<void> => {
-      const sentMs = performance.now()
+    const write = async (index: number, dueMs: number): Promise<void> => {
       checkProduced((await exchange(producer, produceFrames[index % produceFrames.length]!)).head)
-      latency.record(performance.now() - sentMs)
+      latency.record(performance.now() - dueMs)
     }
     await Promise.all([every(FETCH_EVERY_MS, seconds, read), every(PRODUCE_EVERY_MS, seconds, write)])
     const counts = { requests: latency.count, records: latency.count, bytes, wireBytes: bytes }
