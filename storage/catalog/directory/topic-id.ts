@@ -4,7 +4,7 @@
 import { isFailure } from '../../../protocol/failure.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import { type Files, isOutOfSpace, syncFile } from '../../files/files.ts'
-import { pathIn } from '../../log/segments/file-names.ts'
+import { pathIn, TEMPORARY_SUFFIX } from '../../log/segments/file-names.ts'
 import { formatPartitionMetadata, PARTITION_METADATA, parsePartitionMetadata } from './checkpoints.ts'
 
 /** In hexadecimal, because a file system may ignore case. */
@@ -93,5 +93,10 @@ export async function syncTopicId(files: Files, log: { readonly directory: strin
     files.close(fd, true)
   }
   if (isMissing) await files.syncDirectory(log.directory)
-  await files.unlink(pathIn(log.directory, markOf(topicId)))
+  const mark = pathIn(log.directory, markOf(topicId))
+  // A concurrent call may have removed it.
+  if (files.sizeOf(mark) === null) return
+  // The rename is synchronous. By the time the thread pool deletes the file, its path may belong to a new log.
+  files.rename(mark, mark + TEMPORARY_SUFFIX)
+  await files.unlink(mark + TEMPORARY_SUFFIX)
 }

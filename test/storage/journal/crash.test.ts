@@ -44,3 +44,6 @@ test('a log directory survives a power loss although its first formatting was in
 
 test('a power loss does not undo an interrupted truncation that a start has accepted', t =>
   t.resolves(new Story(2233).tell()))
+
+test('the checkpoint of a removed log deletes no file of the log that takes its name', t =>
+  t.resolves(new Story(900002430).tell()))
