@@ -172,11 +172,26 @@ export abstract class IndexFile {
     } finally {
       this.#files.close(fd, true)
     }
+    this.noteUnsynced(this.#written * this.#entryBytes)
+    this.#noteWritten()
+  }
+
+  /** True if `write` would keep nothing of the file. */
+  get isRebuilt(): boolean {
+    return this.#isCut && this.#written === 0
+  }
+
+  /** Writes all entries durably. A crash leaves either the old file or the new one. No entry may be added meanwhile. */
+  async replace(): Promise<void> {
+    await this.#files.writeFileAtomically(this.path, this.bytes.subarray(0, this.sizeInBytes))
+    this.#noteWritten()
+  }
+
+  #noteWritten(): void {
     const unchanged = this.#written
     this.#written = this.#count
     this.#updateChecksum(unchanged)
     this.#isCut = false
-    this.noteUnsynced(unchanged * this.#entryBytes)
   }
 
   /** The position from which the file has changed since its last sync, or null if it has not. */

@@ -359,20 +359,37 @@ class Recovery {
     this.#checkEnd(end)
     // A rebuilt time index still lacks its last entry, the segment's largest timestamp. `seal` adds it.
     for (const segment of this.#segments.slice(start, -1)) segment.seal()
-    if (truncations.size === 0 && count === this.#segments.length && this.#isWrittenDown(from, end))
-      return this.#leave(end)
-    this.#isChanged =
-      this.#o.isSuspect === true || truncations.size > 0 || count < this.#segments.length || count > start + 1
+    const rebuilt = this.#segments.slice(start, count).filter(segment => this.#mustReplaceTimeIndex(segment))
+    const isIntact = truncations.size === 0 && count === this.#segments.length && rebuilt.length === 0
+    if (isIntact && this.#isWrittenDown(from, end)) return this.#leave(end)
+    this.#isChanged = this.#o.isSuspect === true || !isIntact || count > start + 1
     await this.#cut(count, truncations)
     await this.#snapshots.deleteAbove(from)
     await this.#syncRebuiltAborts()
-    await this.#producers.writeSnapshots().catch(error => {
-      // Without them, the next recovery reads more.
+    if ((this.#checksums?.recoveryPoint ?? -1) >= end) await this.#removeChecksums()
+    try {
+      for (const segment of rebuilt) await segment.timeIndex.replace()
+      await this.#producers.writeSnapshots()
+    } catch (error) {
+      // A full disk must not prevent a start. Without these files, the next recovery reads more.
       if (!isOutOfSpace(error)) throw error
-    })
+    }
     if (this.#o.syncsLater && !this.#isChanged && end > this.#o.recoveryPoint) return this.#handOver(end)
     await this.#settle(this.#segments.slice(start))
     return end
+  }
+
+  /** The next recovery may resume at an entry of the offset index, and then takes the largest timestamp before it from
+   *  the time index. If a checkpoint rewrote that file in place, a power loss could leave it without its last entries. */
+  #mustReplaceTimeIndex({ timeIndex, offsetIndex }: Segment): boolean {
+    return timeIndex.isRebuilt && offsetIndex.count > 0 && offsetIndex.entry(0).offset < this.#o.recoveryPoint
+  }
+
+  /** A rebuilt time index may have other entries. If a power loss brought back the checksums of the same log end, they
+   *  would not count as outdated (found-segments.ts), and the index would look damaged. */
+  async #removeChecksums(): Promise<void> {
+    this.#checksums = null
+    await this.#o.files.unlink(pathIn(this.#o.directory, CHECKSUMS_FILE))
   }
 
   /** Null for a foreign log, in which the recorded offsets prove nothing. */
