@@ -19,7 +19,7 @@ import {
   text,
   type Values
 } from '../options.ts'
-import { kafkaClusterOf, moldauClusterOf } from '../subjects/cluster.ts'
+import { kafkaClusterOf, moldauClusterOf, programIn } from '../subjects/cluster.ts'
 import { SAME_FOR_BOTH } from '../subjects/launch.ts'
 import type { Client } from './library.ts'
 import { type Cluster, measureRow, type Plan } from './measure.ts'
@@ -35,7 +35,7 @@ const OPTIONS = {
       'of moldau (those of the first four that are installed)'
   ),
   packages: text('DIR', 'the directory in which @platformatic/kafka and node-rdkafka are installed', '.'),
-  brokers: text('NAME', 'three nodes of moldau or of kafka', 'moldau'),
+  brokers: text('NAME,NAME', 'three nodes of each: moldau, kafka, or a directory with another build', 'moldau'),
   ...ROUND_OPTIONS,
   idle: number('duration of the only round of the row idle, in seconds', 36, { least: 0.1 }),
   'idle-consumers': count(`consumers in that row, with ${PARTITIONS_PER_IDLE_CONSUMER} partitions each`, 50),
@@ -96,35 +96,42 @@ function planOf(values: Values<typeof OPTIONS>): Plan {
   }
 }
 
-async function measureAll(cluster: Cluster, rows: readonly Row[], plan: Plan): Promise<Result[]> {
+async function measureAll(clusters: readonly Cluster[], rows: readonly Row[], plan: Plan): Promise<Result[]> {
   const results: Result[] = []
   for (const row of rows) {
     const failed = (error: Error): Result[] => [{ row, client: 'all clients', rounds: [], failure: error.message }]
-    results.push(...(await measureRow([cluster], row, plan).catch(failed)))
+    results.push(...(await measureRow(clusters, row, plan).catch(failed)))
     announce(`${row.name} is done`)
   }
   return results
 }
 
 async function run(values: Values<typeof OPTIONS>): Promise<number> {
-  const { brokers } = values
+  const brokers = [...new Set(values.brokers.split(','))]
   const rows = chosen('row', ROWS, values.only)
   const clients = clientsOf(values)
   const plan = planOf(values)
-  if (brokers !== 'moldau' && brokers !== 'kafka') failWith(`--brokers takes moldau or kafka, not ${brokers}`)
-  const kafka = brokers === 'kafka' ? (findKafka() ?? failWith(KAFKA_PREREQUISITES)) : undefined
+  const kafka = brokers.includes('kafka') ? (findKafka() ?? failWith(KAFKA_PREREQUISITES)) : undefined
   if (!values['system-network']) await restartWithReno(kafka)
   if (values.profile !== undefined) mkdirSync(values.profile, { recursive: true })
-  const cluster = kafka ? kafkaClusterOf(brokers, kafka, []) : moldauClusterOf(brokers, SAME_FOR_BOTH)
+  const subjects = brokers.map(name =>
+    name === 'kafka' ? kafkaClusterOf(name, kafka!, []) : moldauClusterOf(name, SAME_FOR_BOTH, programIn(name))
+  )
   try {
-    const results = await measureAll({ nodes: await cluster.nodes!(), clients }, rows, plan)
+    const clusters: Cluster[] = []
+    for (const { name, nodes } of subjects) {
+      const labelled = clients.map(each => ({ ...each, name: `${each.name} on ${name}` }))
+      clusters.push({ nodes: await nodes!(), clients: subjects.length > 1 ? labelled : clients })
+    }
+    const results = await measureAll(clusters, rows, plan)
     const failed = results.filter(each => each.failure !== undefined)
     const failures = failed.map(({ row, client, failure }) => `${row.name} failed for ${client}: ${failure}`)
-    const setUp = `Three nodes of ${brokers}; Node.js ${process.versions.node}.`
-    console.log([tableOf(results, values.markdown), '', setUp, ...cluster.takeNotes!(), ...failures].join('\n'))
+    const setUp = `Three nodes of ${brokers.join(' and of ')}; Node.js ${process.versions.node}.`
+    const notes = subjects.flatMap(each => each.takeNotes!())
+    console.log([tableOf(results, values.markdown), '', setUp, ...notes, ...failures].join('\n'))
     return failed.length > 0 ? 1 : 0
   } finally {
-    await cluster.end()
+    for (const each of subjects) await each.end()
   }
 }
 

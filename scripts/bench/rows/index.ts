@@ -11,6 +11,7 @@ import { in16k, in64k, setUpIdempotent, setUpProduce, single } from './produce.t
 import { QUEUES } from './queues.ts'
 import { SECURITY } from './security.ts'
 import { type SmallShape, setUpSmall } from './small.ts'
+import { SUSTAINED } from './sustained.ts'
 import { setUpFanOut, setUpOneBusy } from './tail.ts'
 import { TRANSACTIONS } from './transactions.ts'
 
@@ -71,6 +72,14 @@ const PRODUCE: readonly Row[] = [
     '64 KiB batches, 4 partitions, acks=all, synced before each ack',
     { ...in64k, partitions: 4 },
     { durability: 'synced', goal: goal('produce, 4 partitions, synced before each ack', 2.5, 0.35) }
+  ),
+  ...[100, 1000].map(partitions =>
+    produceRow(
+      `produce-${partitions}p-synced`,
+      `as produce-${partitions}p, synced before each ack`,
+      { ...in16k, partitions },
+      { durability: 'synced' }
+    )
   ),
   {
     name: 'idempotent',
@@ -373,7 +382,8 @@ export const ROWS: readonly Row[] = [
   ...COMPRESSED,
   ...QUEUES,
   ...SECURITY,
-  ...CORES
+  ...CORES,
+  ...SUSTAINED
 ]
 
 /** Alternative names for benchmark rows. */
@@ -381,6 +391,8 @@ export const ALIASES: Readonly<Record<string, string>> = { 'fetch-tail': 'fetch-
 
 /** The rows that `--only` selects. */
 export function rowsOf(rows: readonly Row[], only: string | undefined): Row[] {
+  // They take minutes, and gigabytes of the disk.
+  if (only === undefined) return rows.filter(row => !SUSTAINED.includes(row))
   return chosen('row or group', rows, only, row => [
     row.group,
     ...Object.keys(ALIASES).filter(alias => ALIASES[alias] === row.name),
