@@ -4,7 +4,6 @@
 // disk, but still sends the correct bytes.
 import type { Segment } from '../segments/segment.ts'
 import type { LogState } from '../state/state.ts'
-import { forgetChecks } from './span-check.ts'
 
 const AHEAD_BYTES = 16 * 1024 * 1024
 const VALID_MS = 500
@@ -28,10 +27,7 @@ export function isInPageCache({ options }: LogState, segment: Segment, position:
     return true
   const asked = Math.min(bytes + AHEAD_BYTES, segment.writtenBytes - position)
   const cached = sendfile.cachedBytes(options.openFiles.use(segment.file), position, asked)
-  if (cached < bytes) {
-    forgetChecks(segment)
-    return false
-  }
+  if (cached < bytes) return false
   rangesOf.set(segment, [
     { position, end: position + cached, untilMs: nowMs + VALID_MS },
     ...ranges.slice(0, RANGES_MAX - 1)

@@ -18,6 +18,7 @@ import { doubtEntry, REREADS_MAX, type Start, startFor, unreadable } from './che
 import { isLengthPossible, type OpenSegment, rulesOf } from './checked-slices.ts'
 import { examine } from './examination.ts'
 import { suspectGapAfter } from './gap-check.ts'
+import { forgetChecks } from './span-check.ts'
 
 /** Limit on a single disk read, whatever the client requests. */
 const READ_BYTES_MAX = 8 * 1024 * 1024
@@ -41,7 +42,10 @@ export function readFromPageCache(log: LogState, from: Offset, o: ReadOptions): 
   const { files, openFiles } = log.options
   let buffer: Buffer | null = null
   try {
-    if (!isInPageCache(log, segment, position, size)) return null
+    if (!isInPageCache(log, segment, position, size)) {
+      forgetChecks(segment)
+      return null
+    }
     buffer = memoryFor(size, o)
     const bytes = buffer.subarray(0, files.readSync(openFiles.use(segment.file), buffer, position))
     const found = pick(bytes, new BatchCheck(known, rulesOf(log, segment, log.checksReads)), from, o)

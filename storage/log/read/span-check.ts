@@ -24,13 +24,26 @@ interface Checked {
   readonly generation: number
   readonly version: string
   versionUntilMs: number
-  ranges: { readonly position: number; readonly end: Boundary }[]
+  /** `end` is the boundary at which the check ended. It is beyond `upto` if a part was forgotten. */
+  ranges: { readonly position: number; readonly upto: number; readonly end: Boundary }[]
 }
 const checkedOf = new WeakMap<Segment, Checked>()
 
 /** Called when pages of the segment have left the page cache, and will be read from the disk again. */
 export function forgetChecks(segment: Segment): void {
   checkedOf.delete(segment)
+}
+
+/** Called when pages between two positions have left the page cache, and nothing is read from the disk. */
+export function forgetChecksBetween(segment: Segment, from: number, upto: number): void {
+  const checked = checkedOf.get(segment)
+  if (checked === undefined) return
+  checked.ranges = checked.ranges
+    .flatMap(range => [
+      { ...range, upto: Math.min(range.upto, from) },
+      { ...range, position: Math.max(range.position, upto) }
+    ])
+    .filter(range => range.position < range.upto)
 }
 
 /** Checks the batches from `start` to the position `upto`. Returns the boundary there, or null if one is not sound. */
@@ -66,7 +79,7 @@ export function checkCachedSpan(source: OpenSegment, { from, near, start, end, i
   if (isTail && start.offset <= from && recentAppends.has(start.offset, options.clock.nowMs())) return end
   const checked = checkedNow(source)
   if (checked === null) return checkSpan(source, near, end.position)
-  const known = checked.ranges.find(each => each.position <= start.position && end.position <= each.end.position)
+  const known = checked.ranges.find(each => each.position <= start.position && end.position <= each.upto)
   // A batch that was skipped may have the requested offset, and be damaged.
   if (known && start.offset <= from) return known.end.position === end.position ? known.end : end
   const found = checkSpan(source, near, end.position)
@@ -92,11 +105,14 @@ function checkedNow({ log, segment, fd }: OpenSegment): Checked | null {
 }
 
 function remember(checked: Checked, position: number, end: Boundary): void {
-  const merged = { position, end }
+  const merged = { position, upto: end.position, end }
   const others = checked.ranges.filter(each => {
-    if (each.end.position < position || each.position > end.position) return true
+    if (each.upto < position || each.position > end.position) return true
     merged.position = Math.min(merged.position, each.position)
-    if (each.end.position > merged.end.position) merged.end = each.end
+    if (each.upto > merged.upto) {
+      merged.upto = each.upto
+      merged.end = each.end
+    }
     return false
   })
   checked.ranges = [merged, ...others.slice(0, RANGES_MAX - 1)]

@@ -28,7 +28,7 @@ import { type Start, startFor } from './checked-scan.ts'
 import type { OpenSegment } from './checked-slices.ts'
 import { abortedBetween } from './committed-read.ts'
 import { FileSpan } from './file-span.ts'
-import { checkCachedSpan, checkSpan } from './span-check.ts'
+import { checkCachedSpan, checkSpan, forgetChecks, forgetChecksBetween } from './span-check.ts'
 
 /** Below this size, copying from the page cache or from the tail cache costs less than the system calls of a span. */
 const SPAN_BYTES_MIN = 512 * 1024
@@ -78,7 +78,7 @@ export function readSpan(log: LogState, from: Offset, o: SpanOptions): SpanRead 
     const near = startNear(source, from)
     const isTail = log.tail.sizeBetween(from, o.upto, 1) !== null
     const maxBytes = log.checksReads && !isTail ? Math.min(o.maxBytes, CHECKED_BYTES_MAX) : o.maxBytes
-    const found = findEnds(source, near, from, { ...o, maxBytes })
+    const found = findEnds(source, near, from, { ...o, maxBytes, isTail })
     if (found === null) return null
     const { start } = found
     const end = log.checksReads ? checkCachedSpan(source, { ...found, from, near: near.boundary, isTail }) : found.end
@@ -140,7 +140,7 @@ function findEnds(
   source: OpenSegment,
   { boundary: near, entry }: Start,
   from: Offset,
-  o: SpanOptions
+  o: SpanOptions & { readonly isTail: boolean }
 ): { start: Found; end: Found } | null {
   const { log, segment } = source
   const bytes = Math.min(o.maxBytes, segment.writtenBytes - near.position)
@@ -148,7 +148,12 @@ function findEnds(
   if (lastEntry === null || bytes < SPAN_BYTES_MIN) return null
   // The span may begin one batch after `near`, and so end slightly beyond the range that is checked here. Those extra
   // bytes are assumed to be in the page cache too.
-  if (!isInPageCache(log, segment, near.position, bytes)) return null
+  if (!isInPageCache(log, segment, near.position, bytes)) {
+    // The tail cache serves its records without loading the missing pages, so each of their reads comes here.
+    if (o.isTail) forgetChecksBetween(segment, near.position, near.position + bytes)
+    else forgetChecks(segment)
+    return null
+  }
   const start = findBatch(source, entry ?? near.position, header => lastOffset(header, 0) >= from)
   // If compaction has removed records from the first batch, that batch may have to be skipped. Leave this case to the
   // ordinary read (storage/log/state/consumer-read.ts).

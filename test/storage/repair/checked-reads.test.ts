@@ -115,6 +115,31 @@ for (const [what, valueBytes] of [
   })
 }
 
+test('evicted pages cause new checks of their range, and of the whole segment if they are read from the disk', async t => {
+  const sendfile = { cachedBytes: (): number => 0, versionOf: () => 'written', send: () => 0, disablePacing() {} }
+  const files = Object.assign(new MemoryFiles(), { sendfile })
+  const one = await replica({ files, tailCache: new TailCache(2 ** 25), config: sampleConfig() })
+  const { log } = one
+  for (let count = 0; count < 60; count++) log.appendAsLeader(batchOf({ count: 2, valueBytes: 30_000 }), CLIENT)
+  await log.flush()
+  const o = { upto: log.logEndOffset, maxBytes: 700_000, holds: new Holds(), isReadCommitted: false }
+  const areSent = async (offsets: number[], cachedBytes = 2 ** 30): Promise<boolean[]> => {
+    await (log.state.options.clock as TestClock).advance(1500)
+    sendfile.cachedBytes = () => cachedBytes
+    return offsets.map(from => log.readSpan(from, o) !== null)
+  }
+  const starts = [48, 70, 100]
+  t.strictSame(await areSent([...starts, 92]), [true, true, true, true])
+  // Only a new check notices these changes.
+  const stored = storedIn(one)
+  for (const { file, position } of starts.map(from => stored[from / 2]!)) files.flipBit(file, (position + 100) * 8)
+  await areSent([70], 0)
+  t.strictSame(await areSent(starts), [true, false, true], 'the tail cache has the records')
+  log.state.tail.clear()
+  await areSent([70], 0)
+  t.strictSame(await areSent(starts), [false, false, false])
+})
+
 test('only batches of the last second are sent unchecked, also while appends go on', async t => {
   const sendfile = { cachedBytes: (): number => 2 ** 30, send: () => 0, disablePacing() {} }
   const files = Object.assign(new MemoryFiles(), { sendfile })
