@@ -366,12 +366,11 @@ class Recovery {
     await this.#cut(count, truncations)
     await this.#snapshots.deleteAbove(from)
     await this.#syncRebuiltAborts()
-    if ((this.#checksums?.recoveryPoint ?? -1) >= end) await this.#removeChecksums()
     try {
       for (const segment of rebuilt) await segment.timeIndex.replace()
       await this.#producers.writeSnapshots()
     } catch (error) {
-      // A full disk must not prevent a start. Without these files, the next recovery reads more.
+      // A full disk must not prevent a start. The next checkpoint writes the indexes and a snapshot.
       if (!isOutOfSpace(error)) throw error
     }
     if (this.#o.syncsLater && !this.#isChanged && end > this.#o.recoveryPoint) return this.#handOver(end)
@@ -383,13 +382,6 @@ class Recovery {
    *  the time index. If a checkpoint rewrote that file in place, a power loss could leave it without its last entries. */
   #mustReplaceTimeIndex({ timeIndex, offsetIndex }: Segment): boolean {
     return timeIndex.isRebuilt && offsetIndex.count > 0 && offsetIndex.entry(0).offset < this.#o.recoveryPoint
-  }
-
-  /** A rebuilt time index may have other entries. If a power loss brought back the checksums of the same log end, they
-   *  would not count as outdated (found-segments.ts), and the index would look damaged. */
-  async #removeChecksums(): Promise<void> {
-    this.#checksums = null
-    await this.#o.files.unlink(pathIn(this.#o.directory, CHECKSUMS_FILE))
   }
 
   /** Null for a foreign log, in which the recorded offsets prove nothing. */

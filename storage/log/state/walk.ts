@@ -82,23 +82,26 @@ function finish(segment: Segment, end: Offset): Offset {
 /** Prepares the segment for the check. The segment keeps everything up to its last valid index entry below `from`; if
  *  there is no valid entry below `from`, the segment is emptied. Returns the position at which the check starts. */
 function resume(files: Files, fd: number, segment: Segment, from: Offset): number {
-  if (from > segment.baseOffset) {
-    segment.loadIndexes()
-    segment.offsetIndex.truncateTo(from)
-    const count = segment.offsetIndex.count
-    const isBroken = segment.offsetIndex.isBroken || segment.timeIndex.isBroken
-    if (count > 0 && !isBroken) {
-      const { offset, position } = segment.offsetIndex.entry(count - 1)
-      const header = Buffer.alloc(BATCH_HEADER_BYTES)
-      const isWhole = files.readSync(fd, header, position) === BATCH_HEADER_BYTES
-      if (isWhole && lastOffset(header, 0) === offset) {
-        segment.truncate(from, position)
-        return position
-      }
-    }
+  if (from > segment.baseOffset) segment.loadIndexes()
+  if (from <= segment.baseOffset || segment.timeIndex.isBroken) {
+    segment.restart()
+    return 0
   }
-  segment.restart()
-  return 0
+  const position = lastIndexedPosition(files, fd, segment, from)
+  // The time index keeps its durable entries even then, so that its file need not be replaced.
+  if (position === 0) segment.offsetIndex.reset()
+  segment.truncate(from, position)
+  return position
+}
+
+/** 0 if the offset index has no valid entry below `from`. */
+function lastIndexedPosition(files: Files, fd: number, { offsetIndex }: Segment, from: Offset): number {
+  offsetIndex.truncateTo(from)
+  if (offsetIndex.count === 0 || offsetIndex.isBroken) return 0
+  const { offset, position } = offsetIndex.entry(offsetIndex.count - 1)
+  const header = Buffer.alloc(BATCH_HEADER_BYTES)
+  const isWhole = files.readSync(fd, header, position) === BATCH_HEADER_BYTES
+  return isWhole && lastOffset(header, 0) === offset ? position : 0
 }
 
 /** Whether a whole batch with a valid checksum begins at `at`. */

@@ -462,3 +462,19 @@ for (const step of [1, 3]) {
     t.strictSame(outcomes, [...Array(count - 1).fill(end), step > 1 ? 'ERR_LOG_CORRUPT' : end])
   })
 }
+
+test('recovery replaces a damaged time index atomically, and keeps a sound one', async t => {
+  for (const kind of ['index', 'timeindex']) {
+    const fixture = await written({ config: { ...small, segmentBytes: 100_000 } })
+    const { files, log } = fixture
+    const { timeIndex, offsetIndex } = log.state.segments.active
+    await discard(log.state)
+    await files.writeFileAtomically((kind === 'index' ? offsetIndex : timeIndex).path, Buffer.from([1]))
+    const atomicWrites = t.capture(files, 'writeFileAtomically', files.writeFileAtomically)
+    const { active } = (await reopen(fixture, files, { recoveryPoint: 40, syncedEnd: 40 })).state.segments
+    const isReplaced = atomicWrites.args().some(([file]) => file === timeIndex.path)
+    t.equal(isReplaced, kind === 'timeindex', `with a damaged .${kind}`)
+    t.ok(active.timeIndex.isDurable)
+    t.equal(active.maxTimestamp, client.nowMs)
+  }
+})
