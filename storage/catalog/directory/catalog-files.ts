@@ -325,7 +325,8 @@ export class CatalogFiles {
       this.recordHighWatermark(name, to)
       await this.writeHighWatermarks(logs)
     }
-    if (log && log.logStartOffset > to) await this.writeLogStartOffsets(logs)
+    // Recovery must know if `to` is the log start offset (../../log/state/header-order.ts).
+    if (log && log.logStartOffset >= to) await this.writeLogStartOffsets(logs)
     await this.writeSyncedEnds(logs)
     await this.writeRecoveryPoints(logs)
   }

@@ -16,6 +16,9 @@ export interface KnownOffsets {
   readonly syncedEnd: Offset | undefined
   /** The base offset of the next segment, if there is one. */
   readonly nextSegment: Offset | undefined
+  /** The log start offset, if an interrupted truncation may have made it one of the above. It can lie in a gap, so the
+   *  last batch may begin beyond it. */
+  readonly truncatedTo?: Offset | undefined
 }
 
 const SECTOR_BYTES = 512
@@ -47,13 +50,14 @@ export class HeaderOrder {
     const epoch = partitionLeaderEpoch(buffer, at)
     if (base === expected && epoch === this.#epoch) return
     if (expected !== null) {
-      const { recoveryPoint, syncedEnd, nextSegment } = this.#known
+      const { recoveryPoint, syncedEnd, nextSegment, truncatedTo } = this.#known
       const next = nextHeader()
       const count = lastOffsetDelta(buffer, at) + 1
       const limit = next ? baseOffset(next, 0) : (nextSegment ?? (expected < recoveryPoint ? recoveryPoint : undefined))
       const fillsRoom = expected + count === (limit ?? syncedEnd)
+      const isBatchEnd = limit !== undefined && (next !== null || limit !== truncatedTo)
       // Within a gap of compaction the right offset is unknown. The lowest possible one hides no record from an index.
-      const passesLimit = limit !== undefined && expected + count <= limit && base + count > limit
+      const passesLimit = isBatchEnd && expected + count <= limit && base + count > limit
       if (base !== expected && (fillsRoom || passesLimit)) setBaseOffset(buffer, at, expected)
       else if (fillsRoom && next)
         setPartitionLeaderEpoch(buffer, at, between(this.#epoch, epoch, partitionLeaderEpoch(next, 0)))

@@ -329,6 +329,7 @@ class Recovery {
       0,
       this.#segments.findLastIndex(segment => segment.baseOffset < from)
     )
+    const indexedEnd = this.#o.isForeign ? from : Math.max(from, this.#o.recoveryPoint)
     const truncations = new Map<Segment, number>()
     let end = this.#segments[start]!.baseOffset
     let count = start
@@ -343,7 +344,7 @@ class Recovery {
       const walk = await walkSegment(
         this.#o,
         segment,
-        this.#hasIndexes(segment) ? from : segment.baseOffset,
+        this.#hasIndexes(segment) ? { from, indexedEnd } : { from: 0, indexedEnd: 0 },
         this.#orderOf(count),
         (buffer, at, last) => {
           this.#walkedBytes += sizeInBytes(buffer, at)
@@ -386,9 +387,10 @@ class Recovery {
 
   /** Null for a foreign log, in which the recorded offsets prove nothing. */
   #orderOf(index: number): HeaderOrder | null {
-    const { isForeign, recoveryPoint, syncedEnd } = this.#o
-    const nextSegment = this.#segments[index + 1]?.baseOffset
-    return isForeign ? null : new HeaderOrder({ recoveryPoint, syncedEnd, nextSegment })
+    const { isForeign, recoveryPoint, syncedEnd, logStartOffset } = this.#o
+    const next = this.#segments[index + 1]
+    const truncatedTo = next?.sizeInBytes ? undefined : logStartOffset
+    return isForeign ? null : new HeaderOrder({ recoveryPoint, syncedEnd, nextSegment: next?.baseOffset, truncatedTo })
   }
 
   /** Syncs the rebuilt indexes of aborted transactions. This must precede the writing of new producer snapshots: the

@@ -30,20 +30,27 @@ interface WalkOptions {
   readonly config: LogConfig
 }
 
-/** Checks the segment's batches, starting at offset `from`, and passes each valid one to `visit`. Sets the segment's
+interface WalkStart {
+  readonly from: Offset
+  /** At least `from`. A sound time index keeps its entries below this offset, even if their batches are read again.
+   *  Rebuilt entries could differ from those that its checksum covers. */
+  readonly indexedEnd: Offset
+}
+
+/** Checks the segment's batches, starting at `start.from`, and passes each valid one to `visit`. Sets the segment's
  *  size to the end of the last valid batch. Returns the offset after that batch, or the base offset if there is
  *  none. */
 export async function walkSegment(
   o: WalkOptions,
   segment: Segment,
-  from: Offset,
+  start: WalkStart,
   order: HeaderOrder | null,
   visit: (buffer: Buffer, at: number, last: Offset) => void
 ): Promise<Offset> {
   const fileSize = segment.sizeInBytes
   const fd = o.openFiles.pin(segment.file)
   try {
-    const position = resume(o.files, fd, segment, from)
+    const position = resume(o.files, fd, segment, start)
     let expected = segment.baseOffset
     for await (const slice of slicesOf(o.files, fd, position, fileSize, undefined, SMALL_BYTES)) {
       const { buffer } = slice
@@ -81,16 +88,15 @@ function finish(segment: Segment, end: Offset): Offset {
 
 /** Prepares the segment for the check. The segment keeps everything up to its last valid index entry below `from`; if
  *  there is no valid entry below `from`, the segment is emptied. Returns the position at which the check starts. */
-function resume(files: Files, fd: number, segment: Segment, from: Offset): number {
-  if (from > segment.baseOffset) segment.loadIndexes()
-  if (from <= segment.baseOffset || segment.timeIndex.isBroken) {
+function resume(files: Files, fd: number, segment: Segment, { from, indexedEnd }: WalkStart): number {
+  if (indexedEnd > segment.baseOffset) segment.loadIndexes()
+  if (indexedEnd <= segment.baseOffset || segment.timeIndex.isBroken) {
     segment.restart()
     return 0
   }
   const position = lastIndexedPosition(files, fd, segment, from)
-  // The time index keeps its durable entries even then, so that its file need not be replaced.
   if (position === 0) segment.offsetIndex.reset()
-  segment.truncate(from, position)
+  segment.truncate(indexedEnd, position)
   return position
 }
 

@@ -151,6 +151,7 @@ class Life {
         if (this.#dice.below(2) === 0) this.#recorded.recoveryPoint = recoveryPoint
       },
       beforeTruncation: async to => {
+        if (this.#log !== null && this.#log.logStartOffset >= to) this.#recorded.logStartOffset = to
         this.#recorded.recoveryPoint = Math.min(this.#recorded.recoveryPoint, to)
         this.#recorded.syncedEnd = Math.min(this.#recorded.syncedEnd, to)
         this.#acked = Math.min(this.#acked, to)

@@ -26,8 +26,10 @@ const RARE_RUNS = {
   'a power loss takes only the base offset of a batch': 798637014,
   'a power loss brings back the checksum of a time index that was rebuilt': 764,
   'a power loss brings back that checksum, and the log has not grown': 900000018,
+  'a recovery without a snapshot reads segments that have checksums': 960014051,
   'a checkpoint fails while the log closes': 798524174,
   'a power loss interrupts the writing of a rebuilt time index': 798905596,
+  'a power loss interrupts a truncation to a log start offset within a gap': 950019784,
   'a power loss undoes a truncation that has failed': 9831,
   'a process ends during a truncation, and a power loss follows the next checkpoint': 798526610
 }
