@@ -28,7 +28,8 @@ const figureIn = (result: Result | undefined, name: keyof Round) =>
 
 function cellsOf(result: Result, all: readonly Result[]): string[] {
   const { row, client } = result
-  const stock = all.find(each => each.row === row && each.client === STOCK)
+  const cluster = / on .*/.exec(client)?.[0] ?? ''
+  const stock = all.find(each => each.row === row && each.client === STOCK + cluster)
   const { median, min, max } = figureIn(result, 'perSecond')
   return [
     row.name,

@@ -73,14 +73,13 @@ const PRODUCE: readonly Row[] = [
     { ...in64k, partitions: 4 },
     { durability: 'synced', goal: goal('produce, 4 partitions, synced before each ack', 2.5, 0.35) }
   ),
-  ...[100, 1000].map(partitions =>
-    produceRow(
-      `produce-${partitions}p-synced`,
-      `as produce-${partitions}p, synced before each ack`,
-      { ...in16k, partitions },
-      { durability: 'synced' }
+  ...[1, 100, 1000].flatMap(partitions => {
+    const name = `produce-${partitions}p`
+    const shape = { ...(partitions === 1 ? in64k : in16k), partitions }
+    return (['synced', 'default'] as const).map(durability =>
+      produceRow(`${name}-${durability}`, `as ${name}`, shape, { durability })
     )
-  ),
+  }),
   {
     name: 'idempotent',
     group: 'produce',
@@ -190,6 +189,12 @@ const SMALL: readonly Row[] = [
       durability: 'synced',
       goal: { label: 'the same, depth 1, synced before each ack', atLeast: { rate: 1.5 } }
     }
+  ),
+  produceRow(
+    'small-1-default',
+    'as small-1',
+    { ...single, depth: 1 },
+    { group: 'small', unit: 'requests', durability: 'default' }
   ),
   produceRow('small-5-synced', 'as small-5, synced before each ack', single, {
     group: 'small',

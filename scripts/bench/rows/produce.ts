@@ -86,16 +86,18 @@ export async function untilAccepted(pipe: Pipe, frame: Buffer, limitMs?: number)
   return await untilDone('the first produce to a partition', attempt, limitMs)
 }
 
+type BatchSize = Pick<ProduceShape, 'recordsPerBatch' | 'recordBytes'>
+
 export class ProduceLane implements Lane {
   readonly pipe: Pipe
   readonly #frames: readonly Buffer[]
-  readonly #shape: ProduceShape
+  readonly #shape: BatchSize
   readonly #slot = new Slot()
   #turn: { next: number }
 
   /** `turn` is a request counter. Lanes with the same frames share the counter, so that they send the frames
    *  round-robin. */
-  constructor(pipe: Pipe, frames: readonly Buffer[], shape: ProduceShape, turn: { next: number }) {
+  constructor(pipe: Pipe, frames: readonly Buffer[], shape: BatchSize, turn: { next: number }) {
     this.pipe = pipe
     this.#frames = frames
     this.#shape = shape
