@@ -124,8 +124,11 @@ class Life {
 
   #options(): LogOptions {
     const recorded = { ...this.#recorded }
+    const files = this.#files
+    // Promises of a crashed process can still settle, but it can record nothing.
+    const isAlive = (): boolean => files === this.#files
     return {
-      files: this.#files,
+      files,
       openFiles: new OpenFiles(this.#files, 1 + this.#dice.below(4)),
       tailCache: new TailCache(CACHE_BYTES[this.#dice.below(CACHE_BYTES.length)]!),
       clock: this.#clock,
@@ -148,10 +151,10 @@ class Life {
         if (failure.operation === 'sync') this.#recorded.isSuspect = true
       },
       onRecoveryPoint: recoveryPoint => {
-        if (this.#dice.below(2) === 0) this.#recorded.recoveryPoint = recoveryPoint
+        if (this.#dice.below(2) === 0 && isAlive()) this.#recorded.recoveryPoint = recoveryPoint
       },
       beforeTruncation: async to => {
-        if (this.#log !== null && this.#log.logStartOffset >= to) this.#recorded.logStartOffset = to
+        if (isAlive() && this.#start >= to) this.#recorded.logStartOffset = to
         this.#recorded.recoveryPoint = Math.min(this.#recorded.recoveryPoint, to)
         this.#recorded.syncedEnd = Math.min(this.#recorded.syncedEnd, to)
         this.#acked = Math.min(this.#acked, to)
