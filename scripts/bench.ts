@@ -27,6 +27,7 @@ import {
 } from './bench/options.ts'
 import { benchOverload } from './bench/overload/command.ts'
 import { profile } from './bench/profile.ts'
+import { benchPublish } from './bench/publish/command.ts'
 import { benchQueues } from './bench/queues/command.ts'
 import { benchRented } from './bench/rented/command.ts'
 import { reportOf } from './bench/report.ts'
@@ -46,7 +47,8 @@ import { benchTurns } from './bench/turns/command.ts'
 import { findKafka, KAFKA_PREREQUISITES } from './kafka/launcher.ts'
 
 const COMMANDS = [
-  { name: 'headline', run: benchHeadline, what: "measure the README's table, and draw its chart" },
+  { name: 'publish', run: benchPublish, what: 'measure all published figures, and write their tables and the chart' },
+  { name: 'headline', run: benchHeadline, what: "measure the README's table once" },
   { name: 'goals', run: benchGoals, what: "measure moldau's goals beside Apache Kafka's defaults" },
   { name: 'cluster', run: benchCluster, what: 'measure three brokers' },
   { name: 'clients', run: benchClients, what: 'compare moldau/kafkajs with other Node.js clients' },

@@ -1,4 +1,4 @@
-// Measures the figures of monitoring, tests and idle partitions in docs/reference/performance.md. Needs Linux, and
+// Measures the costs of monitoring, of an embedded broker and of idle partitions. Needs Linux, and
 // Chromium for the parts `idle` and `search`.
 //   node build/scripts/bench/costs.js [start] [scrape] [idle] [search] [fetch]     all parts by default
 import { execFileSync } from 'node:child_process'

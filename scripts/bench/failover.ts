@@ -1,6 +1,6 @@
 // `npm run failover` with options: an ordinary application goes through many events, with each client on each subject.
 
-import { findKafka, KAFKA_PREREQUISITES } from '../kafka/launcher.ts'
+import { findKafka } from '../kafka/launcher.ts'
 import { CLIENT_NAMES, clientOf } from './application/clients.ts'
 import { type Event, SERIES } from './application/events.ts'
 import { isWrong, resultTable, resultText } from './application/results.ts'
@@ -10,7 +10,7 @@ import { OWN, STOCK } from './client/names.ts'
 import { command, elapsed } from './command.ts'
 import { isInOwnNamespace, restartInNamespace } from './namespace.ts'
 import { count, failWith, SET, text, type Values } from './options.ts'
-import { kafkaClusterOf, moldauClusterOf, programIn } from './subjects/cluster.ts'
+import { clusterMakerOf } from './subjects/cluster.ts'
 import { atWorst } from './subjects/launch.ts'
 import type { Subject } from './subjects/subject.ts'
 
@@ -56,15 +56,6 @@ function eventsOf(word: string, usualCount: number): Event[][] {
   const length = ownCount === undefined ? usualCount : OPTIONS.count.read([ownCount], 'count')
   const all = Array.from({ length }, (_, index) => series[index % series.length]!)
   return Array.from({ length: Math.ceil(length / EVENTS_IN_A_ROUND) }, () => all.splice(0, EVENTS_IN_A_ROUND))
-}
-
-function clusterMakerOf(name: string, kafka: string | undefined, settings: readonly string[]): () => Subject {
-  if (name === 'kafka') {
-    const program = kafka ?? failWith(KAFKA_PREREQUISITES)
-    return () => kafkaClusterOf(name, program, settings)
-  }
-  const program = programIn(name)
-  return () => moldauClusterOf(name, settings, program)
 }
 
 /** Takes rounds from the list until it is empty. Returns false if one broke off. */

@@ -1,7 +1,7 @@
 // The goals of moldau's speed, and the tables of `npm run bench -- goals` that compare the results with them.
 import { type RowResult, short } from './report.ts'
 import { rateOf } from './summary.ts'
-import { linesOf } from './table.ts'
+import { markdownTableOf } from './table.ts'
 import type { Row } from './workload.ts'
 
 /** The names of the subjects. */
@@ -73,7 +73,7 @@ export function limitsTableOf(results: readonly RowResult[]): string {
     const of = against === undefined ? subject : `${subject} / ${against}`
     return [[row, figure, of, `${is} ${limit}`, short(reached), verdict]]
   })
-  return linesOf(['row', 'figure', 'of', 'goal', 'reached', 'verdict'], lines, true).join('\n')
+  return markdownTableOf(['row', 'figure', 'of', 'goal', 'reached', 'verdict'], lines)
 }
 
 /** Both flush policies of moldau beside the defaults of Apache Kafka. */
@@ -91,9 +91,5 @@ export function comparisonTableOf(results: readonly RowResult[]): string {
         shown.map(({ name }) => short(medianOf(result, subject, name) / medianOf(result, KAFKA, name))).join('; ')
       return [result.row.name, ...[MOLDAU, PAGE_CACHE, KAFKA].map(figures), ...[MOLDAU, PAGE_CACHE].map(ratios)]
     })
-  return linesOf(
-    ['row', MOLDAU, PAGE_CACHE, KAFKA, `${MOLDAU} / ${KAFKA}`, `${PAGE_CACHE} / ${KAFKA}`],
-    lines,
-    true
-  ).join('\n')
+  return markdownTableOf(['row', MOLDAU, PAGE_CACHE, KAFKA, `${MOLDAU} / ${KAFKA}`, `${PAGE_CACHE} / ${KAFKA}`], lines)
 }

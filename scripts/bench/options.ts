@@ -111,7 +111,7 @@ export function parse<T extends Options>(
 
 export const ONLY = text('NAME,NAME', 'run only these rows')
 export const MARKDOWN = flag('print Markdown instead of a table')
-export const JSON_OUTPUT = flag('print all figures as JSON instead of a table')
+export const JSON_OUTPUT = flag('print the figures as JSON instead of a table')
 export const SYSTEM_NETWORK = flag("keep the system's congestion control, instead of Reno in a network namespace")
 export const BUILD = text('DIR', 'the build of moldau to measure (the build that contains this script)')
 export const WARM_LIMIT = number(

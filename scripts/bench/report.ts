@@ -1,6 +1,6 @@
 // Prints results as a table, as JSON, or as markdown for the documents. The figures come from summary.ts.
 import { costOf, type Figure, type Figures, rateOf, ratiosOf, verdictOf } from './summary.ts'
-import { linesOf } from './table.ts'
+import { linesOf, markdownTableOf } from './table.ts'
 import type { Row } from './workload.ts'
 
 export interface RowResult {
@@ -193,7 +193,7 @@ export function markdownOf(results: readonly RowResult[], names: readonly string
       ]
     })
   const head = ['workload', ...subjects, 'rate (or time), ratio', 'CPU, ratio', 'goal']
-  return linesOf(head, lines, true).join('\n')
+  return markdownTableOf(head, lines)
 }
 
 /** Returns notes about the rows that were skipped or shortened. */

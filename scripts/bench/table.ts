@@ -12,3 +12,7 @@ export function linesOf(head: readonly string[], body: readonly string[][], isMa
           .trimEnd()
       )
 }
+
+export function markdownTableOf(head: readonly string[], body: readonly string[][]): string {
+  return linesOf(head, body, true).join('\n')
+}

@@ -15,7 +15,7 @@ import { typesAsMarkdown } from './type-tables.ts'
 
 const COMPATIBILITY = 'docs/reference/kafka-compatibility.md'
 const LOG_EVENTS = 'docs/reference/log-events.md'
-const README_LINES = 90
+const README_LINES = 97
 
 function sources(...folders: string[]): string[] {
   return folders.flatMap(folder => projectFiles(folder)).filter(path => path.endsWith('.ts'))
@@ -110,9 +110,8 @@ test('the suite `manual` has a scene for each page with commands', t => {
 
 test('the headline figures of the README are those of the page on performance', t => {
   const page = readFileSync('docs/reference/performance.md', 'utf8')
-  const pairs = readFileSync('README.md', 'utf8').match(/\| \d[^|]+\| \d[^|]+\|$/gm) ?? []
-  t.ok(pairs.length > 0)
-  for (const pair of pairs) t.ok(page.includes(pair), pair)
+  const table = /<!-- headline -->\n\|.*<!-- \/headline -->/s.exec(readFileSync('README.md', 'utf8'))
+  t.ok(table !== null && page.includes(table[0]))
   t.end()
 })
 

@@ -1,10 +1,11 @@
 // Generates the tables of protocol/EXTENSIONS.md from the definitions and their comments.
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { test } from 'tap'
 import { type Call, COMMANDS, REPORTS, STEPS } from '../../protocol/calls/calls.ts'
 import type { Api, Field, Fields, Message } from '../../protocol/schema.ts'
 import * as states from '../../replication/metadata/feature-state.ts'
 import { projectFiles } from '../harness/project.ts'
+import { checkGenerated, markdownTable } from './generated.ts'
 
 const PAGE = 'protocol/EXTENSIONS.md'
 const FIRST_PRIVATE_TAG = 1000
@@ -76,9 +77,11 @@ function fieldRows(message: string, fields: Fields, path: readonly string[] = []
   return labels.length === 0 ? inner : [[place, labels.join(', ')], ...inner]
 }
 
-function table(head: Row, rows: readonly Row[]): string {
-  const line = (row: Row): string => `| ${row.join(' | ')} |\n`
-  return `${line(head)}${'|---'.repeat(head.length)}|\n${rows.map(line).join('')}`
+function table(head: readonly string[], rows: readonly Row[]): string {
+  return markdownTable(
+    head,
+    rows.map(row => row.map(String))
+  )
 }
 
 const byNumber = (one: Row, other: Row): number => Number(one[0]) - Number(other[0])
@@ -94,14 +97,5 @@ test('the page of extensions lists all private calls, API keys, resource types a
     resources: table(['Type', 'Contents'], resourceRows().sort(byNumber)),
     fields: table(['Message or record', 'Fields (tags)'], fields)
   }
-  for (const [mark, expected] of Object.entries(tables)) {
-    const marked = new RegExp(`(?<=<!-- ${mark} -->\\n).*?(?=<!-- /${mark} -->)`, 's')
-    const page = readFileSync(PAGE, 'utf8')
-    if (process.env.UPDATE === '1')
-      writeFileSync(
-        PAGE,
-        page.replace(marked, () => expected)
-      )
-    else t.equal(page.match(marked)?.[0], expected, `the table of ${mark} is current; UPDATE=1 writes it`)
-  }
+  for (const [mark, expected] of Object.entries(tables)) checkGenerated(t, PAGE, mark, expected)
 })

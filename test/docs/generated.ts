@@ -1,15 +1,13 @@
 // The generated parts of the manual. Each stands between two marks, and `UPDATE=1` writes it.
 import { readFileSync, writeFileSync } from 'node:fs'
 import type { Test } from 'tap'
+import { withMarkedText } from '../../scripts/marked-text.ts'
 
 export function checkGenerated(t: Test, path: string, mark: string, table: string): void {
   const text = readFileSync(path, 'utf8')
-  const current = text.replace(
-    new RegExp(`(<!-- ${mark} -->\\n).*?(<!-- /${mark} -->)`, 's'),
-    (_, open, close) => `${open}${table}\n${close}`
-  )
+  const current = withMarkedText(text, mark, table)
   if (process.env.UPDATE === '1') writeFileSync(path, current)
-  else t.ok(text === current && text.includes(table), `the table in ${path} is current; UPDATE=1 writes it`)
+  else t.ok(text === current, `the table in ${path} is current; UPDATE=1 writes it`)
 }
 
 export function markdownTable(head: readonly string[], rows: readonly (readonly string[])[]): string {

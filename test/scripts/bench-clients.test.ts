@@ -14,6 +14,7 @@ test(
     const resultOf = (row: number, client: string, rates: number[]) => ({
       row: ROWS[row]!,
       client,
+      cluster: 'moldau',
       rounds: rates.map(perSecond => ({ ...new Meter([]).round(), perSecond }))
     })
     const results = [

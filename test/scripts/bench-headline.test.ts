@@ -1,26 +1,59 @@
-// The table and the chart of `npm run bench -- headline`.
+// The published tables and the chart.
 import { test } from 'tap'
 import { chartOf } from '../../scripts/bench/headline/chart.ts'
-import { brokerLinesOf, type Line, tableOf } from '../../scripts/bench/headline/figures.ts'
+import { COLUMNS, EVENT_ROWS, goalsTableOf, THROUGHPUT_ROWS, tableOf } from '../../scripts/bench/headline/figures.ts'
+import { addFigures, type Run } from '../../scripts/bench/runs.ts'
+import { withMarkedText } from '../../scripts/marked-text.ts'
 
-const LINES: Line[] = [
-  { what: 'produce', unit: 'records/s', values: [12_345, 61_725, 123_450] },
-  { what: 'pause', unit: 's', values: [19, 10, 0.04] },
-  { what: 'a < b', unit: 'requests/s', values: [null, 200, 100] }
-]
+/** All rows have the same value for a column. */
+function runOf(values: readonly number[]): Run {
+  const run: Run = {}
+  for (const row of [...Object.keys({ ...THROUGHPUT_ROWS, ...EVENT_ROWS }), 'classic', 'consumer']) {
+    for (const [index, value] of values.entries()) {
+      addFigures(run, COLUMNS[index]!, row, { perSecond: value, pauseSeconds: value })
+    }
+  }
+  return run
+}
 
-test('the table rounds its figures, and leaves out the client of a load generator', async t => {
-  t.strictSame(tableOf(LINES).split('\n').slice(2), [
-    '| produce | 12,300 records/s | 61,700 records/s | 123,000 records/s |',
-    '| pause | 19.0 s | 10.0 s | 0.0 s |',
-    '| one node, load generator: a < b |  | 200 requests/s | 100 requests/s |'
+function cellsOf(table: string, what: string): string[] {
+  const line = table.split('\n').find(each => each.includes(what))!
+  return line.slice(0, -2).split(' | ').slice(1)
+}
+
+test('ratios are taken within each run', async t => {
+  const table = tableOf([
+    runOf([1000, 900, 2000, 9000]),
+    runOf([2000, 1800, 8000, 2000]),
+    runOf([4000, 3600, 4000, 4000])
+  ])
+  t.strictSame(cellsOf(table, '200 records'), ['1× = 2,000 records/s', '0.90×', '2.0× (1.0–4.0)', '1.0× (1.0–9.0)'])
+})
+
+test('the losses of all runs stand beside the pause, for both brokers', async t => {
+  const runs = [runOf([10, 3, 9, 0.1]), runOf([10, 3, 9, 0.3])]
+  for (const run of runs) run['kafkajs on Kafka']!.kill!.lost = 30
+  Object.assign(runs[1]!['kafkajs on moldau']!.kill!, { lost: 20, skipped: 3 })
+  t.strictSame(cellsOf(tableOf(runs), 'kill -9'), [
+    '10 s, **60 records lost**',
+    '3.0 s, **20 records lost**, **3 records skipped**',
+    '9.0 s',
+    '0.20 s (0.10–0.30)'
   ])
 })
 
-test('bars are proportional within a line, and the smallest stays visible', async t => {
-  const chart = chartOf(LINES, 'caption')
+test('a figure that is missing in one run is an error', async t => {
+  t.throws(
+    () => tableOf([runOf([1, 1, 1, 1]), runOf([1, 1, 1])]),
+    /batches has no perSecond for moldau.kafkajs on moldau/
+  )
+  t.throws(() => tableOf([JSON.parse(JSON.stringify(runOf([1, Number.NaN, 1, 1])))]), /batches has no perSecond/)
+})
+
+test('bars are proportional within a row, and the smallest stays visible', async t => {
+  const chart = chartOf([runOf([19, 10, 5, 0.04])], 'a < b')
   const widths = [...chart.matchAll(/<rect x=.* width="(\d+)"/g)].map(([, width]) => Number(width))
-  t.strictSame(widths, [19, 95, 190, 190, 100, 1, 190, 95])
+  t.strictSame(widths.slice(0, 4), [190, 100, 50, 1])
   t.match(chart, 'a &lt; b')
 })
 
@@ -28,8 +61,12 @@ test("the rows for one node come from both products' results", async t => {
   const rows = ['small-1', 'produce-1p', 'produce-100p', 'produce-1000p']
   const resultsOf = (rate: number) =>
     Object.fromEntries(rows.map(row => [row, { requestsPerSecond: rate, recordsPerSecond: 15 * rate }]))
-  const [small, large] = brokerLinesOf(JSON.stringify({ moldau: resultsOf(1), kafka: resultsOf(2) }))
-  t.strictSame(small?.values, [null, 2, 1])
-  t.strictSame(large?.values, [null, 30, 15])
-  t.throws(() => brokerLinesOf(JSON.stringify({ moldau: resultsOf(1) })), /small-1 has no result for kafka/)
+  const table = goalsTableOf({ moldau: resultsOf(10), kafka: resultsOf(20) })
+  t.strictSame(cellsOf(table, 'small-1'), ['20 requests/s', '10 requests/s'])
+  t.strictSame(cellsOf(table, 'produce-1p'), ['300 records/s', '150 records/s'])
+})
+
+test('only the text between the marks is replaced, and the marks must exist', async t => {
+  t.equal(withMarkedText('a\n<!-- m -->\nold\n<!-- /m -->\nb', 'm', '$&'), 'a\n<!-- m -->\n$&\n<!-- /m -->\nb')
+  t.throws(() => withMarkedText('a', 'm', 'new'), /no mark m/)
 })

@@ -39,7 +39,7 @@ const NOTES = `Needs Linux. A fourth member joins a group with ${PARTITIONS} par
 
 ${listOf(ROWS.map(({ name, client, groupProtocol }) => ({ name, what: `${client}, ${groupProtocol} protocol` })))}`
 
-async function measure(task: Task): Promise<Outcome> {
+export async function measureDeploy(task: Task): Promise<Outcome> {
   const { brokers, topic } = task
   const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING })
   const admin = kafka.admin()
@@ -82,7 +82,7 @@ async function run(values: Values<typeof OPTIONS>): Promise<number> {
         continue
       }
       try {
-        const outcome = await measure({ api, entry, groupProtocol, brokers, topic: `deploy-${name}` })
+        const outcome = await measureDeploy({ api, entry, groupProtocol, brokers, topic: `deploy-${name}` })
         body.push([client, groupProtocol, ...cellsOf(outcome)])
         announce(`${name} is done`)
       } catch (error) {

@@ -1,49 +1,74 @@
-// The figures of `npm run bench -- headline`, and their table.
+// The rows and columns of `npm run bench -- headline`, and its tables.
 import { OWN, STOCK } from '../client/names.ts'
 import { KAFKA, MOLDAU } from '../goals-report.ts'
+import { type Key, medianOf, numberText, type Run, rangeText, ratioText, valuesOf } from '../runs.ts'
 import { rateOf } from '../summary.ts'
-import { linesOf } from '../table.ts'
+import { markdownTableOf } from '../table.ts'
 
-/** Neighbours differ in one thing: first in the client, then in the broker. */
-export const COLUMNS = [`${STOCK} on Kafka`, `${OWN} on Kafka`, `${OWN} on moldau`] as const
+export const CLIENTS = [STOCK, OWN]
+export const columnOf = (client: string, cluster: string): string => `${client} on ${cluster}`
+const columnsOf = (client: string): string[] => [columnOf(client, 'Kafka'), columnOf(client, 'moldau')]
+export const COLUMNS = CLIENTS.flatMap(columnsOf)
 
-export interface Line {
-  readonly what: string
-  /** More is better, except for seconds. */
-  readonly unit: 'records/s' | 'requests/s' | 's'
-  /** One for each column. The first is null if a load generator took the place of the clients. */
-  readonly values: readonly [stock: number | null, kafka: number, moldau: number]
+/** By the name of the row in `clients`. */
+export const THROUGHPUT_ROWS = {
+  batches: 'produce, 200 records per send',
+  singles: 'produce, 256 concurrent single records',
+  latency: 'produce, one record at a time',
+  backlog: 'consume a backlog',
+  replay: 'replay a topic'
+}
+
+/** By the name of the event in `npm run failover`. */
+export const EVENT_ROWS = {
+  restart: "pause in a broker's graceful restart",
+  kill: 'pause after kill -9 of a broker',
+  freeze: 'pause in a 90 s hang of a broker'
+}
+
+/** By the group protocol. */
+const DEPLOY_ROWS = {
+  classic: 'pause in a deploy of consumers, with a handler of 15 s',
+  consumer: "the same with `groupProtocol: 'consumer'`"
+}
+
+function throughputCell(runs: readonly Run[], column: string, row: string): string {
+  const baseline: Key = [COLUMNS[0]!, row, 'perSecond']
+  if (column === COLUMNS[0]) return `1× = ${numberText(medianOf(runs, baseline))} records/s`
+  return ratioText(runs, [column, row, 'perSecond'], baseline)
+}
+
+/** A pause covers only the records that have arrived, so the cell also counts the others. */
+function pauseCell(runs: readonly Run[], column: string, row: string): string {
+  if (row === 'consumer' && columnsOf(STOCK).includes(column)) return 'not supported'
+  const counts = ['lost', 'skipped'].flatMap(figure => {
+    const sum = runs.reduce((total, run) => total + (run[column]?.[row]?.[figure] ?? 0), 0)
+    return sum === 0 ? [] : `**${sum} records ${figure}**`
+  })
+  return [rangeText(valuesOf(runs, [column, row, 'pauseSeconds']), ' s'), ...counts].join(', ')
+}
+
+export function tableOf(runs: readonly Run[]): string {
+  const linesOf = (rows: Record<string, string>, cellOf: typeof pauseCell) =>
+    Object.entries(rows).map(([row, what]) => [what, ...COLUMNS.map(column => cellOf(runs, column, row))])
+  return markdownTableOf(
+    ['Workload', ...COLUMNS.map(column => column.replace(OWN, '`$&`'))],
+    [...linesOf(THROUGHPUT_ROWS, throughputCell), ...linesOf({ ...DEPLOY_ROWS, ...EVENT_ROWS }, pauseCell)]
+  )
 }
 
 /** The rows of `goals` in which moldau waits for the disk and Apache Kafka does not. */
-const BROKER_ROWS = [
-  { row: 'small-1', what: '100-byte requests on 16 connections', unit: 'requests' },
-  { row: 'produce-1p', what: '64 KiB batches to one partition', unit: 'records' },
-  { row: 'produce-100p', what: '16 KiB batches to 100 partitions', unit: 'records' },
-  { row: 'produce-1000p', what: '16 KiB batches to 1,000 partitions', unit: 'records' }
+const GOALS_ROWS = [
+  { row: 'small-1', unit: 'requests' },
+  { row: 'produce-1p', unit: 'records' },
+  { row: 'produce-100p', unit: 'records' },
+  { row: 'produce-1000p', unit: 'records' }
 ] as const
 
-/** `json` is the output of `goals --json`. Throws if it lacks a figure. */
-export function brokerLinesOf(json: string): Line[] {
-  const goals = JSON.parse(json)
-  return BROKER_ROWS.map(({ row, what, unit }) => {
-    const resultOf = (subject: string): number => {
-      const rate: unknown = goals?.[subject]?.[row]?.[rateOf({ unit })]
-      if (typeof rate !== 'number') throw new Error(`the row ${row} has no result for ${subject}`)
-      return rate
-    }
-    return { what, unit: `${unit}/s`, values: [null, resultOf(KAFKA), resultOf(MOLDAU)] }
-  })
-}
-
-export function textOf(value: number, unit: Line['unit']): string {
-  return unit === 's' ? value.toFixed(1) : value.toLocaleString('en-US', { maximumSignificantDigits: 3 })
-}
-
-export function tableOf(lines: readonly Line[]): string {
-  const body = lines.map(({ what, unit, values }) => [
-    values[0] === null ? `one node, load generator: ${what}` : what,
-    ...values.map(value => (value === null ? '' : `${textOf(value, unit)} ${unit}`))
+export function goalsTableOf(goals: Run): string {
+  const body = GOALS_ROWS.map(({ row, unit }) => [
+    row,
+    ...[KAFKA, MOLDAU].map(subject => `${numberText(medianOf([goals], [subject, row, rateOf({ unit })]))} ${unit}/s`)
   ])
-  return linesOf(['Workload', ...COLUMNS], body, true).join('\n')
+  return markdownTableOf(['One node, load generator', 'Kafka', 'moldau'], body)
 }

@@ -16,7 +16,7 @@ export class ClientProcess {
   readonly #exited = new AbortController()
 
   constructor(task: Task) {
-    this.name = task.client.name
+    this.name = `${task.client.name} on ${task.cluster}`
     this.#child = fork(join(import.meta.dirname, 'program.js'), [JSON.stringify(task)], {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
       // Stock kafkajs causes a warning about negative timeouts in each process.

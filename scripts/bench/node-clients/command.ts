@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
-import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
+import { findKafka } from '../../kafka/launcher.ts'
 import { OWN, STOCK } from '../client/names.ts'
 import { announce, command } from '../command.ts'
 import { restartWithReno } from '../congestion-control.ts'
@@ -19,11 +19,11 @@ import {
   text,
   type Values
 } from '../options.ts'
-import { kafkaClusterOf, moldauClusterOf, programIn } from '../subjects/cluster.ts'
+import { clusterMakerOf } from '../subjects/cluster.ts'
 import { SAME_FOR_BOTH } from '../subjects/launch.ts'
 import type { Client } from './library.ts'
 import { type Cluster, measureRow, type Plan } from './measure.ts'
-import { type Result, tableOf } from './results.ts'
+import { failureText, type Result, tableOf } from './results.ts'
 import { ROUND_OPTIONS, roundPlanOf } from './round-options.ts'
 import { PARTITIONS_PER_IDLE_CONSUMER, ROWS, type Row } from './rows.ts'
 
@@ -90,6 +90,7 @@ function clientsOf(values: Values<typeof OPTIONS>): Client[] {
 function planOf(values: Values<typeof OPTIONS>): Plan {
   return {
     ...roundPlanOf(values),
+    clients: clientsOf(values),
     idleConsumers: values['idle-consumers'],
     idleSeconds: values.idle,
     profileDirectory: values.profile
@@ -99,7 +100,9 @@ function planOf(values: Values<typeof OPTIONS>): Plan {
 async function measureAll(clusters: readonly Cluster[], rows: readonly Row[], plan: Plan): Promise<Result[]> {
   const results: Result[] = []
   for (const row of rows) {
-    const failed = (error: Error): Result[] => [{ row, client: 'all clients', rounds: [], failure: error.message }]
+    const failed = (error: Error): Result[] => [
+      { row, client: 'all clients', cluster: 'all clusters', rounds: [], failure: error.message }
+    ]
     results.push(...(await measureRow(clusters, row, plan).catch(failed)))
     announce(`${row.name} is done`)
   }
@@ -109,23 +112,17 @@ async function measureAll(clusters: readonly Cluster[], rows: readonly Row[], pl
 async function run(values: Values<typeof OPTIONS>): Promise<number> {
   const brokers = [...new Set(values.brokers.split(','))]
   const rows = chosen('row', ROWS, values.only)
-  const clients = clientsOf(values)
   const plan = planOf(values)
-  const kafka = brokers.includes('kafka') ? (findKafka() ?? failWith(KAFKA_PREREQUISITES)) : undefined
+  const kafka = brokers.includes('kafka') ? findKafka() : undefined
+  const subjects = brokers.map(name => clusterMakerOf(name, kafka, SAME_FOR_BOTH)())
   if (!values['system-network']) await restartWithReno(kafka)
   if (values.profile !== undefined) mkdirSync(values.profile, { recursive: true })
-  const subjects = brokers.map(name =>
-    name === 'kafka' ? kafkaClusterOf(name, kafka!, []) : moldauClusterOf(name, SAME_FOR_BOTH, programIn(name))
-  )
   try {
     const clusters: Cluster[] = []
-    for (const { name, nodes } of subjects) {
-      const labelled = clients.map(each => ({ ...each, name: `${each.name} on ${name}` }))
-      clusters.push({ nodes: await nodes!(), clients: subjects.length > 1 ? labelled : clients })
-    }
+    for (const { name, nodes } of subjects) clusters.push({ name, nodes: await nodes!() })
     const results = await measureAll(clusters, rows, plan)
     const failed = results.filter(each => each.failure !== undefined)
-    const failures = failed.map(({ row, client, failure }) => `${row.name} failed for ${client}: ${failure}`)
+    const failures = failed.map(failureText)
     const setUp = `Three nodes of ${brokers.join(' and of ')}; Node.js ${process.versions.node}.`
     const notes = subjects.flatMap(each => each.takeNotes!())
     console.log([tableOf(results, values.markdown), '', setUp, ...notes, ...failures].join('\n'))

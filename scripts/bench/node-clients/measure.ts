@@ -17,11 +17,12 @@ import type { Result } from './results.ts'
 import { PARTITIONS, PARTITIONS_PER_IDLE_CONSUMER, type Row } from './rows.ts'
 
 export interface Cluster {
+  readonly name: string
   readonly nodes: Nodes
-  readonly clients: readonly Client[]
 }
 
 export interface Plan extends Pick<RunOptions, 'warmSeconds' | 'warmLimitSeconds'> {
+  readonly clients: readonly Client[]
   readonly rounds: number
   readonly seconds: number
   readonly backlog: number
@@ -91,7 +92,13 @@ async function inTurns(row: Row, tasks: readonly Task[], plan: Plan): Promise<Re
       if (number === 1) await profile(client, row, plan)
     })
   }
-  return runs.map(({ task, rounds, failure }) => ({ row, client: task.client.name, rounds, failure }))
+  return runs.map(({ task, rounds, failure }) => ({
+    row,
+    client: task.client.name,
+    cluster: task.cluster,
+    rounds,
+    failure
+  }))
 }
 
 async function prepare(topic: Topic, row: Row, { backlog }: Plan): Promise<number> {
@@ -104,12 +111,12 @@ async function prepare(topic: Topic, row: Row, { backlog }: Plan): Promise<numbe
 /** Returns a result for each client of each cluster, in their order. */
 export async function measureRow(clusters: readonly Cluster[], row: Row, plan: Plan): Promise<Result[]> {
   progress(`${row.name}: preparing the topic`)
-  const { idleConsumers } = plan
+  const { clients, idleConsumers } = plan
   const partitions = row.kind === 'idle' ? idleConsumers * PARTITIONS_PER_IDLE_CONSUMER : PARTITIONS
   const topics = new Map<string, string>()
   const tasks: Task[] = []
   try {
-    for (const { nodes, clients } of clusters) {
+    for (const { name: cluster, nodes } of clusters) {
       const brokers = nodes.places.map(({ host, port }) => `${host}:${port}`)
       await untilInSync(nodes)
       const admin = await ClusterAdmin.open(brokers[0]!)
@@ -119,7 +126,7 @@ export async function measureRow(clusters: readonly Cluster[], row: Row, plan: P
       await admin.coordinator(topic.name).finally(() => admin.close())
       const backlog = await prepare(topic, row, plan)
       const setting = { row, brokers, topic: topic.name, brokerPids: nodes.pids(), backlog, idleConsumers }
-      tasks.push(...clients.map(client => ({ ...setting, client })))
+      tasks.push(...clients.map(client => ({ ...setting, client, cluster })))
     }
     if (row.kind !== 'idle') return await inTurns(row, tasks, plan)
     // Node.js does not see librdkafka's sockets.

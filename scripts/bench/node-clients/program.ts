@@ -14,6 +14,7 @@ import { idling, reading, sending, type Workload } from './workloads.ts'
 
 export interface Task extends Place {
   readonly client: Client
+  readonly cluster: string
   readonly row: Row
   readonly brokerPids: readonly number[]
   readonly backlog: number
@@ -30,7 +31,7 @@ const ADAPTERS = { kafkajs: withKafkajs, platformatic: withPlatformatic, rdkafka
 async function workloadOf(task: Task): Promise<Workload> {
   const { client, row } = task
   const loaded = createRequire(import.meta.url)(client.entry)
-  if (client.name.split(' ')[0] === STOCK) addLz4(loaded)
+  if (client.name === STOCK) addLz4(loaded)
   const library = ADAPTERS[client.api](loaded, task)
   if (row.kind === 'send') return sending(library, row)
   return row.kind === 'read' ? reading(library, row, task.backlog) : idling(library, task.idleConsumers)

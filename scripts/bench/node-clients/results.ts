@@ -9,6 +9,7 @@ import type { Row } from './rows.ts'
 export interface Result {
   readonly row: Row
   readonly client: string
+  readonly cluster: string
   readonly rounds: readonly Round[]
   readonly failure?: string | undefined
 }
@@ -27,18 +28,21 @@ const figureIn = (result: Result | undefined, name: keyof Round) =>
   figureOf(result?.rounds.map(each => each[name]) ?? [])
 
 function cellsOf(result: Result, all: readonly Result[]): string[] {
-  const { row, client } = result
-  const cluster = / on .*/.exec(client)?.[0] ?? ''
-  const stock = all.find(each => each.row === row && each.client === STOCK + cluster)
+  const { row, client, cluster } = result
+  const stock = all.find(each => each.row === row && each.client === STOCK && each.cluster === cluster)
   const { median, min, max } = figureIn(result, 'perSecond')
   return [
     row.name,
-    client,
+    all.every(each => each.cluster === cluster) ? client : `${client} on ${cluster}`,
     `${short(median)} ${row.kind === 'idle' ? 'bytes' : 'records'}`,
     result.rounds.length > 1 ? `${short(min)} to ${short(max)}` : '-',
     short(median / figureIn(stock, 'perSecond').median),
     ...Object.values(MEDIANS).map(name => short(figureIn(result, name).median))
   ]
+}
+
+export function failureText({ row, client, cluster, failure }: Result): string {
+  return `${row.name} failed for ${client} on ${cluster}: ${failure}`
 }
 
 export function tableOf(results: readonly Result[], isMarkdown: boolean): string {

@@ -16,7 +16,7 @@ export const ROUND_OPTIONS = {
 
 export function roundPlanOf(
   values: Values<typeof ROUND_OPTIONS>
-): Omit<Plan, 'idleConsumers' | 'idleSeconds' | 'profileDirectory'> {
+): Omit<Plan, 'clients' | 'idleConsumers' | 'idleSeconds' | 'profileDirectory'> {
   const { rounds, seconds, backlog } = values
   return { rounds, seconds, backlog, warmSeconds: values.warm ?? null, warmLimitSeconds: values['warm-limit'] }
 }

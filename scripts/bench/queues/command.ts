@@ -1,7 +1,7 @@
 // `npm run bench -- queues`: what a worker of `moldau/queue` gets from three nodes.
 
 import { command, inRounds, progress } from '../command.ts'
-import { chosen, count, listOf, MARKDOWN, ONLY, text, type Values } from '../options.ts'
+import { chosen, count, JSON_OUTPUT, listOf, MARKDOWN, ONLY, text, type Values } from '../options.ts'
 import { short } from '../report.ts'
 import { moldauClusterOf, programIn } from '../subjects/cluster.ts'
 import { SAME_FOR_BOTH } from '../subjects/launch.ts'
@@ -14,6 +14,7 @@ const OPTIONS = {
   only: ONLY,
   rounds: count('rounds of each row, after one to warm up', 3),
   build: text('DIR', "the brokers' build of moldau (the build that contains this script)"),
+  json: JSON_OUTPUT,
   markdown: MARKDOWN
 }
 
@@ -36,6 +37,14 @@ function cellsOf(run: Run, all: readonly Run[]): string[] {
   return [name, baseline, ...figures.map(each => short(each))]
 }
 
+function jsonOf(runs: readonly Run[]): string {
+  const rows = runs.map(run => [
+    run.row.name,
+    { perSecond: medianIn(run, 'perSecond'), brokerCpuMicros: medianIn(run, 'brokerCpuMicros') }
+  ])
+  return JSON.stringify({ moldau: Object.fromEntries(rows) }, null, 2)
+}
+
 async function measure(values: Values<typeof OPTIONS>): Promise<number> {
   const rows = chosen('row', ROWS, values.only)
   // All rows have the same leader and the same coordinator, because a write costs less if these are one broker.
@@ -54,7 +63,7 @@ async function measure(values: Values<typeof OPTIONS>): Promise<number> {
     for (const [run] of inRounds(values.rounds, runs, each => each.row.name)) run.rounds.push(await run.round())
     const head = ['row', 'compared with', 'jobs/s', 'ratio', 'brokers us', 'ratio', 'sent']
     const body = runs.map(each => cellsOf(each, runs))
-    console.log(['', ...linesOf(head, body, values.markdown)].join('\n'))
+    console.log(values.json ? jsonOf(runs) : ['', ...linesOf(head, body, values.markdown)].join('\n'))
     return 0
   } finally {
     await cluster.end()

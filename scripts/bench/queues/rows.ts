@@ -56,7 +56,7 @@ export const ROWS: readonly Row[] = [
   {
     ...FAST,
     name: 'retrying',
-    what: 'the same with jobs that wait for a retry',
+    what: 'the same with 100,000 jobs that instead wait for a retry',
     unfinished: { count: 100_000, run: 1, job: () => ({ value: FAILING }) }
   }
 ]

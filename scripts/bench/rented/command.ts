@@ -6,14 +6,26 @@ import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
 import { which } from '../../kafka/process.ts'
 import { announce, command, progress } from '../command.ts'
 import { isInOwnNamespace, restartInNamespace } from '../namespace.ts'
-import { chosen, count, failWith, flag, listOf, MARKDOWN, number, ONLY, text, type Values } from '../options.ts'
+import {
+  chosen,
+  count,
+  failWith,
+  flag,
+  JSON_OUTPUT,
+  listOf,
+  MARKDOWN,
+  number,
+  ONLY,
+  text,
+  type Values
+} from '../options.ts'
 import { programIn } from '../subjects/cluster.ts'
 import type { Launch } from '../subjects/launch.ts'
 import { withCluster } from './cluster.ts'
 import { LINK_SET_UP } from './link.ts'
 import { DISKS, ROUND_TRIP_MS, STRETCH, SYNC_MS } from './machine.ts'
 import { KAFKA_FLUSH, measureRow, type Plan, warmNewCluster } from './measure.ts'
-import { type Result, tableOf } from './results.ts'
+import { jsonOf, type Result, tableOf } from './results.ts'
 import { ROWS, type Row } from './rows.ts'
 
 const JVM_FACTOR = 6
@@ -32,6 +44,7 @@ const OPTIONS = {
   rounds: count('rounds of each row, subject and disk', 2),
   seconds: number('duration of a round', 2, { least: 0.1 }),
   proxy: flag('delay streams in a TCP proxy instead of packets; needs no network namespace'),
+  json: JSON_OUTPUT,
   markdown: MARKDOWN
 }
 
@@ -118,7 +131,8 @@ async function run(values: Values<typeof OPTIONS>): Promise<number> {
   }
   const { results, failures } = await measureAll(runs, rows, values.proxy)
   const method = `${TIMES} ${values.proxy ? 'A TCP proxy delays the streams.' : 'The link delays packets.'}`
-  console.log([tableOf(results, values.markdown), '', method, ...failures].join('\n'))
+  console.log(values.json ? jsonOf(results) : `${tableOf(results, values.markdown)}\n\n${method}`)
+  for (const failure of failures) console.error(failure)
   return failures.length > 0 ? 1 : 0
 }
 

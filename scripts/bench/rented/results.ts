@@ -1,6 +1,7 @@
 // What was measured on the rented machines, and its table.
 import { Histogram } from '../histogram.ts'
 import { short } from '../report.ts'
+import { addFigures, type Run } from '../runs.ts'
 import { linesOf } from '../table.ts'
 import { DISKS, type Disk, IDS, SYNC_MS } from './machine.ts'
 import { ROWS, type Row } from './rows.ts'
@@ -62,6 +63,14 @@ function cellsOf(result: Result, all: readonly Result[]): string[] {
     result.writtenBytes / IDS.length / sentBytes
   ]
   return [row.name, disk.name, subject, String(sends.count), ...figures.map(short)]
+}
+
+export function jsonOf(results: readonly Result[]): string {
+  const run: Run = {}
+  for (const { subject, row, disk, sends } of results) {
+    addFigures(run, subject, `${row.name} on ${disk.name}`, { p50Ms: sends.at(0.5), p99Ms: sends.at(0.99) })
+  }
+  return JSON.stringify(run, null, 2)
 }
 
 export function tableOf(results: readonly Result[], isMarkdown: boolean): string {

@@ -4,6 +4,7 @@ import { resolve } from 'node:path'
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere, reserveRange } from '../../../clients/launch/processes/layout.ts'
 import { Watch } from '../../../clients/launch/processes/watch.ts'
+import { KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
 import { untilInSync } from '../client/preparation.ts'
 import { failWith } from '../options.ts'
 import type { Nodes } from '../workload.ts'
@@ -78,6 +79,16 @@ export function moldauClusterOf(name: string, settings: readonly string[], progr
 
 export function kafkaClusterOf(name: string, program: string, settings: readonly string[]): Subject {
   return subjectOf(name, directory => startKafka(new KafkaHome(program, directory), settings))
+}
+
+/** `name` is `kafka`, `moldau`, or the directory of another build. `kafka` is the program that starts Apache Kafka. */
+export function clusterMakerOf(name: string, kafka: string | undefined, settings: readonly string[]): () => Subject {
+  if (name === 'kafka') {
+    const program = kafka ?? failWith(KAFKA_PREREQUISITES)
+    return () => kafkaClusterOf(name, program, settings)
+  }
+  const program = programIn(name)
+  return () => moldauClusterOf(name, settings, program)
 }
 
 async function startMoldau(program: string, directory: string, settings: readonly string[]): Promise<Nodes> {

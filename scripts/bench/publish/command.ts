@@ -1,0 +1,108 @@
+// `npm run bench -- publish`: measures every published figure, and writes the tables and the chart.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { availableParallelism, cpus } from 'node:os'
+import { join, resolve } from 'node:path'
+import { text as readText } from 'node:stream/consumers'
+import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
+import { withMarkedText } from '../../marked-text.ts'
+import { announce, command } from '../command.ts'
+import { chartOf } from '../headline/chart.ts'
+import { versionsText } from '../headline/command.ts'
+import { count, failWith, flag, listOf, type Values } from '../options.ts'
+import type { Run } from '../runs.ts'
+import { atWorst } from '../subjects/launch.ts'
+import { APPLICATION } from './application.ts'
+import { ONE_NODE } from './one-node.ts'
+import type { Part } from './part.ts'
+import { QUEUES } from './queues.ts'
+import { RENTED } from './rented.ts'
+import { SIZING } from './sizing.ts'
+
+const PARTS = [SIZING, APPLICATION, ONE_NODE, RENTED, QUEUES]
+const PROJECT = resolve(import.meta.dirname, '../../../..')
+const BENCH = resolve(import.meta.dirname, '../../bench.js')
+const SAVED = join(PROJECT, '.work/published')
+
+const OPTIONS = {
+  runs: count('runs of each benchmark, each with new brokers', 3),
+  resume: flag('keep the results in .work/published, and measure only those that are missing')
+}
+
+const NOTES = `Writes README.md, docs/reference/performance.md and docs/performance.svg when all runs are complete.
+Needs Linux, Apache Kafka and a C compiler. A run takes about an hour, and consists of these benchmarks:
+
+${listOf(PARTS.map(part => ({ name: part.name, what: part.arguments })))}`
+
+function machineText(): string {
+  return `${versionsText()}, on ${availableParallelism()} cores of ${cpus()[0]?.model}`
+}
+
+/** Each benchmark has a process of its own, because it sets up its own network namespace. */
+async function measure(part: Part): Promise<Run> {
+  const words = [BENCH, ...part.arguments.split(' '), '--json']
+  const child = spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'inherit'] })
+  const cancel = atWorst(() => child.kill('SIGTERM'))
+  const [output, [status]] = await Promise.all([readText(child.stdout), once(child, 'exit')]).finally(cancel)
+  if (status !== 0) throw new Error(`the benchmark ${part.name} has failed`)
+  return JSON.parse(output)
+}
+
+async function savedOrMeasured(part: Part, number: number): Promise<Run> {
+  const file = join(SAVED, `${part.name}-${number}.json`)
+  const origin = `${part.arguments}; ${machineText()}`
+  if (existsSync(file)) {
+    const saved = JSON.parse(readFileSync(file, 'utf8'))
+    return saved.origin === origin
+      ? saved.figures
+      : failWith(`--resume cannot use ${file}, which is from ${saved.origin}`)
+  }
+  announce(`${part.name}, run ${number}`)
+  const figures = await measure(part)
+  // This throws if a row has failed, so that an incomplete run is not saved.
+  announce(`${part.name} is done\n${Object.values(part.tablesOf([figures])).join('\n\n')}`)
+  writeFileSync(file, JSON.stringify({ origin, figures }))
+  return figures
+}
+
+function writePage(path: string, texts: Record<string, string>): void {
+  let page = readFileSync(join(PROJECT, path), 'utf8')
+  for (const [mark, text] of Object.entries(texts)) page = withMarkedText(page, mark, text)
+  writeFileSync(join(PROJECT, path), page)
+}
+
+function publish(results: ReadonlyMap<Part, readonly Run[]>): void {
+  const application = results.get(APPLICATION)!
+  const runs = application.length === 1 ? 'One run' : `Median (and range) of ${application.length} runs`
+  const tables = Object.fromEntries([...results].flatMap(([part, each]) => Object.entries(part.tablesOf(each))))
+  const headline = `${tables.headline}\n\n${runs} with ${machineText()}. Counts of records are totals.`
+  writePage('docs/reference/performance.md', { ...tables, headline })
+  writePage('README.md', { headline })
+  writeFileSync(join(PROJECT, 'docs/performance.svg'), chartOf(application, `Three nodes. ${versionsText()}.`))
+}
+
+async function run({ runs, resume }: Values<typeof OPTIONS>): Promise<number> {
+  if (findKafka() === undefined) failWith(KAFKA_PREREQUISITES)
+  if (!resume) rmSync(SAVED, { recursive: true, force: true })
+  mkdirSync(SAVED, { recursive: true })
+  const results = new Map(PARTS.map((part): [Part, Run[]] => [part, []]))
+  try {
+    for (let number = 1; number <= runs; number++) {
+      for (const [part, ofPart] of results) ofPart.push(await savedOrMeasured(part, number))
+    }
+    publish(results)
+    return 0
+  } catch (error) {
+    console.error(`bench: ${(error as Error).message}; --resume continues from here`)
+    return 1
+  }
+}
+
+export const benchPublish = command({
+  usage: 'npm run bench -- publish [options]',
+  options: OPTIONS,
+  notes: NOTES,
+  needsLinux: true,
+  run
+})
