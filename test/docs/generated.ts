@@ -1,6 +1,7 @@
 // The generated parts of the manual. Each stands between two marks, and `UPDATE=1` writes it.
 import { readFileSync, writeFileSync } from 'node:fs'
 import type { Test } from 'tap'
+import { markdownTableOf } from '../../scripts/bench/table.ts'
 import { withMarkedText } from '../../scripts/marked-text.ts'
 
 export function checkGenerated(t: Test, path: string, mark: string, table: string): void {
@@ -11,8 +12,8 @@ export function checkGenerated(t: Test, path: string, mark: string, table: strin
 }
 
 export function markdownTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const line = (cells: readonly string[]) => `| ${cells.map(cell => cell.replaceAll('|', '\\|')).join(' | ')} |`
-  return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n')
+  const escaped = (cells: readonly string[]) => cells.map(cell => cell.replaceAll('|', '\\|'))
+  return markdownTableOf(escaped(head), rows.map(escaped))
 }
 
 export function codeList(names: Iterable<string>): string {

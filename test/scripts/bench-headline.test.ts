@@ -64,6 +64,7 @@ test("the rows for one node come from both products' results", async t => {
   const table = goalsTableOf({ moldau: resultsOf(10), kafka: resultsOf(20) })
   t.strictSame(cellsOf(table, 'small-1'), ['20 requests/s', '10 requests/s'])
   t.strictSame(cellsOf(table, 'produce-1p'), ['300 records/s', '150 records/s'])
+  t.throws(() => goalsTableOf({ moldau: resultsOf(10) }), /small-1 has no requestsPerSecond for kafka/)
 })
 
 test('only the text between the marks is replaced, and the marks must exist', async t => {

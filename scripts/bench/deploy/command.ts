@@ -18,10 +18,14 @@ const OPTIONS = {
   markdown: MARKDOWN
 }
 
-const ROWS = [
+export const KAFKAJS_DEPLOYS = [
   { name: 'consumer', client: OWN, api: 'kafkajs', groupProtocol: 'consumer' },
   { name: 'classic', client: OWN, api: 'kafkajs', groupProtocol: 'classic' },
-  { name: 'kafkajs', client: STOCK, api: 'kafkajs', groupProtocol: 'classic' },
+  { name: 'kafkajs', client: STOCK, api: 'kafkajs', groupProtocol: 'classic' }
+] as const
+
+const ROWS = [
+  ...KAFKAJS_DEPLOYS,
   { name: 'platformatic', client: '@platformatic/kafka', api: 'platformatic', groupProtocol: 'consumer' },
   { name: 'confluent', client: '@confluentinc/kafka-javascript', api: 'confluent', groupProtocol: 'consumer' }
 ] as const

@@ -7,7 +7,7 @@ import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
 import { announce, command } from '../command.ts'
 import { restartWithReno } from '../congestion-control.ts'
 import { clientOf } from '../node-clients/command.ts'
-import type { Cluster, Plan } from '../node-clients/measure.ts'
+import { type Plan, startClusters } from '../node-clients/measure.ts'
 import { ROUND_OPTIONS, roundPlanOf } from '../node-clients/round-options.ts'
 import { count, failWith, JSON_OUTPUT, number, text, type Values } from '../options.ts'
 import { kafkaClusterOf, moldauClusterOf } from '../subjects/cluster.ts'
@@ -57,8 +57,7 @@ async function run(values: Values<typeof OPTIONS>): Promise<number> {
   // Kafka's events come last, because a restarted JVM keeps the cores busy for a while.
   const subjects = [moldauClusterOf('moldau', SAME_FOR_BOTH), kafkaClusterOf('Kafka', program, [])]
   try {
-    const clusters: Cluster[] = []
-    for (const { name, nodes } of subjects) clusters.push({ name, nodes: await nodes!() })
+    const clusters = await startClusters(subjects)
     const figures = await measureHeadline(clusters, plan, values.crashes)
     for (const note of subjects.flatMap(each => each.takeNotes!())) announce(note)
     if (values.json) console.log(JSON.stringify(figures, null, 2))

@@ -4,23 +4,18 @@ import { clientOf as applicationOf } from '../application/clients.ts'
 import { type Event, SERIES } from '../application/events.ts'
 import { isWrong, resultText, sumOf } from '../application/results.ts'
 import { playRound, type Result, USUAL_PAUSE_MS } from '../application/round.ts'
-import { OWN, STOCK } from '../client/names.ts'
+import { OWN } from '../client/names.ts'
 import { announce } from '../command.ts'
-import { measureDeploy } from '../deploy/command.ts'
+import { KAFKAJS_DEPLOYS, measureDeploy } from '../deploy/command.ts'
 import { clientOf } from '../node-clients/command.ts'
 import { type Cluster, measureRow, type Plan } from '../node-clients/measure.ts'
-import { failureText, tableOf } from '../node-clients/results.ts'
+import { failureText, figureIn, tableOf } from '../node-clients/results.ts'
 import { ROWS } from '../node-clients/rows.ts'
 import { addFigures, type Run } from '../runs.ts'
 import { figureOf } from '../summary.ts'
 import { CLIENTS, columnOf, EVENT_ROWS, THROUGHPUT_ROWS } from './figures.ts'
 
 const ROUND_FIGURES = ['perSecond', 'cpuMicros', 'brokerCpuMicros', 'peakMegabytes', 'delayP99Ms'] as const
-const DEPLOYS = [
-  { client: STOCK, groupProtocol: 'classic' },
-  { client: OWN, groupProtocol: 'classic' },
-  { client: OWN, groupProtocol: 'consumer' }
-] as const
 
 async function addThroughput(run: Run, clusters: readonly Cluster[], plan: Plan): Promise<void> {
   for (const row of ROWS.filter(each => each.name in THROUGHPUT_ROWS)) {
@@ -28,9 +23,9 @@ async function addThroughput(run: Run, clusters: readonly Cluster[], plan: Plan)
     const failed = results.find(each => each.failure !== undefined)
     if (failed !== undefined) throw new Error(failureText(failed))
     announce(`${row.name} is done\n${tableOf(results, false)}`)
-    for (const { client, cluster, rounds } of results) {
-      const medians = ROUND_FIGURES.map(name => [name, figureOf(rounds.map(each => each[name])).median])
-      addFigures(run, columnOf(client, cluster), row.name, Object.fromEntries(medians))
+    for (const result of results) {
+      const medians = ROUND_FIGURES.map(name => [name, figureIn(result, name).median])
+      addFigures(run, columnOf(result.client, result.cluster), row.name, Object.fromEntries(medians))
     }
   }
 }
@@ -38,9 +33,9 @@ async function addThroughput(run: Run, clusters: readonly Cluster[], plan: Plan)
 /** The deploys mostly wait, so they run at the same time. */
 async function addDeploys(run: Run, { name, nodes }: Cluster): Promise<void> {
   const brokers = bootstrapOf(nodes).split(',')
-  const deploys = DEPLOYS.map(async ({ client, groupProtocol }, index) => {
+  const deploys = KAFKAJS_DEPLOYS.map(async ({ client, api, groupProtocol }, index) => {
     const { entry } = clientOf(client, '.')
-    const outcome = await measureDeploy({ api: 'kafkajs', entry, groupProtocol, brokers, topic: `deploy-${index}` })
+    const outcome = await measureDeploy({ api, entry, groupProtocol, brokers, topic: `deploy-${index}` })
     const pauseSeconds = Math.max(outcome.stayingMs, outcome.movingMs) / 1000
     addFigures(run, columnOf(client, name), groupProtocol, { ...outcome, pauseSeconds })
   })

@@ -22,7 +22,7 @@ import {
 import { clusterMakerOf } from '../subjects/cluster.ts'
 import { SAME_FOR_BOTH } from '../subjects/launch.ts'
 import type { Client } from './library.ts'
-import { type Cluster, measureRow, type Plan } from './measure.ts'
+import { type Cluster, measureRow, type Plan, startClusters } from './measure.ts'
 import { failureText, type Result, tableOf } from './results.ts'
 import { ROUND_OPTIONS, roundPlanOf } from './round-options.ts'
 import { PARTITIONS_PER_IDLE_CONSUMER, ROWS, type Row } from './rows.ts'
@@ -118,8 +118,7 @@ async function run(values: Values<typeof OPTIONS>): Promise<number> {
   if (!values['system-network']) await restartWithReno(kafka)
   if (values.profile !== undefined) mkdirSync(values.profile, { recursive: true })
   try {
-    const clusters: Cluster[] = []
-    for (const { name, nodes } of subjects) clusters.push({ name, nodes: await nodes!() })
+    const clusters = await startClusters(subjects)
     const results = await measureAll(clusters, rows, plan)
     const failed = results.filter(each => each.failure !== undefined)
     const failures = failed.map(failureText)

@@ -6,7 +6,7 @@ import { announce, inRounds, progress } from '../command.ts'
 import { warmUpBrokers } from '../load/warm-up.ts'
 import { type CpuProfile, printSelfTimes, selfTimes } from '../profile.ts'
 import { flushFileSystem, type RunOptions } from '../run.ts'
-import { DEFAULT_DIRECTORY } from '../subjects/subject.ts'
+import { DEFAULT_DIRECTORY, type Subject } from '../subjects/subject.ts'
 import type { Nodes } from '../workload.ts'
 import { fill } from './backlog.ts'
 import { ClientProcess } from './client-process.ts'
@@ -33,6 +33,12 @@ export interface Plan extends Pick<RunOptions, 'warmSeconds' | 'warmLimitSeconds
 
 const CLIENT_WARM_SECONDS = 2
 const usedClusters = new Set<string>()
+
+export async function startClusters(subjects: readonly Subject[]): Promise<Cluster[]> {
+  const clusters: Cluster[] = []
+  for (const { name, nodes } of subjects) clusters.push({ name, nodes: await nodes!() })
+  return clusters
+}
 
 /** The profile comes from an additional round, because the profiler slows the client down. */
 async function profile(client: ClientProcess, row: Row, { seconds, profileDirectory }: Plan): Promise<void> {

@@ -24,7 +24,7 @@ const MEDIANS: Readonly<Record<string, keyof Round>> = {
   p99: 'sendP99Ms'
 }
 
-const figureIn = (result: Result | undefined, name: keyof Round) =>
+export const figureIn = (result: Result | undefined, name: keyof Round) =>
   figureOf(result?.rounds.map(each => each[name]) ?? [])
 
 function cellsOf(result: Result, all: readonly Result[]): string[] {
