@@ -83,6 +83,25 @@ test('a truncation also lowers the log start offset and the high watermark in th
   await catalog.close({ brokerEpoch: 1 })
 })
 
+test('the log start offset is recorded before a log is truncated to it', async t => {
+  const life = new Life()
+  const catalog = await life.begin()
+  const log = await catalog.getOrCreate(orders(0), topicId(1), config)
+  for (let count = 0; count < 6; count++) await append(log)
+  advanceLogStartOffset(log.state, 4)
+  const file = 'log-start-offset-checkpoint'
+  let seen: string | undefined
+  life.files.fault = (operation, path) => {
+    if (operation === 'ftruncate' && path.endsWith('.log')) {
+      seen ??= existsSync(join(life.directory, file)) ? life.offsetsIn(file) : ''
+    }
+    return null
+  }
+  t.equal(await log.truncateTo(4), 4)
+  t.equal(seen, '0\n1\norders 0 4\n')
+  await catalog.close({ brokerEpoch: 1 })
+})
+
 test('a shutdown waits for the end of a truncation', async t => {
   const life = new Life()
   let catalog = await life.begin()
