@@ -92,6 +92,13 @@ export class TimeIndex extends IndexFile {
     return firstIndexNotBefore(this.count, at => readTimestamp(this.bytes, at * TIME_ENTRY_BYTES) <= timestamp) - 1
   }
 
+  /** Whether only entries beyond `offset` reach this timestamp. An entry for it can then not be appended. */
+  reachesOnlyAfter(timestamp: TimestampMs, offset: Offset): boolean {
+    if (this.count === 0 || this.last().offset <= offset) return false
+    const index = this.indexBefore(timestamp - 1) + 1
+    return timestamp >= 0 && index < this.count && this.entry(index).offset > offset
+  }
+
   /** Removes the entries at and beyond `offset`. */
   truncateTo(offset: Offset): void {
     let count = this.count

@@ -55,10 +55,10 @@ export class HeaderOrder {
       const count = lastOffsetDelta(buffer, at) + 1
       const limit = next ? baseOffset(next, 0) : (nextSegment ?? (expected < recoveryPoint ? recoveryPoint : undefined))
       const fillsRoom = expected + count === (limit ?? syncedEnd)
-      const isBatchEnd = limit !== undefined && (next !== null || limit !== truncatedTo)
+      const mayFollowGap = next === null && base > expected && (limit ?? syncedEnd) === truncatedTo
       // Within a gap of compaction the right offset is unknown. The lowest possible one hides no record from an index.
-      const passesLimit = isBatchEnd && expected + count <= limit && base + count > limit
-      if (base !== expected && (fillsRoom || passesLimit)) setBaseOffset(buffer, at, expected)
+      const passesLimit = limit !== undefined && expected + count <= limit && base + count > limit
+      if (base !== expected && !mayFollowGap && (fillsRoom || passesLimit)) setBaseOffset(buffer, at, expected)
       else if (fillsRoom && next)
         setPartitionLeaderEpoch(buffer, at, between(this.#epoch, epoch, partitionLeaderEpoch(next, 0)))
     }

@@ -52,6 +52,7 @@ export async function walkSegment(
   try {
     const position = resume(o.files, fd, segment, start)
     let expected = segment.baseOffset
+    let newest = -1
     for await (const slice of slicesOf(o.files, fd, position, fileSize, undefined, SMALL_BYTES)) {
       const { buffer } = slice
       for (const at of positionsIn(buffer)) {
@@ -61,7 +62,11 @@ export async function walkSegment(
         order?.correct(buffer, at, isResumed ? null : expected, () => headerAfter(o.files, fd, slice, at))
         if (!isInOrder(buffer, at, expected, segment)) return finish(segment, expected)
         const last = lastOffset(buffer, at)
-        segment.note(last, maxTimestamp(buffer, at), sizeInBytes(buffer, at), o.config.indexIntervalBytes)
+        newest = Math.max(newest, maxTimestamp(buffer, at))
+        // Truncation and recovery take the largest timestamp before an offset entry from the time index. So there must
+        // be no offset entry where a time index that was kept lacks it.
+        const intervalBytes = segment.timeIndex.reachesOnlyAfter(newest, last) ? Infinity : o.config.indexIntervalBytes
+        segment.note(last, maxTimestamp(buffer, at), sizeInBytes(buffer, at), intervalBytes)
         visit(buffer, at, last)
         expected = last + 1
       }

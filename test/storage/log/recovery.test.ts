@@ -7,6 +7,7 @@ import { OpenFiles } from '../../../storage/files/open-files.ts'
 import { checkpoint } from '../../../storage/log/checkpoint.ts'
 import { discard } from '../../../storage/log/close.ts'
 import { Log } from '../../../storage/log/log.ts'
+import { findNewest } from '../../../storage/log/read/times.ts'
 import type { LogOptions } from '../../../storage/log/state/options.ts'
 import { TailCache } from '../../../storage/log/state/tail-cache.ts'
 import { shows } from '../../harness/shows.ts'
@@ -37,6 +38,14 @@ async function written(changes: Partial<LogOptions> = {}): Promise<Written> {
 function reopen(from: LogFixture, files: MemoryFiles, changes: Partial<LogOptions>): Promise<Log> {
   const openFiles = new OpenFiles(files)
   return Log.open({ ...from.options, files, openFiles, tailCache: new TailCache(1e6), ...changes })
+}
+
+function appendAt(log: Log, offset: number, timestamp: number = client.nowMs): Buffer {
+  const batch = batchOf({ timestamp })
+  setBaseOffset(batch, 0, offset)
+  setPartitionLeaderEpoch(batch, 0, 1)
+  log.appendAsFollower(batch, 1)
+  return batch
 }
 
 /** Counts the bytes that are read from each file. */
@@ -438,10 +447,7 @@ for (const step of [1, 3]) {
       const log = await Log.open(fixture.options)
       let place = { path: '', position: 0 }
       for (let index = 0; index < count; index++) {
-        const batch = batchOf()
-        setBaseOffset(batch, 0, index * step)
-        setPartitionLeaderEpoch(batch, 0, 1)
-        log.appendAsFollower(batch, 1)
+        const batch = appendAt(log, index * step)
         const { file, sizeInBytes } = log.state.segments.active
         if (index === damaged) place = { path: file.path, position: sizeInBytes - batch.length }
       }
@@ -476,5 +482,32 @@ test('recovery replaces a damaged time index atomically, and keeps a sound one',
     t.equal(isReplaced, kind === 'timeindex', `with a damaged .${kind}`)
     t.ok(active.timeIndex.isDurable)
     t.equal(active.maxTimestamp, client.nowMs)
+  }
+})
+
+test('a truncation finds the largest timestamp after the offset index was rebuilt with other entries', async t => {
+  const fixture = await logFixture({ config: { ...config, indexIntervalBytes: 1000 } })
+  const first = await Log.open(fixture.options)
+  // Every fourth record is the newest so far.
+  for (let offset = 0; offset < 60; offset++) appendAt(first, offset, client.nowMs + (offset % 4 === 0 ? offset : 0))
+  await first.close()
+  fixture.files.replace(first.state.segments.active.offsetIndex.path, Buffer.from([1]))
+  const changes = { recoveryPoint: 60, syncedEnd: 60, config: { ...config, indexIntervalBytes: 1 } }
+  const log = await reopen(fixture, fixture.files, changes)
+  t.ok(log.state.segments.active.offsetIndex.count > 3)
+  for (let end = 56; end > 0; end -= 4) {
+    await log.truncateTo(end)
+    t.equal((await findNewest(log.state, 0))?.offset, end - 4)
+  }
+})
+
+test('an interrupted truncation to a log start offset within a gap changes no offset', async t => {
+  for (const to of [3, 5]) {
+    const fixture = await logFixture({ config: { ...config, compacts: true } })
+    const first = await Log.open(fixture.options)
+    for (const offset of [0, 1, 10]) appendAt(first, offset)
+    await first.close()
+    const log = await reopen(fixture, fixture.files, { recoveryPoint: to, syncedEnd: to, logStartOffset: to })
+    t.equal(log.logEndOffset, 11)
   }
 })

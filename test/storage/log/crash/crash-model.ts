@@ -134,6 +134,8 @@ function checkEntries(segment: Segment, seen: Map<number, Mark>): void {
   for (let index = 0; index < segment.offsetIndex.count; index++) {
     const entry = segment.offsetIndex.entry(index)
     assert.equal(seen.get(entry.position)?.last, entry.offset, 'an offset index entry refers to a batch')
+    const { largest, at } = seen.get(entry.position)!
+    assert.equal(segment.timeIndex.offsetBefore(largest), at, 'the time index is complete at an offset index entry')
   }
   const marks = new Set([...seen.values()].map(({ largest, at }) => `${largest}@${at}`))
   for (let index = 0; index < segment.timeIndex.count; index++) {
