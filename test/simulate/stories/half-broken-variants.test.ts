@@ -96,8 +96,12 @@ test('if forwarding gives up during an isolation, kafkajs loses a record', async
     t,
     one('broker/features/kafkajs/forwarding/writes.js', "=== 'short'", '=== null')
   )
-  // Only some seeds lead to the loss, so the same scene is also played without the bug.
-  const scene: application.Scene = { ...CUT_OFF, seed: 1, name: 'it reaches no other node', healSeconds: 18 }
-  t.equal((await planted.seenByApplication(scene)).lost, 1)
-  t.equal((await application.seenByApplication(scene)).lost, 0)
+  // Only some seeds lead to the loss, and any change to the broker's timing changes which.
+  for (let seed = 6; seed <= 20; seed++) {
+    const scene: application.Scene = { ...CUT_OFF, seed, name: 'it reaches no other node', healSeconds: 18 }
+    if ((await planted.seenByApplication(scene)).lost === 0) continue
+    t.equal((await application.seenByApplication(scene)).lost, 0, `seed ${seed} loses nothing without the bug`)
+    return
+  }
+  t.fail('no seed loses a record')
 })
