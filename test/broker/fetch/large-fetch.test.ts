@@ -18,13 +18,15 @@ test('the spans of one fetch are read in several turns', needsLinux('sendfile'),
     topics.push({ topic, partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 4 * VALUE_BYTES }] })
   }
   const takeReads = t.capture(Log.prototype, 'readSpan', Log.prototype.readSpan)
-  const readsByTurn: number[] = []
-  const watch = systemLoop.everyTurn(() => readsByTurn.push(takeReads().length))
+  // The kernel may evict a page at any time. The tail cache then serves that partition, without a span or a check.
+  const takeSpans = (): number => takeReads().filter(read => 'returned' in read && read.returned !== null).length
+  const spansByTurn: number[] = []
+  const watch = systemLoop.everyTurn(() => spansByTurn.push(takeSpans()))
   const { responses } = await (await world.connect()).send(fetch, 12, { topics })
   watch.cancel()
   t.strictSame(
     responses.map(each => Math.round(each.partitions[0]!.records!.length / VALUE_BYTES)),
     topics.map(() => 3)
   )
-  t.equal(Math.max(...readsByTurn), 2)
+  t.equal(Math.max(...spansByTurn), 2)
 })
