@@ -292,6 +292,10 @@ async function localCluster(programs: Programs, checks: Checks): Promise<void> {
   const kafka = kafkaOf({ bootstrap: `127.0.0.1:${port}` })
   const start = () => programs.start('dev', '--port', String(port), '--set', 'broker.session.timeout.ms=3000')
   const brokerIds = async () => (await withAdmin(kafka, admin => admin.describeCluster())).brokers.map(b => b.nodeId)
+  const isInSync = async (): Promise<boolean> => {
+    const { topics } = await withAdmin(kafka, admin => admin.fetchTopicMetadata())
+    return topics.every(topic => topic.partitions.every(each => each.isr.length === 3))
+  }
   let dev = start()
   let isHealthy = true
   // After a failure, the later checks would only wait for their time limits.
@@ -326,9 +330,11 @@ async function localCluster(programs: Programs, checks: Checks): Promise<void> {
   await check('the next start has the records, and its brokers end when moldau dev is killed', async () => {
     dev = start()
     await dev.prints(/is ready: 3 brokers/)
-    const { topics } = await withAdmin(kafka, admin => admin.fetchTopicMetadata())
-    const sizes = new Set(topics.flatMap(topic => topic.partitions.map(each => each.isr.length)))
-    assert.deepEqual([...sizes], [3], 'all replicas are in sync when the cluster is called ready')
+    // In an emulator, the replicas can take longer than `moldau dev` waits for them (IN_SYNC_LIMIT_MS).
+    if (!(await isInSync())) {
+      assert.match(dev.out, /has replicas that are not in sync yet/)
+      await eventually('all replicas are in sync', isInSync)
+    }
     assert.deepEqual(await valuesIn(kafka, 'orders', ORDERS.length), ORDERS)
     const status = await typeInto(dev, 'status', /node 3 .*pid \d+/)
     const pids = Array.from(status.matchAll(/pid (\d+)/g), ([, pid]) => Number(pid))
