@@ -16,7 +16,7 @@ import {
   isKnownVersion,
   type Message
 } from './schema.ts'
-import { closeTag, FULL, putBytes, putText, putUuid, putUvarint, type Sink } from './sink.ts'
+import { closeTag, countOf, FULL, putBytes, putText, putUuid, putUvarint, type Sink, sizeOf } from './sink.ts'
 import { writerSource } from './writer-source.ts'
 
 /** The codec of a message at a version. Throws ERR_UNSUPPORTED_VERSION for an unknown version. */
@@ -64,7 +64,19 @@ function refuseNull(name: string): never {
 }
 
 const readerScope = { malformed, textAt, uuidAt, EMPTY_BYTES }
-const writerScope = { closeTag, FULL, INT64_MAX, putBytes, putText, putUuid, putUvarint, refuseNull }
+const writerScope = {
+  closeTag,
+  countOf,
+  EMPTY_BYTES,
+  FULL,
+  INT64_MAX,
+  putBytes,
+  putText,
+  putUuid,
+  putUvarint,
+  refuseNull,
+  sizeOf
+}
 
 function generate(code: string, scope: object): unknown {
   return new Function('scope', `'use strict'\nconst { ${Object.keys(scope).join(', ')} } = scope\n${code}`)(scope)

@@ -17,7 +17,7 @@ import {
   leastBytes,
   type Message
 } from './schema.ts'
-import type { Sink } from './sink.ts'
+import { countOf, type Sink, sizeOf } from './sink.ts'
 
 interface Mode {
   readonly version: number
@@ -149,11 +149,11 @@ function writeSized(sink: Sink, field: Field, value: unknown, mode: Mode): void 
   else if (kind === 'text') sink.text(value as string, compact)
   else if (kind === 'array') {
     const items = value as unknown[]
-    writeLength(sink, field, items.length, compact)
+    writeLength(sink, field, countOf(items), compact)
     for (const item of items) writeValue(sink, element as Field, item, mode)
   } else {
     const parts = Array.isArray(value) ? (value as Buffer[]) : [value as Buffer]
-    const size = parts.reduce((sum, part) => sum + part.length, 0)
+    const size = parts.reduce((sum, part) => sum + sizeOf(part), 0)
     writeLength(sink, field, size, compact)
     if (kind === 'records') sink.pass(parts)
     else for (const part of parts) sink.raw(part)

@@ -20,8 +20,24 @@ const ROOM_BYTES = 512
  *  and start again. */
 export const FULL: Error = new Error('the slab is full')
 
+/** Lengths move the position, which all messages of the process share. So every value with a length is checked. */
+function refuseType(expected: string, value: unknown): never {
+  throw new TypeError(`a field of a message must be ${expected}, but has the type ${typeof value}`)
+}
+
+export function countOf(items: unknown): number {
+  return Array.isArray(items) ? items.length : refuseType('an array', items)
+}
+
+/** `instanceof` would refuse the buffers of another realm, such as a test in Jest. */
+export function sizeOf(bytes: unknown): number {
+  const isBytes = ArrayBuffer.isView(bytes) && (bytes as Uint8Array).BYTES_PER_ELEMENT === 1
+  return isBytes ? bytes.byteLength : refuseType('a Buffer', bytes)
+}
+
 /** Writes a text with its length prefix and returns the position after it. */
 export function putText(bytes: Buffer, position: number, limit: number, value: string, compact: boolean): number {
+  if (typeof value !== 'string') refuseType('a string', value)
   const n = value.length
   const at = position + (compact ? 1 : 2)
   if (n > 63) return putLongText(bytes, position, limit, value, compact)
@@ -70,6 +86,7 @@ const SEXTETS = Uint8Array.from(
 
 /** Writes the 16 bytes of a base64url uuid. For so few bytes, this loop is faster than Buffer's native decoder. */
 export function putUuid(bytes: Buffer, position: number, value: string): void {
+  if (typeof value !== 'string') refuseType('a string', value)
   if (value.length !== 22) assert.fail(`not a uuid: ${value}`)
   for (let index = 0, bits = 0; index < 22; index++) {
     bits = (bits << 6) | SEXTETS[value.charCodeAt(index)]!
@@ -173,6 +190,7 @@ export class Sink {
 
   /** Ends the message and returns its pieces. There is only one piece if `pass` copied all values. */
   finish(): Buffer[] {
+    assert(this.position >= this.#segment && this.position <= this.limit, 'a message ends inside its slab')
     let parts = this.#parts
     if (parts === null) parts = [this.bytes.subarray(this.#segment, this.position)]
     else if (this.position > this.#segment) parts.push(this.bytes.subarray(this.#segment, this.position))

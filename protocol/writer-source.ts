@@ -79,7 +79,8 @@ class WriterWriter {
   #fallback(field: Field): string {
     const { kind, fallback } = field.shape
     if (fallback === null) return 'null'
-    if (kind === 'array' || kind === 'bytes') return 'NONE'
+    if (kind === 'array') return 'NONE'
+    if (kind === 'bytes') return 'EMPTY_BYTES'
     if (kind === 'struct') return 'BARE'
     if (kind === 'hash64') return `${fallback}n`
     return typeof fallback === 'number' ? `${fallback}` : JSON.stringify(fallback)
@@ -91,7 +92,7 @@ class WriterWriter {
     const { kind, fallback } = field.shape
     if (fallback === null) return `${local} !== undefined && ${local} !== null`
     if (kind === 'array' || kind === 'bytes')
-      return `${local} !== undefined && (${local} === null || ${local}.length > 0)`
+      return `${local} !== undefined && (${local} === null || ${local}.length !== 0)`
     if (kind === 'struct') {
       const parts = Object.entries(field.shape.fields as Fields)
       const inner = parts.map(([name, part]) => `(${this.#differs(`${local}.${name}`, part)})`)
@@ -180,7 +181,8 @@ class WriterWriter {
     this.#line('} else {')
     if (kind === 'text') this.#line(`p = putText(b, p, limit, ${local}, ${compact})`)
     else {
-      const count = kind === 'records' ? this.#recordsSize(local) : `${local}.length`
+      const measure = kind === 'bytes' ? 'sizeOf' : 'countOf'
+      const count = kind === 'records' ? this.#recordsSize(local) : `${measure}(${local})`
       if (compact) this.#line(`p = putUvarint(b, p, limit, ${count} + 1)`)
       else this.#fixed(4, at => `dv.setInt32(${at}, ${count})`)
       if (kind === 'bytes') this.#line(`p = putBytes(b, p, limit, ${local})`)
@@ -192,7 +194,7 @@ class WriterWriter {
 
   #recordsSize(local: string): string {
     this.#line(
-      `if (Array.isArray(${local})) { n = 0; for (const part of ${local}) n += part.length } else n = ${local}.length`
+      `if (Array.isArray(${local})) { n = 0; for (const part of ${local}) n += sizeOf(part) } else n = sizeOf(${local})`
     )
     return 'n'
   }

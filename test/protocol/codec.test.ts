@@ -22,6 +22,7 @@ import {
   i64,
   type Message,
   message,
+  records,
   struct,
   text,
   uuid
@@ -281,4 +282,23 @@ test('messages are decoded by the interpreter if code generation is forbidden', 
   const flags = ['--disallow-code-generation-from-strings', '--input-type=module', '-e', script]
   const { stdout, stderr } = spawnSync(process.execPath, flags, { cwd, encoding: 'utf8' })
   t.equal(stdout.trim(), '{"correlationId":7,"body":{"throttleTimeMs":0,"errorCode":25,"metadataVersion":-1}}', stderr)
+})
+
+const SIZED = { text, uuid, bytes, records, array: array(text) }
+const WRONG_VALUES = [7, true, 1n, {}, [{}], [undefined, 7], () => 1, Symbol(), new Uint16Array(2)]
+const WRONG_LENGTHS = [-9, 0.5, 22, '3', Number.NaN, Number.POSITIVE_INFINITY].map(length => ({ length }))
+
+test('a value of a wrong type is refused, and changes neither the message before it nor the one after it', async t => {
+  const neighbour = () => encodeBody(codecOf(only(text), 0), { field: 'ok' })
+  for (const [name, type] of Object.entries(SIZED)) {
+    const codecs = [0, 1].flatMap(version => [compile(only(type), version), interpret(only(type), version)])
+    const neighbours = [neighbour()]
+    for (const field of [...WRONG_VALUES, ...WRONG_LENGTHS]) {
+      for (const codec of codecs) {
+        t.throws(() => encodeBody(codec, { field }), /a field of a message must be/, name)
+        neighbours.push(neighbour())
+      }
+    }
+    t.strictSame([...new Set(neighbours.map(each => each.toString('hex')))], ['00026f6b'], name)
+  }
 })
