@@ -19,6 +19,7 @@ import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts
 import { NO_LEADER } from '../../replication/metadata/partition.ts'
 import {
   CHECKS_STAMPS,
+  FINDS_CONSUMERS,
   KEEPS_TOPICS,
   KNOWS_HEALTH,
   KNOWS_KAFKAJS,
@@ -337,6 +338,7 @@ export class Registration {
       CHECKS_SCHEMAS,
       KNOWS_KAFKAJS,
       CHECKS_STAMPS,
+      FINDS_CONSUMERS,
       KNOWS_MIRRORS,
       MOVES_MIRRORS,
       KEEPS_TOPICS,

@@ -33,6 +33,7 @@ import { classicHeartbeat, classicJoin, classicSync } from './consumer/classic-m
 import { ConsumerGroup } from './consumer/group.ts'
 import { type ConsumerRequest, isSettled } from './consumer/heartbeat.ts'
 import { type DescribedGroup, type ListedGroup, undescribed } from './describe.ts'
+import type { NamedMember } from './kafkajs-groups.ts'
 import type { DeletedTopic, DeletedTopicId, DeleteRequest, FetchedTopic, TopicCodes } from './offsets.ts'
 import { GroupShard } from './shard.ts'
 import type { StartOf, StartOffset } from './start-offsets.ts'
@@ -239,6 +240,15 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
   storeStartOffsets(groupId: string, starts: readonly StartOffset[]): void {
     const shard = this.#shardOf(groupId)
     if (typeof shard !== 'number') shard.kafkajs.storeStartOffsets(groupId, starts)
+  }
+
+  /** The members with this client id, and the partitions of __consumer_offsets that were searched. */
+  membersNamed(clientId: string): { shards: number[]; members: NamedMember[] } {
+    const active = [...this.shards].filter(([, shard]) => shard.status === 'active')
+    return {
+      shards: active.map(([index]) => index),
+      members: active.flatMap(([, shard]) => shard.kafkajs.membersNamed(clientId))
+    }
   }
 
   hasSoftDeletedOffsets(groupId: string): boolean {

@@ -1,16 +1,31 @@
 // What a shard does for groups with members of kafkajs, so that they skip no record and rebalance only when
 // their partitions change.
+import { decodeAssignment } from '../../protocol/cluster/consumer-protocol.ts'
+import type { findConsumers } from '../../protocol/cluster/kafkajs-messages.ts'
+import type { ResponseOf } from '../../protocol/schema.ts'
 import type { Uuid } from '../../protocol/types.ts'
 import type { Topics } from './assigned/context.ts'
 import type { AssignedGroup } from './assigned/group.ts'
 import { AddedPartitions, isAssignmentCurrent, partitionsAddedSince } from './classic/added-partitions.ts'
 import { type ClassicGroup, isLeader, type Now } from './classic/group.ts'
 import type { LiveGroups } from './classic/live-groups.ts'
+import { ConsumerGroup } from './consumer/group.ts'
 import { softDeletedName } from './soft-deleted-offsets.ts'
 import type { StalePositions } from './stale-positions.ts'
-import { decideStarts, forgottenStarts, type StartOf, type StartOffset, startOffsetsOf } from './start-offsets.ts'
-import type { GroupMetadata, GroupRecord } from './state/records.ts'
+import {
+  decideStarts,
+  forgottenStarts,
+  hasCommit,
+  isStart,
+  offsetOfStart,
+  type StartOf,
+  type StartOffset,
+  startOffsetsOf
+} from './start-offsets.ts'
+import { type GroupMetadata, type GroupRecord, orNull } from './state/records.ts'
 import type { GroupsState } from './state/state.ts'
+
+export type NamedMember = ResponseOf<typeof findConsumers>['members'][number]
 
 export interface KafkajsGroupsOwner {
   readonly state: GroupsState
@@ -115,6 +130,46 @@ export class KafkajsGroups {
 
   storeStartOffsets(groupId: string, starts: readonly StartOffset[]): void {
     if (this.#owner.live().get(groupId)?.members.size) this.#store(groupId, starts)
+  }
+
+  /** The members with this client id that use the classic protocol, in groups of either type. */
+  membersNamed(clientId: string): NamedMember[] {
+    const { live, assigned, topics } = this.#owner
+    const found: NamedMember[] = []
+    for (const { groupId, generationId, members } of live().all.values()) {
+      for (const [memberId, member] of members) {
+        if (member.clientId !== clientId) continue
+        const owned = orNull(() => decodeAssignment(member.assignment).assignment.assignedPartitions) ?? []
+        found.push({ generationId, memberId, clientHost: member.clientHost, ...this.#offsetsOf(groupId, owned) })
+      }
+    }
+    for (const [groupId, group] of assigned()) {
+      if (!(group instanceof ConsumerGroup) || group.classicCount === 0) continue
+      for (const [memberId, member] of group.members.all) {
+        const current = group.currents.get(memberId)
+        if (member.clientId !== clientId || member.classicMemberMetadata === null || !current) continue
+        const owned = [...current.assignedPartitions, ...current.partitionsPendingRevocation].map(each => ({
+          topic: topics.byId.get(each.topicId)?.name ?? '',
+          partitions: each.partitions
+        }))
+        const generationId = current.memberEpoch
+        found.push({ generationId, memberId, clientHost: member.clientHost, ...this.#offsetsOf(groupId, owned) })
+      }
+    }
+    return found
+  }
+
+  #offsetsOf(groupId: string, owned: readonly { topic: string; partitions: readonly number[] }[]) {
+    const { state, now } = this.#owner
+    const resumed = (topic: string, partition: number) => {
+      const stored = state.offset(groupId, topic, partition)
+      if (stored && stored.offset >= 0)
+        return { topic, partition, offset: stored.offset, committedAgoMs: now().wallMs - stored.commitTimestamp }
+      const offset = stored && isStart(stored) ? offsetOfStart(stored) : 0
+      return { topic, partition, offset, committedAgoMs: Number.POSITIVE_INFINITY }
+    }
+    const partitions = owned.flatMap(({ topic, partitions }) => partitions.map(each => resumed(topic, each)))
+    return { groupId, hasCommits: hasCommit(state, groupId), partitions }
   }
 
   #rebalanceIfAdded(groupId: string, occasion: 'atJoin' | 'atHeartbeat'): void {

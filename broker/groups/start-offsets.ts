@@ -78,7 +78,7 @@ export function forgottenStarts(state: GroupsState, groupId: string): GroupRecor
     .map(({ topic, partition }) => ({ kind: 'offset', group: groupId, topic, partition, value: null }))
 }
 
-function hasCommit(state: GroupsState, groupId: string): boolean {
+export function hasCommit(state: GroupsState, groupId: string): boolean {
   for (const { value } of state.offsetsOf(groupId)) if (value.offset >= 0) return true
   return false
 }

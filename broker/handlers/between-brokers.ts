@@ -44,6 +44,11 @@ const ANSWERS = new Map([
   entry(messages.findProducer, () => ({ isFound: true, heldForMs: -1 })),
   entry(messages.expectRepeats, () => ({})),
   entry(messages.findListedOffsets, (request, { kafkajs }) => ({ offsets: kafkajs.startOffsets.listedFor(request) })),
+  entry(messages.findConsumers, ({ clientId }, { kafkajs }) => kafkajs.lostMembers.reportOn(clientId)),
+  entry(messages.memberMoved, ({ memberId }, { kafkajs }) => {
+    kafkajs.lostMembers.memberMoved(memberId)
+    return {}
+  }),
   entry(messages.storeStartOffsets, ({ groupId, starts }, { groups }) => {
     groups.storeStartOffsets(groupId, starts)
     return {}

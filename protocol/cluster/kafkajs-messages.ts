@@ -96,3 +96,39 @@ export const storeStartOffsets = api({
   request: { groupId: text, starts: array({ topic: text, partition: i32, offset: i64 }) },
   response: {}
 })
+
+/** Asks what the receiver knows about the consumers with this client id. It goes only to brokers with the mark
+ *  FINDS_CONSUMERS. */
+export const findConsumers = api({
+  ...OWN,
+  key: 10_009,
+  name: 'FindConsumers',
+  request: { clientId: text },
+  response: {
+    /** The partitions of __consumer_offsets that `members` covers. */
+    shards: array(i32),
+    members: array({
+      groupId: text,
+      generationId: i32,
+      memberId: text,
+      clientHost: text,
+      hasCommits: bool,
+      /** `offset` is where the member would continue after a join. Without a commit, its age is infinite. */
+      partitions: array({ topic: text, partition: i32, offset: i64, committedAgoMs: f64 })
+    }),
+    /** The members that send their heartbeats to the receiver. */
+    connected: array({ memberId: text, joinedAgoMs: f64 }),
+    /** The latest Fetch of each connection since the loss of a broker, and for how long it has not moved back. */
+    positions: array({ topic: text, partition: i32, offset: i64, forwardForMs: f64 })
+  }
+})
+
+/** A member has joined at the sender, so it no longer sends heartbeats to the receiver. It goes only to brokers with the
+ *  mark FINDS_CONSUMERS. */
+export const memberMoved = api({
+  ...OWN,
+  key: 10_010,
+  name: 'MemberMoved',
+  request: { memberId: text },
+  response: {}
+})

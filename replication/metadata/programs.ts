@@ -83,6 +83,7 @@ export const KEEPS_TOPICS = mark('moldau.keeps.topics')
 export const KNOWS_KAFKAJS = mark('moldau.knows.kafkajs')
 /** The broker checks the stamps of forwarded requests. */
 export const CHECKS_STAMPS = mark('moldau.checks.stamps')
+export const FINDS_CONSUMERS = mark('moldau.finds.consumers')
 /** The node knows ordered and paused share groups, and the pages of a share state. */
 export const ORDERS_QUEUES = mark('moldau.orders.queues')
 /** The broker can reset the offsets of a share group and keep the state of earlier records. */

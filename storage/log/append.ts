@@ -46,6 +46,8 @@ export interface AppendOptions {
   readonly isValid?: boolean
   /** Before this leader epoch, producers may have written to another log of this name. */
   readonly takeoverEpoch?: LeaderEpoch
+  /** True if the caller has found the batch to be new, although its sequence numbers do not follow the last ones. */
+  readonly ignoresSequence?: boolean
 }
 
 export type { RecordError }
@@ -105,7 +107,7 @@ function appendClientBatch(log: LogState, records: Buffer, o: AppendOptions): Ap
 }
 
 function appendBatch(log: LogState, batch: Buffer, o: AppendOptions): AppendResult {
-  const verdict = checkProducer(log, batch, o.origin)
+  const verdict = checkProducer(log, batch, o)
   const isLogAppendTime = timestampTypeOf(batch, 0) === 'LogAppendTime'
   if (verdict.kind === 'refused' && !followsTakeover(log, batch, verdict.errorCode, o))
     return refused(verdict.errorCode, verdict.errorMessage)
@@ -175,12 +177,12 @@ function take(log: LogState, batch: Buffer, base: Offset, last: Offset, timestam
 
 /** Checks the batch against the last five batches of its producer. After a restart, some of those five may not be in
  *  memory. In that case the missing batches are read from the log, and a refused batch is checked again. */
-function checkProducer(log: LogState, batch: Buffer, origin: AppendOptions['origin']): ProducerVerdict {
-  const verdict = log.producers.check(batch, 0, origin)
+function checkProducer(log: LogState, batch: Buffer, { origin, ignoresSequence }: AppendOptions): ProducerVerdict {
+  const verdict = log.producers.check(batch, 0, origin, ignoresSequence)
   const lacking = verdict.kind === 'refused' ? log.producers.lackingOf(batch, 0) : null
   if (lacking === null) return verdict
   findOlderBatches(log, lacking)
-  return log.producers.check(batch, 0, origin)
+  return log.producers.check(batch, 0, origin, ignoresSequence)
 }
 
 /** Rolls the segment if necessary. Returns a refusal if the new segment file cannot be created; the batch then gets no

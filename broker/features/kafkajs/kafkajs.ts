@@ -9,6 +9,7 @@ import { OtherBrokers } from './clients/other-brokers.ts'
 import { Stamps } from './clients/stamps.ts'
 import type { Surroundings } from './clients/surroundings.ts'
 import { isOfMember, senderOf } from './clients/versions.ts'
+import { LostMembers } from './failover/lost-members.ts'
 import { RecentWriters } from './forwarding/recent-writers.ts'
 import { ForwardedWrites } from './forwarding/writes.ts'
 import { GrownTopics } from './grown-topics.ts'
@@ -28,6 +29,7 @@ export class Kafkajs {
   readonly writers: RecentWriters
   readonly startOffsets: StartOffsets
   readonly grownTopics: GrownTopics
+  readonly lostMembers: LostMembers
   readonly stopping: StoppingBrokers
   readonly staleProducers: StaleProducers
   /** Set once this broker sends its clients away. */
@@ -49,6 +51,7 @@ export class Kafkajs {
     this.staleProducers = new StaleProducers(broker)
     this.startOffsets = new StartOffsets(broker, this.#others)
     this.grownTopics = new GrownTopics(broker)
+    this.lostMembers = new LostMembers(broker, this.#others, this.#clients)
     if (this.#isEnabled) this.grownTopics.watch()
     // Requests that wait for a silent broker go to its successor.
     broker.metadata.onBrokerLost(brokerId => {

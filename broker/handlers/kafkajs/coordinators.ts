@@ -36,7 +36,9 @@ const onJoinGroup = workaround(ROUTES.joinGroup.api, (request, { client, service
     client.inTurn(memberId, async () => {
       // A Fetch may have told the member to join before its first heartbeat.
       if (!kafkajs.grownTopics.isEmpty) await kafkajs.startOffsets.store(client)
-      return await askCoordinator(client, ROUTES.joinGroup, { ...request, memberId }, handle)
+      return await kafkajs.lostMembers.join(client, memberId, () =>
+        askCoordinator(client, ROUTES.joinGroup, { ...request, memberId }, handle)
+      )
     })
   )
 )
@@ -67,6 +69,7 @@ const onConsumerHeartbeat = workaround(consumerGroupHeartbeat, (request, { clien
 })
 
 const onOffsetCommit = workaround(ROUTES.offsetCommit.api, async (request, { client, services, handle }) => {
+  services.kafkajs.lostMembers.noteCommit(client)
   const response = await askCoordinator(client, ROUTES.offsetCommit, request, handle)
   await services.kafkajs.startOffsets.store(client)
   if (request.memberId !== '') client.heardMs = client.broker.clock.monotonicMs()
@@ -81,10 +84,11 @@ const onLeaveGroup = workaround(ROUTES.leaveGroup.api, async (request, { client,
 
 const onOffsetFetch = workaround(ROUTES.offsetFetch.api, async (request, { client, services, handle }) => {
   const { groupId } = request
-  const { startOffsets } = services.kafkajs
+  const { lostMembers, startOffsets } = services.kafkajs
   const isMember = client.groupId === groupId
   if (isMember && !request.requireStable) await untilStable(request, services)
   const response = await askCoordinator(client, ROUTES.offsetFetch, request, handle)
+  if (isMember) await lostMembers.restorePositions(client, response)
   if (isMember) await startOffsets.complete(client, groupId, response)
   if (isMember && !client.isForwarded) startOffsets.noteFetched(client, groupId, response)
   return response

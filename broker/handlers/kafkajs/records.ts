@@ -9,7 +9,7 @@ import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { type Client, NEVER } from '../../features/kafkajs/clients/client.ts'
 import { FETCH_WAIT_MS } from '../../features/kafkajs/clients/defaults.ts'
-import { isInCluster } from '../../features/kafkajs/clients/surroundings.ts'
+import { type Answer, isInCluster } from '../../features/kafkajs/clients/surroundings.ts'
 import { completeFetch, completeListOffsets } from '../../features/kafkajs/forwarding/reads.ts'
 import { WITHOUT_ACCOUNT } from '../../net/memory/responses.ts'
 import { CONSUMER } from '../../partitions/local-replica.ts'
@@ -49,7 +49,8 @@ function noteProducer(client: Client, { transactionalId, acks, topicData }: Requ
   client.compressedBytes = Math.max(client.compressedBytes, bytes)
 }
 
-const onFetch = workaround(fetch, (request, { client, context, services, handle }) => {
+const onFetch = workaround(fetch, (request, call) => {
+  const { client, services, handle } = call
   const { kafkajs } = services
   const isOfConsumer = request.replicaId === CONSUMER && request.sessionEpoch === WITHOUT_SESSION
   if (client.isForwarded || !isOfConsumer || !isInCluster(client.broker)) return handle(request)
@@ -58,6 +59,14 @@ const onFetch = workaround(fetch, (request, { client, context, services, handle 
     client.connection.endResponses()
     return {}
   }
+  return kafkajs.lostMembers.fetch(client, request, () => serveFetch(request, call))
+})
+
+function serveFetch(
+  request: RequestOf<typeof fetch>,
+  { client, context, services, handle }: Call<typeof fetch>
+): Answer<typeof fetch> {
+  const { kafkajs } = services
   const usualMs = request.minBytes > 1 ? request.maxWaitMs : FETCH_WAIT_MS
   const maxWaitMs = Math.min(request.maxWaitMs, kafkajs.stopping.isEmpty ? usualMs : FETCH_WAIT_DURING_STOP_MS)
   if (kafkajs.slowBroker.isSlow) {
@@ -72,7 +81,7 @@ const onFetch = workaround(fetch, (request, { client, context, services, handle 
   return andThen(completed, response =>
     kafkajs.grownTopics.isEmpty ? response : withRebalance(response, fetchedMs, services)
   )
-})
+}
 
 /** Makes the consumer of a topic that has just got partitions join again. Only moldau's coordinator would start it at
  *  their beginning. */

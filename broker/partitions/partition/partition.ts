@@ -426,7 +426,12 @@ export class Partition {
 
   /** Appends one batch of a client or a coordinator. The batch gets its offsets at once, but its bytes are written to
    *  the file at the end of the turn. */
-  appendAsLeader(records: Buffer, origin: 'client' | 'coordinator', isValid = false): AppendResult {
+  appendAsLeader(
+    records: Buffer,
+    origin: 'client' | 'coordinator',
+    isValid = false,
+    ignoresSequence = false
+  ): AppendResult {
     assert(this.#leader !== null, 'only a leader appends')
     const rules = this.#writeRules
     const refusal = rules === USUAL_RULES ? null : writeRefusal(rules, this.#kindOf(records, origin))
@@ -436,6 +441,7 @@ export class Partition {
       origin,
       nowMs: this.#o.clock.nowMs(),
       isValid,
+      ignoresSequence,
       takeoverEpoch: rules.takeoverEpoch
     })
     if (result.kind === 'appended') this.#appended(result.bytes)

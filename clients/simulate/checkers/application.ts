@@ -1,5 +1,6 @@
 // Compares what a kafkajs application was told with the final logs. Through planned changes it must lose and skip
-// nothing. Under faults that holds only for moldau/kafkajs; for kafkajs the single responses of the brokers are checked.
+// nothing. Under faults that holds for moldau/kafkajs. With kafkajs, it holds for sends of one record, and for each batch
+// that a broker has acknowledged.
 import type { Offset } from '../../../protocol/types.ts'
 import { demand } from '../world/violation.ts'
 
@@ -122,16 +123,19 @@ export class ApplicationHistory {
 
   checkSends(logs: Logs): void {
     const copies = copiesIn(logs)
+    const recurring = new Set(this.#recurring.values())
     for (const { values, isIdempotent, metStop, batches, after } of this.#sends) {
       // A stopping broker stores the request that it refuses, and kafkajs may repeat it.
       const mostCopies = metStop && !this.#isMended ? 2 : 1
-      for (const value of this.isLossless ? values : []) {
+      const mayRepeat = !isIdempotent || !this.isLossless
+      for (const value of this.isLossless || values.length === 1 ? values : []) {
         const count = copies.get(value) ?? 0
-        const isRight = count > 0 && (!isIdempotent || count <= mostCopies)
+        const isRight = count > 0 && (mayRepeat || count <= mostCopies)
         demand(isRight, 'send-whole', () => `${value} was confirmed after ${after}, and is stored ${count} times`)
       }
-      // After an error kafkajs uses a sequence again for other records, and gets the offset of the first ones.
-      for (const { partition, offset } of isIdempotent && !this.isLossless ? [] : batches) {
+      // Records that differ only in the time of their send look like a retry, if kafkajs reuses their sequence numbers.
+      const mayLookRetried = !this.isLossless && recurring.has(values[0]!)
+      for (const { partition, offset } of mayLookRetried ? [] : batches) {
         const found = logs.get(partition)?.get(offset) ?? 'nothing'
         const text = () => `${partition}: the send of ${values[0]} got offset ${offset}, where the log has ${found}`
         demand(values.includes(found), 'acked-is-committed', text)

@@ -169,7 +169,7 @@ export class ProducerStates implements LogProducers {
   }
 
   /** Whether the batch may be appended, or was appended before. */
-  check(buffer: Buffer, at: number, origin: AppendOrigin): ProducerVerdict {
+  check(buffer: Buffer, at: number, origin: AppendOrigin, ignoresSequence = false): ProducerVerdict {
     const id = producerId(buffer, at)
     if (id < 0 || origin === 'replication' || origin === 'quorum') return OK
     const state = this.#used(id)
@@ -178,7 +178,7 @@ export class ProducerStates implements LogProducers {
       return reason ? refused(ErrorCode.POLICY_VIOLATION, reason) : OK
     }
     const epoch = producerEpoch(buffer, at)
-    if (origin === 'client' && epoch === state.producerEpoch) {
+    if (origin === 'client' && epoch === state.producerEpoch && !ignoresSequence) {
       const duplicate = findDuplicate(state, baseSequence(buffer, at), lastSequence(buffer, at))
       if (duplicate !== undefined) return duplicate
     }
@@ -189,7 +189,7 @@ export class ProducerStates implements LogProducers {
       )
     }
     if (origin !== 'client') return OK
-    const verdict = checkSequence(state, epoch, buffer, at)
+    const verdict = ignoresSequence ? OK : checkSequence(state, epoch, buffer, at)
     if (verdict !== OK || state.currentTxnFirstOffset < 0 || isTransactional(buffer, at)) return verdict
     return refused(ErrorCode.INVALID_TXN_STATE, `producer ${id} sent a batch outside of its open transaction`)
   }
@@ -425,11 +425,13 @@ function enterEpoch(state: ProducerState, epoch: number): void {
   state.batches.length = 0
 }
 
+export function hasSequences(batch: ProducerBatch, first: number, last: number): boolean {
+  return batch.lastSequence === last && sequenceAfter(first, batch.offsetDelta) === last
+}
+
 /** Finds the newest batch with exactly these first and last sequence numbers. */
 function findDuplicate(state: ProducerState, first: number, last: number): ProducerVerdict | undefined {
-  const batch = state.batches.findLast(known => {
-    return known.lastSequence === last && sequenceAfter(first, known.offsetDelta) === last
-  })
+  const batch = state.batches.findLast(known => hasSequences(known, first, last))
   if (batch === undefined) return undefined
   const { lastOffset, offsetDelta, timestamp } = batch
   return { kind: 'duplicate', baseOffset: lastOffset - offsetDelta, lastOffset, timestamp }

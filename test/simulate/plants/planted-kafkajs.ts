@@ -65,6 +65,12 @@ const BUGS: readonly Plant[] = [
     changes: one(`${OWN}/forwarding/recent-writers.js`, 'stamp ? admissionOf', 'false ? admissionOf')
   },
   {
+    name: 'kafkajs: other records with the same sequence numbers count as a duplicate',
+    expected: ['send-whole', 'acked-is-committed'],
+    kinds: ['kill', 'reset'],
+    changes: one(`${OWN}/failover/reused-sequences.js`, "result.kind === 'duplicate'", 'false')
+  },
+  {
     name: 'kafkajs: a stopping coordinator leaves its members behind',
     expected: ['members-sent-on'],
     changes: [...ONLY_LONG_STOPS, ...one(DEPARTURE, 'this.#sendConsumersOn()', 'void 0')]

@@ -64,6 +64,7 @@ export class Client {
   wroteMs = NEVER
   fetchedMs = NEVER
   heardMs = NEVER
+  joinedMs = NEVER
   /** The latest time at which a batch had to go to another broker. */
   forwardedMs = NEVER
   /** True if a graceful shutdown has closed the connection. The sends of its producer are still in progress then. */

@@ -11,3 +11,6 @@ export const KAFKAJS = {
 /** kafkajs sends heartbeats only between fetches, and waits for all its fetches before it joins a group or uses other
  *  brokers. Its default wait would stop the consumer for that long. 500 ms is the default of Java's client. */
 export const FETCH_WAIT_MS = 500
+
+/** A little less than the shortest pause of kafkajs before a retry. */
+export const RETRY_PAUSE_MS = 200

@@ -12,6 +12,7 @@ import type {
 } from '../../../partitions/produce-checks.ts'
 import type { Client, KafkajsContext } from '../clients/client.ts'
 import { isInCluster } from '../clients/surroundings.ts'
+import { appendIdempotent } from '../failover/reused-sequences.ts'
 import { appendUnlessCopied } from './copies.ts'
 import { type ForwardedWrites, isPlain, type Write } from './writes.ts'
 
@@ -70,7 +71,9 @@ export class RequestBatches implements Forwarding {
     return !client.isForwarded && this.#writes.hasEarlier(client, write)
   }
 
-  appendOf({ copies }: PartitionRequest): AppendValid {
+  appendOf({ copies, records }: PartitionRequest): AppendValid {
+    if (records !== null && !isPlain(records))
+      return (partition, batch) => appendIdempotent(this.#client, partition, batch)
     return copies.length > 0 ? appendUnlessCopied(copies) : appendNow
   }
 

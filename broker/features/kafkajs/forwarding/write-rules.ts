@@ -2,6 +2,7 @@
 // its metadata, and repeats a send only to the brokers that have not answered it. It drops a part whose partition has
 // moved to a broker that has answered, and doubles a part that has moved the other way.
 import { ErrorCode } from '../../../../protocol/errors.ts'
+import { GAP_MS } from '../failover/sequence-rules.ts'
 
 /** Longer than the failover after a silent leader. */
 const MOVE_MS = 10_000
@@ -28,7 +29,7 @@ export function retryLimitMs(batch: RefusedBatch): number {
       return MOVE_MS
     // The batch before this one may still be on its way through the former leader.
     case ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER:
-      return SHORT_MS
+      return isTransactional ? SHORT_MS : GAP_MS + SHORT_MS
     // The client may have heard of an added partition before this broker.
     case ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
       return isTopicKnown ? SHORT_MS : 0

@@ -21,6 +21,7 @@ interface Service {
   readonly config: KafkaJs.ProducerConfig
   readonly atOnce: number
   readonly longestPauseMs: number
+  readonly mostRecords?: number
   /** Sends on while earlier sends are open, as a web server does. Each such service is in half of the runs. */
   readonly neverWaits?: boolean
   /** Sends the same keys and values again and again. Only the timestamps tell its records apart. */
@@ -36,6 +37,7 @@ const SERVICES: readonly Service[] = [
   { name: 'recurring', config: { idempotent: true }, atOnce: 1, longestPauseMs: 1200, neverWaits: true, recurs: true },
   { name: 'sequence', config: {}, atOnce: 1, longestPauseMs: 3000, sequenceAcks: -1 },
   { name: 'sequence-acks-1', config: {}, atOnce: 1, longestPauseMs: 1200, sequenceAcks: 1 },
+  { name: 'idempotent-singles', config: { idempotent: true }, atOnce: 8, longestPauseMs: 1200, mostRecords: 1 },
   { name: 'rare', config: {}, atOnce: 1, longestPauseMs: 40_000 },
   { name: 'idempotent', config: { idempotent: true }, atOnce: 2, longestPauseMs: 5000 },
   {
@@ -151,7 +153,7 @@ export class Application {
     if (sequenceAcks !== undefined) return await this.#keepSequence(service, sequenceAcks)
     const { random } = this.#o.room
     while (!this.#isStopping) {
-      // After a failure, the sequences or the transaction of a producer are beyond repair.
+      // After a failure, the transaction of a producer is beyond repair.
       const producer = this.client(name).producer(config)
       const write = async (messages: KafkaJs.Message[]) => {
         const transaction = config.transactionalId === undefined ? null : await producer.transaction()
@@ -161,7 +163,7 @@ export class Application {
       }
       let works = await succeeds(producer.connect())
       const send = async () => {
-        const count = recurs ? RECURRING_PARTITIONS : 1 + random.below(MOST_RECORDS)
+        const count = recurs ? RECURRING_PARTITIONS : 1 + random.below(service.mostRecords ?? MOST_RECORDS)
         if (!(await this.#send(service, count, write))) works = false
       }
       let open: Promise<unknown> = Promise.resolve()
@@ -205,7 +207,7 @@ export class Application {
     if (sequenceAcks !== undefined) history.sequenced(service, values[0]!, told !== null)
     // With acks=1, a change of the leader may lose the record.
     if (sequenceAcks === 1) return told !== null
-    if (told === null || (this.#brokenMs.get(service) ?? -1) >= beganMs) return false
+    if (told === null || (count > 1 && (this.#brokenMs.get(service) ?? -1) >= beganMs)) return false
     // A broker that has not answered yet leaves a null in the result.
     const batches = told
       .filter(Boolean)

@@ -1,0 +1,75 @@
+// What happens to an idempotent batch of kafkajs whose sequence numbers do not follow those of its last batch. Pure.
+//
+// After a failed request, kafkajs gives its sequence numbers to the next batch, although the request may be stored. For
+// example, A is stored with number 5, but its response is lost. B then arrives with number 5, and is no duplicate.
+import assert from 'node:assert/strict'
+import * as batches from '../../../../protocol/records/batch.ts'
+import { RecordCursor } from '../../../../protocol/records/records.ts'
+import type { ProducerBatch } from '../../../../storage/log/producers/producers.ts'
+import { RETRY_PAUSE_MS } from '../clients/defaults.ts'
+import { PATIENCE_MS } from '../clients/order-rules.ts'
+
+/** For this long, the batch that is missing before a gap may still arrive through a former leader. */
+export const GAP_MS = PATIENCE_MS
+/** A timestamp that is further from the broker's clock is taken for one that the application has chosen. */
+const SEND_TIME_MS = 60_000
+const SEQUENCES = 2 ** 31
+
+/** The connection of a batch. Later connections have higher ids. */
+export interface Route {
+  readonly id: number
+  readonly isForwarded: boolean
+}
+
+/** A batch that repeats none of its producer's. */
+export interface NewBatch {
+  readonly sequence: number
+  readonly timestamp: number
+  readonly route: Route
+  /** The route of the producer's last batch, if this broker has appended that. */
+  readonly lastRoute: Route | undefined
+  /** For how long batches on this route have been refused, without any append of the producer. */
+  readonly refusedForMs: number
+}
+
+/** After 'ask-again', a producer that still waits repeats the batch, whereas nobody repeats a delayed request. */
+export type Action = 'append' | 'await-gap' | 'ask-again'
+
+/** `known` are the producer's last batches, oldest first. */
+export function actionFor(batch: NewBatch, known: readonly ProducerBatch[]): Action {
+  const oldest = known[0]
+  const newest = known.at(-1)
+  assert(oldest !== undefined && newest !== undefined, 'a producer without batches has no sequence to continue')
+  const { sequence, route, lastRoute = route, refusedForMs } = batch
+  if (known.every(each => isAfter(sequence, each.lastSequence + 1)))
+    return refusedForMs < GAP_MS ? 'await-gap' : 'append'
+  // Only the requests of one connection are sure to arrive in their order.
+  const isOlderRoute = route.isForwarded ? route.id !== lastRoute.id : !lastRoute.isForwarded && route.id < lastRoute.id
+  const isOlderBatch = batch.timestamp < newest.timestamp || isAfter(oldest.lastSequence - oldest.offsetDelta, sequence)
+  return (isOlderRoute || isOlderBatch) && refusedForMs < RETRY_PAUSE_MS ? 'ask-again' : 'append'
+}
+
+/** Sequence numbers wrap around. */
+function isAfter(sequence: number, other: number): boolean {
+  const distance = (sequence - other + SEQUENCES) % SEQUENCES
+  return distance > 0 && distance < SEQUENCES / 2
+}
+
+/** Whether `batch` can be another attempt to send `stored`. In each attempt, kafkajs gives the current time to all
+ *  records that have no timestamp. So timestamps may differ in that way, and in no other. */
+export function hasSameRecords(stored: Buffer, batch: Buffer, nowMs: number): boolean {
+  if (batches.recordCount(stored, 0) !== batches.recordCount(batch, 0)) return false
+  const hasCreateTime = batches.timestampTypeOf(stored, 0) === 'CreateTime'
+  const first = new RecordCursor(stored, 0)
+  const second = new RecordCursor(batch, 0)
+  let attempts: readonly [number, number] | undefined
+  while (first.next() && second.next()) {
+    if (first.payload.compare(second.payload, second.bodyAt, second.end, first.bodyAt, first.end) !== 0) return false
+    const firstMs = batches.baseTimestamp(stored, 0) + first.timestampDelta
+    const secondMs = batches.baseTimestamp(batch, 0) + second.timestampDelta
+    if (firstMs === secondMs || !hasCreateTime) continue
+    attempts ??= [firstMs, secondMs]
+    if (firstMs !== attempts[0] || secondMs !== attempts[1]) return false
+  }
+  return attempts === undefined || (attempts[0] < attempts[1] && Math.abs(nowMs - attempts[1]) < SEND_TIME_MS)
+}

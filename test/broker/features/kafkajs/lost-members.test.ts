@@ -1,0 +1,93 @@
+// Consumers of unchanged kafkajs, on their defaults, when nodes are killed. All times are simulated.
+import { type Test, test } from 'tap'
+import { byForm } from '../../../form.ts'
+import { SPREAD } from './fixture.ts'
+import { type Reader, Scene, TOPIC } from './simulated.ts'
+
+/** Two sleeps of kafkajs, and two of its pauses with their largest jitter. */
+const LONGEST_DELAY_MS = 11_400
+const DOWN_MS = 15_000
+const LAYOUTS = { 'no partition': [[2, 3, 1]], 'the only partition': [[1, 2, 3]], 'one of three partitions': SPREAD }
+
+function continues(t: Test, scene: Scene, ...group: Reader[]): void {
+  for (const { crashes, memberIds } of group) t.strictSame({ crashes, ids: memberIds.size }, { crashes: [], ids: 1 })
+  const delayMs = scene.longestDelayMs(...group)
+  t.ok(delayMs >= 0 && delayMs < LONGEST_DELAY_MS, `the longest delay is ${delayMs} ms`)
+}
+
+async function killFirstNode(scene: Scene): Promise<void> {
+  await scene.send()
+  await scene.kill(1, DOWN_MS)
+  await scene.finish()
+}
+
+for (const [led, replicas] of Object.entries(LAYOUTS)) {
+  test(`members find the successor of a coordinator that has led ${led}`, t =>
+    Scene.play(1, replicas, async scene => {
+      const read = (name: string, coordinator: number, options = {}) =>
+        scene.read(scene.groupAt(coordinator, name), { kafka: scene.kafka(name, [1]), ...options })
+      const billing = await read('billing', 1)
+      const replay = await read('replay', 1, { autoCommit: false })
+      const tail = await read('tail', 1, { autoCommit: false, fromBeginning: false })
+      const bystander = await read('bystander', 3, { autoCommit: false })
+      await killFirstNode(scene)
+      for (const each of [billing, replay, tail, bystander]) continues(t, scene, each)
+      t.strictSame([replay.jumps, tail.jumps, bystander.jumps, bystander.joins], [0, 0, 0, 1])
+    }))
+}
+
+test('the groups of one Kafka object continue, and one whose coordinator survives repeats nothing', t =>
+  Scene.play(1, SPREAD, async scene => {
+    const kafka = scene.kafka()
+    const first = await scene.read(scene.groupAt(1, 'first'), { kafka })
+    const second = await scene.read(scene.groupAt(1, 'second'), { kafka })
+    const bystander = await scene.read(scene.groupAt(3), { kafka, handlerMs: 100 })
+    await killFirstNode(scene)
+    for (const each of [first, second, bystander]) continues(t, scene, each)
+    t.equal(bystander.jumps, 0)
+  }))
+
+test('the members of one group and one Kafka object continue', t =>
+  Scene.play(1, SPREAD, async scene => {
+    const kafka = scene.kafka()
+    const members: Reader[] = []
+    while (members.length < SPREAD.length) members.push(await scene.read(scene.groupAt(1), { kafka }))
+    await killFirstNode(scene)
+    continues(t, scene, ...members)
+  }))
+
+test('a reader without commits is left alone, although a lost member has its client id and partitions', t =>
+  Scene.play(1, SPREAD, async scene => {
+    await scene.read(scene.groupAt(1))
+    const bystander = await scene.read(scene.groupAt(3), { autoCommit: false, handlerMs: 220 })
+    await killFirstNode(scene)
+    t.strictSame([bystander.jumps, bystander.joins], [0, 1])
+  }))
+
+for (const [role, coordinator] of Object.entries({ 'a lost member': 1, 'a bystander': 3 })) {
+  test(`${role} that replays records before its commit keeps its position`, t =>
+    Scene.play(1, [[2, 3, 1]], async scene => {
+      if (coordinator !== 1) await scene.read(scene.groupAt(1, 'same-client-id'))
+      const replay = await scene.read(scene.groupAt(coordinator), { autoCommit: false })
+      await scene.until(replay.consumer.commitOffsets([{ topic: TOPIC, partition: 0, offset: '90' }]))
+      await killFirstNode(scene)
+      continues(t, scene, replay)
+      t.equal(replay.jumps, 0)
+    }))
+}
+
+// Restarted nodes become coordinators again, so members also lose brokers that only forward their heartbeats.
+for (const downMs of [DOWN_MS, 3000]) {
+  test(`a consumer never uses up its retries while each node in turn is down for ${downMs} ms`, t =>
+    Scene.play(2, SPREAD, async scene => {
+      const reader = await scene.read(scene.groupAt(1))
+      await scene.send()
+      for (let kills = 0; kills < byForm({ short: 7, long: 30 }); kills++) {
+        await scene.kill((kills % 3) + 1, downMs)
+        await scene.world.start()
+        await scene.world.run(3000)
+      }
+      await scene.finish()
+      continues(t, scene, reader)
+    }))
+}
