@@ -16,7 +16,18 @@ import {
   isKnownVersion,
   type Message
 } from './schema.ts'
-import { closeTag, countOf, FULL, putBytes, putText, putUuid, putUvarint, type Sink, sizeOf } from './sink.ts'
+import {
+  closeTag,
+  countOf,
+  FULL,
+  putBytes,
+  putText,
+  putUuid,
+  putUvarint,
+  type Sink,
+  sizeOf,
+  sizeOfPart
+} from './sink.ts'
 import { writerSource } from './writer-source.ts'
 
 /** The codec of a message at a version. Throws ERR_UNSUPPORTED_VERSION for an unknown version. */
@@ -75,7 +86,8 @@ const writerScope = {
   putUuid,
   putUvarint,
   refuseNull,
-  sizeOf
+  sizeOf,
+  sizeOfPart
 }
 
 function generate(code: string, scope: object): unknown {

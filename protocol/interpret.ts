@@ -17,7 +17,7 @@ import {
   leastBytes,
   type Message
 } from './schema.ts'
-import { countOf, type Sink, sizeOf } from './sink.ts'
+import { countOf, type Sink, sizeOf, sizeOfPart } from './sink.ts'
 
 interface Mode {
   readonly version: number
@@ -153,7 +153,7 @@ function writeSized(sink: Sink, field: Field, value: unknown, mode: Mode): void 
     for (const item of items) writeValue(sink, element as Field, item, mode)
   } else {
     const parts = Array.isArray(value) ? (value as Buffer[]) : [value as Buffer]
-    const size = parts.reduce((sum, part) => sum + sizeOf(part), 0)
+    const size = parts.reduce((sum, part) => sum + (kind === 'records' ? sizeOfPart(part) : sizeOf(part)), 0)
     writeLength(sink, field, size, compact)
     if (kind === 'records') sink.pass(parts)
     else for (const part of parts) sink.raw(part)

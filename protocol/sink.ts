@@ -35,6 +35,12 @@ export function sizeOf(bytes: unknown): number {
   return isBytes ? bytes.byteLength : refuseType('a Buffer', bytes)
 }
 
+/** For a part of a `records` field. One that is too large to be copied may also be a range of a file. */
+export function sizeOfPart(part: unknown): number {
+  const length = (part as Buffer | undefined)?.length ?? 0
+  return typeof part === 'object' && Number.isSafeInteger(length) && length > COPIED_BYTES_MAX ? length : sizeOf(part)
+}
+
 /** Writes a text with its length prefix and returns the position after it. */
 export function putText(bytes: Buffer, position: number, limit: number, value: string, compact: boolean): number {
   if (typeof value !== 'string') refuseType('a string', value)

@@ -194,7 +194,7 @@ class WriterWriter {
 
   #recordsSize(local: string): string {
     this.#line(
-      `if (Array.isArray(${local})) { n = 0; for (const part of ${local}) n += sizeOf(part) } else n = sizeOf(${local})`
+      `if (Array.isArray(${local})) { n = 0; for (const part of ${local}) n += sizeOfPart(part) } else n = sizeOf(${local})`
     )
     return 'n'
   }

@@ -302,3 +302,12 @@ test('a value of a wrong type is refused, and changes neither the message before
     t.strictSame([...new Set(neighbours.map(each => each.toString('hex')))], ['00026f6b'], name)
   }
 })
+
+test('a range of a file takes the place of large records', async t => {
+  const span = { length: 1_000_000 }
+  for (const codec of [compile(only(records), 0), interpret(only(records), 0)]) {
+    const sink = new Sink()
+    codec.write(sink, { field: [span] })
+    t.strictSame(sink.finish(), [Buffer.from('000f4240', 'hex'), span])
+  }
+})

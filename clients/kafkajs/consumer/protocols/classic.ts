@@ -105,7 +105,9 @@ export class ClassicMembership implements Membership {
       rebalanceTimeout: rebalanceTimeoutMs,
       groupInstanceId
     } = this.#settings
-    const protocols = this.#assigners.map(each => each.protocol({ topics: [...this.#subscription.topics.keys()] }))
+    const protocols = this.#assigners
+      .map(each => each.protocol({ topics: [...this.#subscription.topics.keys()] }))
+      .map(({ name, metadata }) => ({ name, metadata: bytesOf(metadata) }))
     const request = {
       groupId,
       groupInstanceId,
@@ -151,7 +153,10 @@ export class ClassicMembership implements Membership {
     await cluster.refresh().catch(ignore)
     const sizes = this.#subscription.sizes()
     const groupAssignment = memberId === leaderId && !skipAssignment ? await this.#assign(response) : []
-    const assignments = groupAssignment.map(each => ({ memberId: each.memberId, assignment: each.memberAssignment }))
+    const assignments = groupAssignment.map(each => ({
+      memberId: each.memberId,
+      assignment: bytesOf(each.memberAssignment)
+    }))
     const memberAssignment = await this.#coordinator.ask(async connection => {
       const synced = await connection.send(syncGroup, { ...identity, assignments }, { upTo: 4 })
       this.#coordinator.check(synced.errorCode)
@@ -204,4 +209,9 @@ export class ClassicMembership implements Membership {
     }
     return assignedTopics.filter(each => topics.has(each))
   }
+}
+
+/** kafkajs also takes text from an assigner. */
+function bytesOf(value: Buffer | undefined): Buffer {
+  return Buffer.from(value ?? '')
 }
