@@ -208,6 +208,8 @@ export class Application {
     // With acks=1, a change of the leader may lose the record.
     if (sequenceAcks === 1) return told !== null
     if (told === null || (count > 1 && (this.#brokenMs.get(service) ?? -1) >= beganMs)) return false
+    // Under faults, its metadata may lack the added partition. kafkajs then drops the record without a request.
+    if (service === ONCE.name && told.length === 0 && !history.isLossless) return false
     // A broker that has not answered yet leaves a null in the result.
     const batches = told
       .filter(Boolean)
