@@ -30,7 +30,7 @@ export interface Forwarding {
   readonly isLastAttempt: boolean
   /** Copies the batch before the log changes it. Returns true if it has to follow batches that are being forwarded. */
   keep(response: PartitionResponse, topic: string, sent: PartitionRequest): boolean
-  /** An append that does not repeat what a former leader has appended. */
+  /** An append that does not repeat what a former leader has appended, and takes no other records for a duplicate. */
   appendOf(sent: PartitionRequest): AppendValid
   /** Called when the leadership has ended before the commit, while the response still has the offsets of the append. */
   noteUncommitted(response: PartitionResponse, leaderEpoch: LeaderEpoch, endOffset: Offset): void

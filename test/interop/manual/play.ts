@@ -6,7 +6,7 @@ import { endAll } from '../../../scripts/kafka/process.ts'
 import { blocksOf, commandsOf, fileOf, type ShownCommand } from './blocks.ts'
 import { SCENES } from './scenes.ts'
 import { READY, withLocalPaths } from './stage.ts'
-import { Terminal } from './terminal.ts'
+import { Terminal, withoutClientLog } from './terminal.ts'
 
 /** CI itself runs the set-up, project.ts the installation, and the suite container what the image does.
  *  Accounts and /etc belong to the machine. */
@@ -47,7 +47,10 @@ async function playProgram(line: string, output: readonly string[]): Promise<voi
   terminal.start('program', line)
   const printed = await terminal.prints('program', new RegExp(output.at(-1)!.replace(/[^\w ]/g, '\\$&')))
   // A program in a terminal of its own continues during the next commands.
-  assert.equal(line.includes('# terminal') ? printed.slice(0, shown.length) : await terminal.stop('program'), shown)
+  assert.equal(
+    line.includes('# terminal') ? withoutClientLog(printed).slice(0, shown.length) : await terminal.stop('program'),
+    shown
+  )
 }
 
 try {

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CLONE } from './blocks.ts'
 import { type Scene, startBroker } from './stage.ts'
-import type { Terminal } from './terminal.ts'
+import { type Terminal, withoutClientLog } from './terminal.ts'
 
 const read = (name: string): string => readFileSync(join(CLONE, name), 'utf8')
 
@@ -36,10 +36,12 @@ export const README: Scene = {
       await terminal.prints('broker', new RegExp(`node ${nodeId - 1}: all its replicas are in sync`))
       await kill(terminal, nodeId)
     }
-    assert.match(await terminal.stop('program'), /^(consumed order-\d+\n)+$/)
+    const output = await terminal.stop('program')
+    assert.doesNotMatch(output, /Crash/)
+    assert.match(withoutClientLog(output), /^(consumed order-\d+\n)+$/)
     terminal.type('broker', 'quit')
     await terminal.prints('broker', /moldau has stopped/)
-    assert.match((await terminal.attempt('node first.mjs')).stderr, /^Is a broker running\? .*\n$/)
+    assert.match((await terminal.attempt('node first.mjs')).stderr, /ECONNREFUSED/)
 
     await startBroker(terminal)
     await terminal.prints('broker', /readyz/)

@@ -100,3 +100,11 @@ export class Terminal {
     return readFileSync(output, 'utf8')
   }
 }
+
+/** Removes the log of stock kafkajs, and the warning that it causes on recent versions of Node.js. */
+export function withoutClientLog(output: string): string {
+  return output.replace(
+    /^\{"level":.*"logger":"kafkajs".*\n|^\(node:\d+\) TimeoutNegativeWarning.*\n.*\n\(Use .*\n/gm,
+    ''
+  )
+}

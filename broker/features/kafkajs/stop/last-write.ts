@@ -33,8 +33,8 @@ export async function refuseLastWrite(
   return refusalOf(request, REJECT)
 }
 
-/** kafkajs gives the sequence numbers of a refused batch to its next one, which the leader would take for a duplicate.
- *  A damaged batch stays as it is, so that the leader refuses it. */
+/** kafkajs gives the sequence numbers of a refused batch to its next one, which the leader would take for a duplicate
+ *  if its records are equal. A damaged batch stays as it is, so that the leader refuses it. */
 function removeProducer(batch: Buffer): void {
   try {
     batches.checkBatch(batch, 0)
