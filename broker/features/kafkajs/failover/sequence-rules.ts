@@ -11,8 +11,9 @@ import { PATIENCE_MS } from '../clients/order-rules.ts'
 
 /** For this long, the batch that is missing before a gap may still arrive through a former leader. */
 export const GAP_MS = PATIENCE_MS
-/** A timestamp that is further from the broker's clock is taken for one that the application has chosen. */
-const SEND_TIME_MS = 60_000
+/** A timestamp that is further from the broker's clock is taken for one that the application has chosen. The attempts
+ *  of a send can wait for minutes in a broker that hangs. */
+const SEND_TIME_MS = 15 * 60_000
 const SEQUENCES = 2 ** 31
 
 /** The connection of a batch. Later connections have higher ids. */

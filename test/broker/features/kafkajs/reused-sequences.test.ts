@@ -11,7 +11,7 @@ import { buildBatch } from '../../../../protocol/records/builder.ts'
 import { byForm } from '../../../form.ts'
 import { until } from '../../../harness/waiting.ts'
 import { Brokers, SPREAD, write } from './fixture.ts'
-import { Scene } from './simulated.ts'
+import { Scene, TOPIC } from './simulated.ts'
 
 const NOW_MS = 1_800_000_000_000
 const KILLS = byForm({ short: 3, long: 12 })
@@ -136,3 +136,15 @@ for (const size of [1, 10]) {
         )
     }))
 }
+
+test('the attempts of an awaited send that have waited in a hung broker are stored once', t =>
+  Scene.play(1, [[1, 2, 3]], async scene => {
+    await scene.send({ idempotent: true, count: 20 })
+    await scene.world.run(1000)
+    scene.world.node(1).pause()
+    await scene.world.run(130_000)
+    scene.world.node(1).resume()
+    await scene.world.run(15_000)
+    const [end] = await scene.until(scene.kafka().admin().fetchTopicOffsets(TOPIC))
+    t.strictSame([scene.acknowledged.size, end?.high], [20, '20'])
+  }))
