@@ -20,7 +20,7 @@ const OPTIONS = {
   clients: text(
     'NAME,NAME',
     `${CLIENT_NAMES.join(', ')}: an application with each, at the same time\n` +
-      `(${OWN}, and in planned events also ${STOCK})`
+      `(${OWN}, and in planned events and kills of one node also ${STOCK})`
   ),
   subjects: text('NAME,NAME', 'moldau, kafka, or the build directory of another moldau; one after the other', 'moldau'),
   clusters: count('clusters of a subject that share the events and run side by side', 1),
@@ -41,8 +41,9 @@ const NOTES = `  restart                 a graceful shutdown and restart, node a
   vanish                  the same, and the packets for its ports are dropped (Linux)
   silent                  these two in turn
 
-Exits with 1 if an application on moldau lost or skipped a record, or an idempotent producer stored one twice or out of
-order. Stock kafkajs is judged only in planned events, and not by its order or by duplicates in a restart.
+Exits with 1 if an application on moldau is stuck, a record was lost or skipped, an idempotent producer stored one twice
+or out of order, or a consumer crashed after the kill of one node. Stock kafkajs may reorder records, store them twice
+in a restart, kill or hang, and lose a part of a send of several records in a kill or hang.
 KAFKAJS_LOG_LEVEL=info shows its log.`
 
 const EVENTS_IN_A_ROUND = 6
@@ -67,7 +68,8 @@ async function playOnOneCluster(newCluster: () => Subject, rounds: Round[], resu
     try {
       for await (const result of playRound(await cluster.nodes!(), round)) {
         results.push(result)
-        say(`${result.client}, ${result.event.name} (${result.where}): ${resultText(result)}`)
+        const verdict = isWrong(result) ? 'WRONG: ' : ''
+        say(`${result.client}, ${result.event.name} (${result.where}): ${verdict}${resultText(result)}`)
         for (const note of cluster.takeNotes!()) say(note)
       }
     } catch (error) {
@@ -108,7 +110,7 @@ async function run(values: Values<typeof OPTIONS>): Promise<number> {
     failWith('the event vanish needs a network namespace (Linux, unshare, iproute2); choose others with --events')
   }
   const rounds = plan.map(events => {
-    const isForAll = values.clients !== undefined || events.every(each => each.isPlanned)
+    const isForAll = values.clients !== undefined || events.every(each => each.isPlanned || each.needsFailover)
     return { events, pauseMs, clients: clients.filter(each => isForAll || each.name !== STOCK) }
   })
   let code = 0

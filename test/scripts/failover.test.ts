@@ -1,6 +1,7 @@
 // Tests the ledger of `npm run failover`, its verdict, and one event with real processes.
 import { resolve } from 'node:path'
 import { test } from 'tap'
+import { SERIES } from '../../scripts/bench/application/events.ts'
 import { NO_COUNTS, Reports } from '../../scripts/bench/application/reports.ts'
 import { isWrong, resultTable, sumOf } from '../../scripts/bench/application/results.ts'
 import type { Result } from '../../scripts/bench/application/round.ts'
@@ -20,6 +21,7 @@ const resultOf = (changes: Partial<Result>): Result => ({
   event: { name: 'kill', isPlanned: false },
   where: 'node 1',
   client: 'moldau/kafkajs',
+  coordinated: [],
   isStuck: false,
   ...changes
 })
@@ -71,21 +73,45 @@ test('an application flows when its earlier sends have ended, and a later one wa
   t.equal(reports.flowsSince(10), false)
 })
 
-test('a loss is wrong, except for unchanged kafkajs in an event that is not planned', async t => {
-  t.equal(isWrong(resultOf({ twice: 1, failedSends: 1, longestDelayMs: 9000 })), false)
-  t.notOk(isWrong(resultOf({ twiceIdempotent: 1, client: 'kafkajs', event: { name: 'restart', isPlanned: true } })))
-  for (const harm of [{ lost: 1 }, { skipped: 1 }, { twiceIdempotent: 1 }, { isStuck: true }]) {
-    const unchanged = { ...harm, client: 'kafkajs' }
-    const cases = [harm, unchanged, { ...unchanged, event: { name: 'elect', isPlanned: true } }]
-    t.strictSame(cases.map(resultOf).map(isWrong), [true, false, true])
+test('the ledger counts lost single records separately, and the crashes of the period', async t => {
+  const sends = ['1 sending plain:0 2', '2 confirmed plain:0', '3 sending plain:1 1', '4 confirmed plain:1']
+  const reports = reportsOf([
+    ...sends,
+    '5 crashed first refused',
+    '6 crashed first refused',
+    '1000 crashed first later'
+  ])
+  const found = { confirmed: 3, lost: 3, lostSingles: 1, crashes: 2 }
+  t.strictSame(sumOf([reports.tally(ALWAYS, 100)]), { ...NO_COUNTS, ...found })
+})
+
+test('each harm is wrong in the events in which the client is safe from it', async t => {
+  const kills = ['kill', 'kill-controller']
+  const all = ['move', 'restart', ...kills, 'kill-all', 'freeze', 'vanish']
+  const cases: [harm: Partial<Result>, stock: string[], others: string[]][] = [
+    [{ twice: 1, failedSends: 1, longestDelayMs: 90_000 }, [], []],
+    [{ lost: 1, lostSingles: 1 }, all, all],
+    [{ lost: 1 }, ['move', 'restart'], all],
+    [{ skipped: 1 }, all, all],
+    [{ isStuck: true }, all, all],
+    [{ crashes: 1 }, kills, kills],
+    [{ twiceIdempotent: 1 }, ['move'], all],
+    [{ outOfOrder: 1 }, [], all]
+  ]
+  for (const [harm, stock, others] of cases) {
+    const wrongIn = (client: string) =>
+      all.filter(name => isWrong(resultOf({ ...harm, client, event: SERIES.get(name)![0]! })))
+    const found = ['kafkajs', 'moldau/kafkajs', 'moldau/register'].map(wrongIn)
+    t.strictSame(found, [stock, others, others], JSON.stringify(harm))
   }
 })
 
 test('the table adds up the counts, and has the median and the maximum of each time', async t => {
-  const table = resultTable([100, 900, 200].map(ms => resultOf({ lost: 2, longestDelayMs: ms, failoverMs: 50 })))
+  const results = [100, 900, 200].map(ms => resultOf({ lost: 2, longestDelayMs: ms, failoverMs: 50 }))
+  const table = resultTable(results.with(1, { ...results[1]!, coordinated: ['shop', 'journal'], crashes: 3 }))
   t.equal(
     table.split('\n')[1]?.replace(/ {2,}/g, '|'),
-    'moldau/kafkajs|kill|3|0|6|0|0|0|0|0|0|200; 900|50; 50|150; 850|-'
+    'moldau/kafkajs|kill|3|1|0|6|0|0|0|0|0|0|0|3|200; 900|50; 50|150; 850|-'
   )
 })
 
@@ -97,5 +123,5 @@ test('an unknown event is refused', async t => {
 test('both applications lose and skip nothing when their partitions move away and back', async t => {
   const { code, out, err } = await failover('--events move:1')
   t.equal(code, 0, `${out}${err}`)
-  t.match(out, /^kafkajs +move +2 +[1-9]\d+ +0 +0 .*\nmoldau\/kafkajs +move +2 +[1-9]\d+ +0 +0 /m)
+  t.match(out, /^kafkajs +move +2 +\d +[1-9]\d+ +0 +0 +0 .*\nmoldau\/kafkajs +move +2 +\d +[1-9]\d+ +0 +0 +0 /m)
 })

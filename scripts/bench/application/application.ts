@@ -1,6 +1,7 @@
-// One running application with topics and a group of its own: starts its process, collects its reports, and reads its
+// One running application with topics and groups of its own: starts its process, collects its reports, and reads its
 // topics back. The process gets the brokers, the application's name and the pause between sends as arguments, and
 // these commands as lines:
+//   burst MS           the services that send single records do not pause for this time
 //   rare               the service that sends rarely sends now
 //   quiet PARTITION    one record goes to this partition of the quiet topic
 //   new PARTITION      a service starts, sends to this partition of the quiet topic, and ends
@@ -10,7 +11,7 @@ import { readSpans } from '../../../clients/remote/reader.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
 import { END, keyOf, offsetsAt, topicsOf } from '../../../clients/remote/topics.ts'
 import { onLines } from '../../kafka/process.ts'
-import { dropTopic, makeTopic } from '../client/gap.ts'
+import { coordinatorOf, dropTopic, makeTopic } from '../client/gap.ts'
 import { untilDone } from '../client/preparation.ts'
 import { atWorst, ended } from '../subjects/launch.ts'
 import type { Nodes } from '../workload.ts'
@@ -32,7 +33,9 @@ export class Application {
   readonly #name = `shop${++applications}`
   readonly orders = `${this.#name}-orders`
   readonly quiet = `${this.#name}-quiet`
-  readonly #topics = [this.orders, `${this.#name}-payments`, this.quiet]
+  /** The topic with one partition, and the group that reads it. */
+  readonly #journal = `${this.#name}-journal`
+  readonly #topics = [this.orders, `${this.#name}-payments`, this.#journal, this.quiet]
   readonly #nodes: Nodes
   readonly #reports = new Reports()
   /** The offset up to which each partition was read back. */
@@ -47,7 +50,7 @@ export class Application {
   }
 
   async start(quietPartitions: number, pauseMs: number): Promise<void> {
-    await this.#createTopics([6, 3, quietPartitions])
+    await this.#createTopics([6, 3, 1, quietPartitions])
     const [program, ...words] = this.client.command
     const child = spawn(program, [...words, bootstrapOf(this.#nodes), this.#name, String(pauseMs)], {
       stdio: ['pipe', 'pipe', 'inherit']
@@ -64,13 +67,19 @@ export class Application {
     }
   }
 
-  tell(command: 'rare' | `${'quiet' | 'new'} ${number}`): void {
+  tell(command: 'rare' | `${'burst' | 'quiet' | 'new'} ${number}`): void {
     this.#child?.stdin?.write(`${command}\n`)
   }
 
   /** Each partition of the quiet topic is used once, because it has a commit afterwards. */
   sendToQuietTopic(): void {
     this.tell(`quiet ${this.#usedQuietPartitions++}`)
+  }
+
+  async groupsCoordinatedBy(nodeId: number): Promise<string[]> {
+    const groups = this.#reports.hasJoined('journal') ? [this.#name, this.#journal] : [this.#name]
+    const coordinators = await Promise.all(groups.map(each => coordinatorOf(this.#nodes, each)))
+    return groups.filter((_, index) => coordinators[index] === nodeId)
   }
 
   /** Waits until what is sent from `ms` on reaches the handlers. Returns false if that takes too long. */

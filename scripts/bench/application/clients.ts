@@ -1,7 +1,7 @@
 // The client libraries with which the application can run, and the commands that start it.
 
 import { join } from 'node:path'
-import { OWN, STOCK } from '../client/names.ts'
+import { OWN, REGISTER, STOCK } from '../client/names.ts'
 import { type Command, goProgram, javaProgram, pythonProgram } from '../programs/commands.ts'
 
 export interface Client {
@@ -9,11 +9,13 @@ export interface Client {
   readonly command: Command
 }
 
-const services = (from: string): Command => [process.execPath, join(import.meta.dirname, 'services.js'), from]
+const SERVICES = join(import.meta.dirname, 'services.js')
+const services = (from: string, ...nodeOptions: string[]): Command => [process.execPath, ...nodeOptions, SERVICES, from]
 
 const COMMANDS: Readonly<Record<string, () => Command | Promise<Command>>> = {
   [STOCK]: () => services(STOCK),
   [OWN]: () => services(OWN),
+  [REGISTER]: () => services(STOCK, '--import', import.meta.resolve(REGISTER)),
   java: () => javaProgram('JavaServices.java', ['-XX:TieredStopAtLevel=1']),
   librdkafka: () => pythonProgram('services.py'),
   'franz-go': () => goProgram('./services')

@@ -19,6 +19,8 @@ export interface Setting {
   readonly nodeId: number
   /** Lets the occasional services send. Each event calls it once, at the moment when the cluster has changed. */
   changed(): Promise<void>
+  /** The event adds the applications that did not work while the node was away. */
+  readonly stalled: Set<Application>
 }
 
 export interface Times {
@@ -31,12 +33,16 @@ export interface Times {
 export interface Event {
   readonly name: string
   readonly isPlanned: boolean
+  /** True if no consumer may crash, and no application may need the node's return. */
+  readonly needsFailover?: boolean
   readonly about?: 'controller' | 'all'
   readonly play: (setting: Setting) => Promise<Times>
   readonly undoneBy?: Event
 }
 
 const COMMAND_LIMIT_MS = 120_000
+/** Longer than the usual pause of a service, so that each has begun its burst. */
+const BURST_MS = 500
 const AT_ONCE = '--measure 0s --throttle off'
 
 async function moldau(nodes: Nodes, words: string): Promise<void> {
@@ -79,9 +85,19 @@ async function failover(setting: Setting): Promise<number> {
 }
 
 /** The node stays away until the applications work without it, so that its return cannot be what helps them. */
-async function untilApplicationsFlow({ applications }: Setting): Promise<void> {
-  const nowMs = Date.now()
-  await Promise.all(applications.map(each => each.flowsSince(nowMs)))
+async function untilApplicationsFlow({ applications, stalled }: Setting): Promise<void> {
+  const waits = applications.map(async each => {
+    // A consumer without a coordinator still handles one batch, and stalls when it commits.
+    const flowsTwice = (await each.flowsSince(Date.now())) && (await each.flowsSince(Date.now()))
+    if (!flowsTwice) stalled.add(each)
+  })
+  await Promise.all(waits)
+}
+
+/** A record is at risk when it is stored and not yet acknowledged. At the usual rate, few faults would meet one. */
+async function beginBurst({ applications }: Setting): Promise<void> {
+  for (const each of applications) each.tell(`burst ${BURST_MS + 20}`)
+  await pause(BURST_MS)
 }
 
 async function restart(setting: Setting): Promise<Times> {
@@ -93,6 +109,7 @@ async function restart(setting: Setting): Promise<Times> {
 }
 
 async function kill(setting: Setting): Promise<Times> {
+  await beginBurst(setting)
   await setting.nodes.kill(setting.nodeId)
   const failoverMs = await failover(setting)
   await untilApplicationsFlow(setting)
@@ -110,6 +127,7 @@ async function killAll({ nodes, changed }: Setting): Promise<Times> {
 
 async function freeze(setting: Setting, alsoDropPackets = false): Promise<Times> {
   const { nodes, nodeId } = setting
+  await beginBurst(setting)
   const passPackets = alsoDropPackets ? dropPacketsOf(nodes.places.find(each => each.nodeId === nodeId)!) : undefined
   await nodes.pause(nodeId)
   try {
@@ -191,6 +209,7 @@ async function addPartitions(setting: Setting): Promise<Times> {
 }
 
 const elect: Event = { name: 'elect', isPlanned: true, play: electPreferred }
+const killOne = { isPlanned: false, needsFailover: true, play: kill, undoneBy: { ...elect, needsFailover: true } }
 
 const EVENTS: readonly Event[] = [
   { name: 'restart', isPlanned: true, play: restart, undoneBy: elect },
@@ -200,8 +219,8 @@ const EVENTS: readonly Event[] = [
   },
   { ...moving('drain', drain), undoneBy: moving('balance', balance) },
   { name: 'add-partitions', isPlanned: true, play: addPartitions },
-  { name: 'kill', isPlanned: false, play: kill, undoneBy: elect },
-  { name: 'kill-controller', isPlanned: false, about: 'controller', play: kill, undoneBy: elect },
+  { ...killOne, name: 'kill' },
+  { ...killOne, name: 'kill-controller', about: 'controller' },
   { name: 'kill-all', isPlanned: false, about: 'all', play: killAll, undoneBy: elect },
   { name: 'freeze', isPlanned: false, play: freeze, undoneBy: elect },
   { name: 'vanish', isPlanned: false, play: setting => freeze(setting, true), undoneBy: elect }

@@ -18,6 +18,8 @@ export interface Counts {
   confirmed: number
   /** Confirmed, and not in the log. */
   lost: number
+  /** Those of `lost` that were the only record of their send. */
+  lostSingles: number
   /** Confirmed and in the log, and no handler has seen it. */
   skipped: number
   /** In the log more than once. A plain producer may cause that by a retry. */
@@ -28,6 +30,7 @@ export interface Counts {
   outOfOrder: number
   failedSends: number
   joins: number
+  crashes: number
 }
 
 export interface Tally extends Counts {
@@ -57,18 +60,20 @@ interface Send {
 
 /** Services that send only when they are told to. */
 const OCCASIONAL = ['rare', 'quiet', 'new']
-const IDEMPOTENT = ['idempotent', 'transactional']
-const MEMBERS = 2
+const IDEMPOTENT = ['idempotent', 'idempotent-awaited', 'idempotent-concurrent', 'transactional']
+const MEMBERS = ['first', 'second']
 
 export const NO_COUNTS: Readonly<Counts> = {
   confirmed: 0,
   lost: 0,
+  lostSingles: 0,
   skipped: 0,
   twice: 0,
   twiceIdempotent: 0,
   outOfOrder: 0,
   failedSends: 0,
-  joins: 0
+  joins: 0,
+  crashes: 0
 }
 
 const isConfirmed = (send: Send): boolean => send.endedMs !== undefined && send.failure === undefined
@@ -95,7 +100,7 @@ export class Reports {
     else if (word === 'failed') Object.assign(this.#sends.get(name)!, { endedMs: ms, failure: rest.join(' ') })
     else if (word === 'handled') this.#records.get(name)!.handledMs ??= ms
     else if (word === 'joined') this.#joins.push({ ms, member: name })
-    else if (word === 'crashed') this.#crashes.push({ ms, reason: rest.join(' ') })
+    else if (word === 'crashed') this.#crashes.push({ ms, reason: `${name}: ${rest.join(' ')}` })
   }
 
   /** True if the application has reported the send of this record. */
@@ -117,9 +122,13 @@ export class Reports {
     return [...new Set(this.#stored)]
   }
 
-  /** True once the whole group reads. Until then it skips records, because it begins at the ends of the logs. */
+  hasJoined(member: string): boolean {
+    return this.#joins.some(each => each.member === member)
+  }
+
+  /** True once all consumers read. Until then they skip records, because they begin at the ends of the logs. */
   get isWarm(): boolean {
-    return new Set(this.#joins.map(each => each.member)).size === MEMBERS && this.flowsSince(this.#joins.at(-1)!.ms)
+    return MEMBERS.every(each => this.hasJoined(each)) && this.flowsSince(this.#joins.at(-1)!.ms)
   }
 
   haveSendsEnded(beforeMs: number): boolean {
@@ -158,7 +167,9 @@ export class Reports {
     }
     this.#countViolations(period, acknowledged, tally)
     tally.joins = this.#joins.filter(({ ms }) => isIn(period, ms)).length
-    for (const { ms, reason } of this.#crashes) if (isIn(period, ms)) tally.notes.add(`a consumer crashed: ${reason}`)
+    const crashes = this.#crashes.filter(({ ms }) => isIn(period, ms))
+    tally.crashes = crashes.length
+    for (const { reason } of crashes) tally.notes.add(`a consumer crashed: ${reason}`)
     return tally
   }
 
@@ -177,10 +188,12 @@ export class Reports {
       for (const { send } of records) tally.notes.add(`${send.service}: records were ${what}`)
       return records.length
     }
+    const lost = recordsThatWere('lost')
     const duplicated = recordsThatWere('duplicated')
     const skipped = acknowledged.filter(each => each.partition !== undefined && !isHandled(each))
     tally.confirmed = acknowledged.length
-    tally.lost = countAndNote('lost', recordsThatWere('lost'))
+    tally.lost = countAndNote('lost', lost)
+    tally.lostSingles = lost.filter(({ send }) => send.records.length === 1).length
     tally.skipped = countAndNote('skipped', skipped)
     tally.twice = duplicated.length
     tally.twiceIdempotent = countAndNote('stored twice', duplicated.filter(isIdempotent))

@@ -9,22 +9,27 @@ import type { Result } from './round.ts'
 const WORDS: Readonly<Record<keyof Counts, string>> = {
   confirmed: 'confirmed',
   lost: 'lost',
+  lostSingles: 'of them single',
   skipped: 'skipped',
   twice: 'stored twice',
   twiceIdempotent: 'of them idempotent',
   outOfOrder: 'out of order',
   failedSends: 'failed sends',
-  joins: 'joins'
+  joins: 'joins',
+  crashes: 'consumer crashes'
 }
 const COUNTS = Object.keys(WORDS) as (keyof Counts)[]
 /** From this delay on, a line says whether the producer or the group took the time. */
 const EXPLAINED_MS = 1500
 
 /** True if the result breaks what moldau promises for this client. Times are not judged. */
-export function isWrong({ client, event, lost, skipped, twiceIdempotent, outOfOrder, isStuck }: Result): boolean {
-  if (client === STOCK && !event.isPlanned) return false
+export function isWrong(result: Result): boolean {
+  const { client, event, lost, lostSingles, skipped, twiceIdempotent, outOfOrder, crashes, isStuck } = result
+  if (isStuck || skipped > 0 || (event.needsFailover && crashes > 0)) return true
+  // When kafkajs retries a send that spans brokers, it omits those that have responded, even the new leader.
+  if (client === STOCK && !event.isPlanned) return lostSingles > 0
   const duplicates = client === STOCK && event.name === 'restart' ? 0 : twiceIdempotent
-  return isStuck || lost + skipped + duplicates > 0 || (client !== STOCK && outOfOrder > 0)
+  return lost + duplicates > 0 || (client !== STOCK && outOfOrder > 0)
 }
 
 export function sumOf(results: readonly Counts[]): Counts {
@@ -39,11 +44,13 @@ export function countsText(counts: Counts): string {
 }
 
 export function resultText(result: Result): string {
-  const { longestDelayMs, slowest, stopMs, failoverMs, notes } = result
+  const { longestDelayMs, slowest, stopMs, failoverMs, notes, coordinated, isStuck } = result
   const times = [
     `longest delay ${longestDelayMs} ms${longestDelayMs < EXPLAINED_MS ? '' : ` (${slowest})`}`,
     ...(failoverMs === undefined ? [] : [`new leaders after ${failoverMs} ms`]),
-    ...(stopMs === undefined ? [] : [`stopped after ${stopMs} ms`])
+    ...(stopMs === undefined ? [] : [`stopped after ${stopMs} ms`]),
+    ...coordinated.map(group => `coordinator of ${group}`),
+    ...(isStuck ? ['stuck'] : [])
   ]
   return [`${countsText(result)}; ${times.join(', ')}`, ...notes].join('\n    ')
 }
@@ -58,7 +65,11 @@ export function resultTable(results: readonly Result[]): string {
     })
   )
   const times = ['delay', 'failover', 'delay - failover', 'stop']
-  return linesOf(['client', 'event', 'events', ...Object.values(WORDS), ...times], rows, false).join('\n')
+  return linesOf(
+    ['client', 'event', 'events', 'at a coordinator', ...Object.values(WORDS), ...times],
+    rows,
+    false
+  ).join('\n')
 }
 
 function cellsOf(results: readonly Result[]): (string | number)[] {
@@ -68,6 +79,7 @@ function cellsOf(results: readonly Result[]): (string | number)[] {
     return Number.isNaN(max) ? '-' : `${Math.round(median)}; ${max}`
   }
   return [
+    results.filter(each => each.coordinated.length > 0).length,
     ...COUNTS.map(name => sum[name]),
     time(each => each.longestDelayMs),
     time(each => each.failoverMs),

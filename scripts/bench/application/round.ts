@@ -18,10 +18,12 @@ export interface Round {
 
 /** What one application saw of one event. */
 export interface Result extends Times, Tally {
-  readonly event: Pick<Event, 'name' | 'isPlanned'>
+  readonly event: Pick<Event, 'name' | 'isPlanned' | 'needsFailover'>
   readonly where: string
   readonly client: string
-  /** True if the application did not work again. */
+  /** The application's groups that the event's node coordinated when the event began. */
+  readonly coordinated: readonly string[]
+  /** True if the application did not work again, or only after the return of a killed node. */
   readonly isStuck: boolean
 }
 
@@ -42,7 +44,10 @@ export async function* playRound(nodes: Nodes, { events, clients, pauseMs }: Rou
       const nodeId = pair[0]!.about === 'controller' ? await controllerOf(nodes) : inTurn
       const where = pair[0]!.about === 'all' ? 'all nodes' : `node ${nodeId}`
       for (const event of pair) {
-        const times = await event.play({ nodes, applications, nodeId, changed: () => sendOccasionally(applications) })
+        const groups = await Promise.all(applications.map(each => each.groupsCoordinatedBy(nodeId)))
+        const stalled = new Set<Application>()
+        const changed = () => sendOccasionally(applications)
+        const times = await event.play({ nodes, applications, nodeId, changed, stalled })
         await untilInSync(nodes)
         const healedMs = Date.now()
         const flows = await Promise.all(applications.map(each => each.flowsSince(healedMs)))
@@ -52,7 +57,16 @@ export async function* playRound(nodes: Nodes, { events, clients, pauseMs }: Rou
         await Promise.all(applications.map(each => each.settle(period)))
         nodes.healed()
         for (const [at, each] of applications.entries()) {
-          yield { event, where, client: each.client.name, isStuck: !flows[at], ...times, ...each.tally(period) }
+          const isStuck = !flows[at] || (event.needsFailover === true && stalled.has(each))
+          yield {
+            event,
+            where,
+            client: each.client.name,
+            coordinated: groups[at]!,
+            isStuck,
+            ...times,
+            ...each.tally(period)
+          }
         }
         if (flows.includes(false)) throw new Error(`an application did not work again after ${event.name}`)
       }

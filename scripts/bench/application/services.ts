@@ -1,4 +1,4 @@
-// The ordinary application, as a program: several services that produce, and a group of two, all on kafkajs's default
+// The ordinary application, as a program: several services that produce, and two groups, all on kafkajs's default
 // settings. `node services.js PACKAGE BOOTSTRAP NAME PAUSE_MS`. It prints the lines that reports.ts describes, takes the
 // commands that application.ts describes, and ends with its standard input.
 import { createRequire } from 'node:module'
@@ -12,7 +12,9 @@ const { Kafka, logLevel } = createRequire(import.meta.url)(client) as typeof Kaf
 const orders = `${name}-orders`
 const payments = `${name}-payments`
 const quiet = `${name}-quiet`
+const journal = `${name}-journal`
 let sends = 0
+let burstEndMs = 0
 
 type Write = (messages: KafkaJs.Message[]) => Promise<unknown>
 
@@ -42,12 +44,21 @@ async function send(service: string, write: Write, count = RECORDS): Promise<voi
   )
 }
 
-async function keepSending(service: string, atOnce: number, write: Write): Promise<never> {
+async function keepSending(service: string, atOnce: number, write: Write, count = RECORDS): Promise<never> {
   for (;;) {
     // Of two sends that begin in the same turn of the event loop, unchanged kafkajs always writes the second one first.
-    await Promise.all(Array.from({ length: atOnce }, () => nextTurn().then(() => send(service, write))))
+    await Promise.all(Array.from({ length: atOnce }, () => nextTurn().then(() => send(service, write, count))))
+    if (count === 1 && Date.now() < burstEndMs) continue
     await pause(Number(pauseMs) * (0.5 + Math.random()))
   }
+}
+
+async function keepSendingSingles(service: string, atOnce: number, topic: string, config?: KafkaJs.ProducerConfig) {
+  const producer = await producerOf(service, config)
+  let sent = 0
+  // Three sends in a row share a partition, so that one can take the sequence number of another that has failed.
+  const keyed = (message: KafkaJs.Message) => ({ ...message, key: `customer-${Math.floor(sent++ / 3)}` })
+  await keepSending(service, atOnce, messages => producer.send({ topic, messages: messages.map(keyed) }), 1)
 }
 
 /** After a commit or an abort has failed, a producer of kafkajs can begin no other transaction, so it is replaced. */
@@ -73,14 +84,14 @@ async function sendAsNewService(messages: KafkaJs.Message[]): Promise<void> {
   await producer.send({ topic: quiet, messages }).finally(() => producer.disconnect())
 }
 
-async function consume(member: string): Promise<void> {
-  const consumer = clientOf(member).consumer({ groupId: name })
+async function consume(member: string, groupId: string, topics: string[]): Promise<void> {
+  const consumer = clientOf(member).consumer({ groupId })
   consumer.on(consumer.events.GROUP_JOIN, () => report(`joined ${member}`))
   consumer.on(consumer.events.CRASH, ({ payload }) => {
     report(`crashed ${member} ${payload.error.message}${payload.restart ? '' : ', and did not restart'}`)
   })
   await consumer.connect()
-  await consumer.subscribe({ topics: [orders, payments, quiet] })
+  await consumer.subscribe({ topics })
   await consumer.run({ eachMessage: async ({ message }) => void report(`handled ${message.value}`) })
 }
 
@@ -94,14 +105,21 @@ createInterface({ input: process.stdin })
   .on('line', line => {
     const [command, number] = line.split(' ')
     const placed = (messages: KafkaJs.Message[]) => messages.map(each => ({ ...each, partition: Number(number) }))
+    if (command === 'burst') burstEndMs = Date.now() + Number(number)
     if (command === 'rare') void sendRarely()
     if (command === 'new') void send('new', messages => sendAsNewService(placed(messages)))
     if (command === 'quiet') void send('quiet', messages => plain.send({ topic: quiet, messages: placed(messages) }), 1)
   })
 
 await Promise.all([
-  consume('first'),
-  consume('second'),
+  consume('first', name, [orders, payments, quiet]),
+  consume('second', name, [orders, payments, quiet]),
+  // With one partition, kafkajs recovers most slowly: each retry awaits the idle fetchers, which sleep for 5 s.
+  consume('journal', journal, [journal]),
+  keepSendingSingles('plain-awaited', 1, journal),
+  keepSendingSingles('plain-concurrent', 3, orders),
+  keepSendingSingles('idempotent-awaited', 1, journal, { idempotent: true }),
+  keepSendingSingles('idempotent-concurrent', 9, orders, { idempotent: true }),
   sendRarely(),
   keepSending('plain', 3, messages => plain.send({ topic: orders, messages })),
   keepSending('transactional', 1, inTransactions()),

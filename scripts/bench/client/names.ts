@@ -1,5 +1,7 @@
-// The names of the two kafkajs clients, in imports, options and results.
+// The names of the kafkajs clients, in imports, options and results.
 
-/** Stock kafkajs loses records at a crash with any broker, and does not keep the order of sends that overlap. */
+/** With any broker, stock kafkajs can lose a part of a send in a crash, and reorders sends that overlap. */
 export const STOCK = 'kafkajs'
 export const OWN = 'moldau/kafkajs'
+/** Preloaded, it gives `OWN` to a program that imports `STOCK`. */
+export const REGISTER = 'moldau/register'
