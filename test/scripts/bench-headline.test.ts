@@ -30,16 +30,24 @@ test('ratios are taken within each run', async t => {
   t.strictSame(cellsOf(table, '200 records'), ['1× = 2,000 records/s', '0.90×', '2.0× (1.0–4.0)', '1.0× (1.0–9.0)'])
 })
 
-test('the losses of all runs stand beside the pause, for both brokers', async t => {
+test('the losses of all runs stand beside the longest pause, for both brokers', async t => {
   const runs = [runOf([10, 3, 9, 0.1]), runOf([10, 3, 9, 0.3])]
   for (const run of runs) run['kafkajs on Kafka']!.kill!.lost = 30
-  Object.assign(runs[1]!['kafkajs on moldau']!.kill!, { lost: 20, skipped: 3 })
+  Object.assign(runs[1]!['kafkajs on moldau']!.kill!, { lost: 20, lostSingles: 2, skipped: 3 })
   t.strictSame(cellsOf(tableOf(runs), 'kill -9'), [
-    '10 s, **60 records lost**',
-    '3.0 s, **20 records lost**, **3 records skipped**',
+    '10 s, **60 records lost** (0 in single-record sends)',
+    '3.0 s, **20 records lost** (2 in single-record sends), **3 records skipped**',
     '9.0 s',
-    '0.20 s (0.10–0.30)'
+    '0.30 s'
   ])
+})
+
+test('the table and the chart have only the measured rows, and both show the longest pause', async t => {
+  const runs = [1, 47, 2].map(pauseSeconds =>
+    Object.fromEntries(COLUMNS.map(each => [each, { kill: { pauseSeconds } }]))
+  )
+  t.strictSame(tableOf(runs).split('\n').slice(2), [`| ${EVENT_ROWS.kill} | 47 s | 47 s | 47 s | 47 s |`])
+  t.strictSame(chartOf(runs, '').match(/(?<=>)[\d.]+(?=<)/g), ['47', '47', '47', '47'])
 })
 
 test('a figure that is missing in one run is an error', async t => {

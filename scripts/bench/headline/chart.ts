@@ -1,6 +1,6 @@
 // Draws the headline figures as an SVG image, with one bar chart for each row. Each has its own scale, which begins at zero.
 import { medianOf, numberText, type Run } from '../runs.ts'
-import { COLUMNS, EVENT_ROWS, THROUGHPUT_ROWS } from './figures.ts'
+import { COLUMNS, EVENT_ROWS, longestPauseOf, measuredIn, THROUGHPUT_ROWS } from './figures.ts'
 
 /** For each column. They also differ in brightness. */
 const COLORS = ['#c3c9d1', '#7fb0f5', '#6e7885', '#0b5cd5'] as const
@@ -13,12 +13,14 @@ const BAR_HEIGHT = 14
 const LINE_HEIGHT = 19
 const PANEL_HEIGHT = (COLUMNS.length + 2) * LINE_HEIGHT
 
-const PANELS = [
-  ...Object.entries(THROUGHPUT_ROWS).map(([row, what]) => ({ row, title: `${what} (records/s)`, figure: 'perSecond' })),
-  ...Object.entries(EVENT_ROWS).map(([row, what]) => ({
-    row,
+const panelsOf = (runs: readonly Run[]) => [
+  ...measuredIn(runs, THROUGHPUT_ROWS).map(([row, what]) => ({
+    title: `${what} (records/s)`,
+    values: COLUMNS.map(column => medianOf(runs, [column, row, 'perSecond']))
+  })),
+  ...measuredIn(runs, EVENT_ROWS).map(([row, what]) => ({
     title: `${what} (seconds; lower is better)`,
-    figure: 'pauseSeconds'
+    values: COLUMNS.map(column => longestPauseOf(runs, column, row))
   }))
 ]
 
@@ -44,12 +46,12 @@ function panelOf(title: string, values: readonly number[], x: number, y: number)
 }
 
 export function chartOf(runs: readonly Run[], caption: string): string {
-  const elements = PANELS.flatMap(({ row, title, figure }, index) => {
-    const values = COLUMNS.map(column => medianOf(runs, [column, row, figure]))
+  const panels = panelsOf(runs)
+  const elements = panels.flatMap(({ title, values }, index) => {
     const x = MARGIN + (index % PANELS_PER_ROW) * PANEL_WIDTH
     return panelOf(title, values, x, MARGIN + Math.floor(index / PANELS_PER_ROW) * PANEL_HEIGHT)
   })
-  const y = MARGIN + Math.ceil(PANELS.length / PANELS_PER_ROW) * PANEL_HEIGHT
+  const y = MARGIN + Math.ceil(panels.length / PANELS_PER_ROW) * PANEL_HEIGHT
   const size = `width="${2 * MARGIN + PANELS_PER_ROW * PANEL_WIDTH}" height="${y + MARGIN}"`
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" ${size} font-family="Helvetica, Arial, sans-serif" font-size="12">`,

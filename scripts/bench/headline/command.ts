@@ -17,12 +17,13 @@ import { CLIENTS, goalsTableOf, tableOf } from './figures.ts'
 import { measureHeadline } from './measure.ts'
 
 const OPTIONS = {
+  only: text('load|failover', 'measure only the throughput and the deploys, or only the restart and the faults'),
   goals: text('FILE', 'add a table for one node from this output of `npm run --silent bench -- goals --json`'),
   chart: text('FILE', 'draw the table as an SVG image'),
   ...ROUND_OPTIONS,
   rounds: count(ROUND_OPTIONS.rounds.help, 5),
   seconds: number(ROUND_OPTIONS.seconds.help, 1.5, { least: 0.01 }),
-  crashes: count('how many times a node of each cluster is killed', 3),
+  crashes: count('how many times a node of each cluster is killed; three kills include each coordinator', 3),
   json: JSON_OUTPUT
 }
 
@@ -49,6 +50,7 @@ async function run(values: Values<typeof OPTIONS>): Promise<number> {
     idleSeconds: 0,
     profileDirectory: undefined
   }
+  if (![undefined, 'load', 'failover'].includes(values.only)) failWith('--only takes load or failover')
   if (values.json && values.goals !== undefined) failWith('--goals cannot be used with --json')
   const goalsTables = values.goals === undefined ? [] : [readGoalsTable(values.goals)]
   if (!existsSync(dirname(values.chart ?? '.'))) failWith(`the directory of ${values.chart} does not exist`)
@@ -58,7 +60,7 @@ async function run(values: Values<typeof OPTIONS>): Promise<number> {
   const subjects = [moldauClusterOf('moldau', SAME_FOR_BOTH), kafkaClusterOf('Kafka', program, [])]
   try {
     const clusters = await startClusters(subjects)
-    const figures = await measureHeadline(clusters, plan, values.crashes)
+    const figures = await measureHeadline(clusters, plan, values.crashes, values.only)
     for (const note of subjects.flatMap(each => each.takeNotes!())) announce(note)
     if (values.json) console.log(JSON.stringify(figures, null, 2))
     else console.log([tableOf([figures]), ...goalsTables, versionsText()].join('\n\n'))

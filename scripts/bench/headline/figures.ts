@@ -32,6 +32,16 @@ const DEPLOY_ROWS = {
   consumer: "the same with `groupProtocol: 'consumer'`"
 }
 
+/** The entries of `rows` that the runs have measured. */
+export function measuredIn(runs: readonly Run[], rows: Record<string, string>): [string, string][] {
+  return Object.entries(rows).filter(([row]) => runs.some(run => Object.values(run).some(column => row in column)))
+}
+
+/** A median would hide the kill of a coordinator. */
+export function longestPauseOf(runs: readonly Run[], column: string, row: string): number {
+  return Math.max(...valuesOf(runs, [column, row, 'pauseSeconds']))
+}
+
 function throughputCell(runs: readonly Run[], column: string, row: string): string {
   const baseline: Key = [COLUMNS[0]!, row, 'perSecond']
   if (column === COLUMNS[0]) return `1× = ${numberText(medianOf(runs, baseline))} records/s`
@@ -41,16 +51,18 @@ function throughputCell(runs: readonly Run[], column: string, row: string): stri
 /** A pause covers only the records that have arrived, so the cell also counts the others. */
 function pauseCell(runs: readonly Run[], column: string, row: string): string {
   if (row === 'consumer' && columnsOf(STOCK).includes(column)) return 'not supported'
+  const sumOf = (figure: string) => runs.reduce((total, run) => total + (run[column]?.[row]?.[figure] ?? 0), 0)
   const counts = ['lost', 'skipped'].flatMap(figure => {
-    const sum = runs.reduce((total, run) => total + (run[column]?.[row]?.[figure] ?? 0), 0)
-    return sum === 0 ? [] : `**${sum} records ${figure}**`
+    const singles = figure === 'lost' && row in EVENT_ROWS ? ` (${sumOf('lostSingles')} in single-record sends)` : ''
+    return sumOf(figure) === 0 ? [] : `**${sumOf(figure)} records ${figure}**${singles}`
   })
-  return [rangeText(valuesOf(runs, [column, row, 'pauseSeconds']), ' s'), ...counts].join(', ')
+  const pauses = row in EVENT_ROWS ? [longestPauseOf(runs, column, row)] : valuesOf(runs, [column, row, 'pauseSeconds'])
+  return [rangeText(pauses, ' s'), ...counts].join(', ')
 }
 
 export function tableOf(runs: readonly Run[]): string {
   const linesOf = (rows: Record<string, string>, cellOf: typeof pauseCell) =>
-    Object.entries(rows).map(([row, what]) => [what, ...COLUMNS.map(column => cellOf(runs, column, row))])
+    measuredIn(runs, rows).map(([row, what]) => [what, ...COLUMNS.map(column => cellOf(runs, column, row))])
   return markdownTableOf(
     ['Workload', ...COLUMNS.map(column => column.replace(OWN, '`$&`'))],
     [...linesOf(THROUGHPUT_ROWS, throughputCell), ...linesOf({ ...DEPLOY_ROWS, ...EVENT_ROWS }, pauseCell)]

@@ -4,7 +4,6 @@ import { clientOf as applicationOf } from '../application/clients.ts'
 import { type Event, SERIES } from '../application/events.ts'
 import { isWrong, resultText, sumOf } from '../application/results.ts'
 import { playRound, type Result, USUAL_PAUSE_MS } from '../application/round.ts'
-import { OWN } from '../client/names.ts'
 import { announce } from '../command.ts'
 import { KAFKAJS_DEPLOYS, measureDeploy } from '../deploy/command.ts'
 import { clientOf } from '../node-clients/command.ts'
@@ -12,7 +11,6 @@ import { type Cluster, measureRow, type Plan } from '../node-clients/measure.ts'
 import { failureText, figureIn, tableOf } from '../node-clients/results.ts'
 import { ROWS } from '../node-clients/rows.ts'
 import { addFigures, type Run } from '../runs.ts'
-import { figureOf } from '../summary.ts'
 import { CLIENTS, columnOf, EVENT_ROWS, THROUGHPUT_ROWS } from './figures.ts'
 
 const ROUND_FIGURES = ['perSecond', 'cpuMicros', 'brokerCpuMicros', 'peakMegabytes', 'delayP99Ms'] as const
@@ -50,7 +48,7 @@ async function play({ name, nodes }: Cluster, events: readonly Event[]): Promise
   const results: Result[] = []
   for await (const result of playRound(nodes, { events, clients, pauseMs: USUAL_PAUSE_MS })) {
     const text = `${columnOf(result.client, name)}, ${result.event.name}: ${resultText(result)}`
-    if (!nodes.isKafka && result.client === OWN && isWrong(result)) throw new Error(text)
+    if (!nodes.isKafka && isWrong(result)) throw new Error(text)
     announce(text)
     results.push(result)
   }
@@ -66,16 +64,23 @@ async function addEvents(run: Run, cluster: Cluster, row: string, length: number
     const pauses = results.filter(each => each.event.name === row).map(each => each.longestDelayMs / 1000)
     addFigures(run, columnOf(client, cluster.name), row, {
       ...sumOf(results),
-      pauseSeconds: figureOf(pauses).median
+      pauseSeconds: Math.max(...pauses)
     })
   }
 }
 
-export async function measureHeadline(clusters: readonly Cluster[], plan: Plan, crashes: number): Promise<Run> {
+/** `only` selects the rows without events (`load`), or those with events (`failover`). */
+export async function measureHeadline(
+  clusters: readonly Cluster[],
+  plan: Plan,
+  crashes: number,
+  only?: string
+): Promise<Run> {
   const run: Run = {}
-  await addThroughput(run, clusters, plan)
+  if (only !== 'failover') await addThroughput(run, clusters, plan)
   for (const cluster of clusters) {
-    await addDeploys(run, cluster)
+    if (only !== 'failover') await addDeploys(run, cluster)
+    if (only === 'load') continue
     for (const row of Object.keys(EVENT_ROWS)) await addEvents(run, cluster, row, row === 'kill' ? crashes : 1)
   }
   return run

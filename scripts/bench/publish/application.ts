@@ -32,6 +32,12 @@ function clientsTableOf(runs: readonly Run[]): string {
 
 export const APPLICATION: Part = {
   name: 'application',
-  arguments: 'headline --warm-limit 160 --rounds 3 --crashes 2',
+  arguments: 'headline --only load --warm-limit 160 --rounds 3',
   tablesOf: runs => ({ headline: tableOf(runs), brokers: brokersTableOf(runs), clients: clientsTableOf(runs) })
+}
+
+export const FAILOVER: Part = {
+  name: 'failover',
+  arguments: 'headline --only failover',
+  tablesOf: runs => ({ failover: tableOf(runs) })
 }

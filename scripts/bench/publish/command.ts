@@ -1,4 +1,4 @@
-// `npm run bench -- publish`: measures every published figure, and writes the tables and the chart.
+// `npm run bench -- publish`: measures every published figure, and writes the tables and the charts.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -13,24 +13,25 @@ import { versionsText } from '../headline/command.ts'
 import { count, failWith, flag, listOf, type Values } from '../options.ts'
 import type { Run } from '../runs.ts'
 import { atWorst } from '../subjects/launch.ts'
-import { APPLICATION } from './application.ts'
+import { APPLICATION, FAILOVER } from './application.ts'
 import { ONE_NODE } from './one-node.ts'
 import type { Part } from './part.ts'
 import { QUEUES } from './queues.ts'
 import { RENTED } from './rented.ts'
 import { SIZING } from './sizing.ts'
 
-const PARTS = [SIZING, APPLICATION, ONE_NODE, RENTED, QUEUES]
+const PARTS = [SIZING, APPLICATION, FAILOVER, ONE_NODE, RENTED, QUEUES]
 const PROJECT = resolve(import.meta.dirname, '../../../..')
 const BENCH = resolve(import.meta.dirname, '../../bench.js')
 const SAVED = join(PROJECT, '.work/published')
 
 const OPTIONS = {
   runs: count('runs of each benchmark, each with new brokers', 3),
+  failover: flag('renew only the table and the chart of restarts and failures'),
   resume: flag('keep the results in .work/published, and measure only those that are missing')
 }
 
-const NOTES = `Writes README.md, docs/reference/performance.md and docs/performance.svg when all runs are complete.
+const NOTES = `Writes README.md, docs/reference/performance.md and its charts when all runs are complete.
 Needs Linux, Apache Kafka and a C compiler. A run takes about an hour, and consists of these benchmarks:
 
 ${listOf(PARTS.map(part => ({ name: part.name, what: part.arguments })))}`
@@ -72,26 +73,39 @@ function writePage(path: string, texts: Record<string, string>): void {
   writeFileSync(join(PROJECT, path), page)
 }
 
-function publish(results: ReadonlyMap<Part, readonly Run[]>): void {
-  const application = results.get(APPLICATION)!
-  const runs = application.length === 1 ? 'One run' : `Median (and range) of ${application.length} runs`
-  const tables = Object.fromEntries([...results].flatMap(([part, each]) => Object.entries(part.tablesOf(each))))
-  const headline = `${tables.headline}\n\n${runs} with ${machineText()}. Counts of records are totals.`
-  writePage('docs/reference/performance.md', { ...tables, headline })
-  writePage('README.md', { headline })
-  writeFileSync(join(PROJECT, 'docs/performance.svg'), chartOf(application, `Three nodes. ${versionsText()}.`))
+/** These tables are in the README too. Each has its own caption and chart, because their versions can differ. */
+const HEADLINES = new Map([
+  [APPLICATION, { mark: 'headline', chart: 'docs/performance.svg', one: 'One run', several: 'Median (and range) of' }],
+  [
+    FAILOVER,
+    { mark: 'failover', chart: 'docs/failover.svg', one: 'Longest pause in one run', several: 'Longest pause in' }
+  ]
+])
+
+function publish(part: Part, runs: readonly Run[]): void {
+  const tables = part.tablesOf(runs)
+  const headline = HEADLINES.get(part)
+  if (headline !== undefined) {
+    const { mark, chart, one, several } = headline
+    const what = runs.length === 1 ? one : `${several} ${runs.length} runs`
+    tables[mark] += `\n\n${what} with ${machineText()}. Counts of records are totals.`
+    writePage('README.md', { [mark]: tables[mark]! })
+    writeFileSync(join(PROJECT, chart), chartOf(runs, `Three nodes. ${versionsText()}.`))
+  }
+  writePage('docs/reference/performance.md', tables)
 }
 
-async function run({ runs, resume }: Values<typeof OPTIONS>): Promise<number> {
+async function run({ runs, failover, resume }: Values<typeof OPTIONS>): Promise<number> {
   if (findKafka() === undefined) failWith(KAFKA_PREREQUISITES)
   if (!resume) rmSync(SAVED, { recursive: true, force: true })
   mkdirSync(SAVED, { recursive: true })
-  const results = new Map(PARTS.map((part): [Part, Run[]] => [part, []]))
+  const parts = failover ? [FAILOVER] : PARTS
+  const results = new Map(parts.map((part): [Part, Run[]] => [part, []]))
   try {
     for (let number = 1; number <= runs; number++) {
       for (const [part, ofPart] of results) ofPart.push(await savedOrMeasured(part, number))
     }
-    publish(results)
+    for (const [part, ofPart] of results) publish(part, ofPart)
     return 0
   } catch (error) {
     console.error(`bench: ${(error as Error).message}; --resume continues from here`)
