@@ -23,7 +23,7 @@ async function demonstrate(): Promise<number> {
   try {
     const nodes = await cluster.nodes!()
     console.log(`three brokers are ready on ${bootstrapOf(nodes)}`)
-    console.log(`four services send orders with ${OWN} on its default settings, and a group of two handles them`)
+    console.log(`services send orders with ${OWN} on its default settings, and two groups handle them`)
     console.log('a delay is the time from send() to the handler\n')
     const events = Object.keys(TITLES).flatMap(name => SERIES.get(name)!)
     for await (const result of playRound(nodes, {

@@ -110,7 +110,7 @@ test('the suite `manual` has a scene for each page with commands', t => {
 
 test('the headline figures of the README are those of the page on performance', t => {
   const page = readFileSync('docs/reference/performance.md', 'utf8')
-  const table = /<!-- headline -->\n\|.*<!-- \/headline -->/s.exec(readFileSync('README.md', 'utf8'))
+  const table = /<!-- headline -->\n\|.*<!-- \/failover -->/s.exec(readFileSync('README.md', 'utf8'))
   t.ok(table !== null && page.includes(table[0]))
   t.end()
 })
