@@ -37,6 +37,7 @@ import { writeChecksums } from './write-checksums.ts'
 
 export type { AppendResult } from './append.ts'
 export { newestAcceptedAt } from './deleted-times.ts'
+export { hasSequences, type ProducerBatch, type ProducerState } from './producers/producers.ts'
 export { AbortFinder, inOrderOfRecords } from './read/committed-read.ts'
 export type { SpanRead } from './read/span-read.ts'
 export type { SkippedRange } from './read/time-ranges.ts'

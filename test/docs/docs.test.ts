@@ -15,7 +15,7 @@ import { typesAsMarkdown } from './type-tables.ts'
 
 const COMPATIBILITY = 'docs/reference/kafka-compatibility.md'
 const LOG_EVENTS = 'docs/reference/log-events.md'
-const README_LINES = 97
+const README_LINES = 102
 
 function sources(...folders: string[]): string[] {
   return folders.flatMap(folder => projectFiles(folder)).filter(path => path.endsWith('.ts'))

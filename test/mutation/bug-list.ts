@@ -22,6 +22,13 @@ const REGISTRY_PERMISSIONS_TEST = 'test/broker/features/schemas/registry/permiss
 
 export const KNOWN_BUGS: readonly KnownBug[] = [
   {
+    name: 'other-records-count-as-a-retry',
+    file: 'broker/features/kafkajs/failover/reused-sequences.js',
+    find: "result.kind === 'duplicate'",
+    replace: 'false',
+    tests: ['test/broker/features/kafkajs/reused-sequences.test.ts']
+  },
+  {
     name: 'unfinished-uploads-are-deleted',
     file: 'storage/remote/garbage.js',
     find: 'object.sequence <= log.sequence',

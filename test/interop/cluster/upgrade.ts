@@ -23,6 +23,7 @@ import { missingTool } from '../../missing-tools.ts'
 import { NEWEST_RELEASE, programOf, RELEASES, type Release } from '../frame/cache.ts'
 import { setLevel } from '../frame/cluster-requests.ts'
 import { checkHealth } from '../frame/health.ts'
+import { expectReusedSequencesReplicated } from '../frame/reused-sequences.ts'
 import { Silences } from '../frame/silences.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
 import { noTools } from '../java/tools.ts'
@@ -128,6 +129,7 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools, scr
         console.log(`        longest time without an acknowledgement in any partition: ${longestMs} ms`)
         const { finalized } = await levelsOf(layout[nodeId - 1]!)
         assert.deepEqual(finalized, before, 'the new program does not raise feature levels')
+        if (nodeId === 1) await expectReusedSequencesReplicated(addressesOf(layout), NODE_IDS)
         if (hasTransactions) await expectTransactions(addressesOf(layout), `mixed-${nodeId}`)
         else if (nodeId < NODE_IDS.length) await expectNoTransactions(addressesOf(layout.slice(0, nodeId)))
       },

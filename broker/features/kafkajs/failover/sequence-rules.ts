@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import * as batches from '../../../../protocol/records/batch.ts'
 import { RecordCursor } from '../../../../protocol/records/records.ts'
-import type { ProducerBatch } from '../../../../storage/log/producers/producers.ts'
+import type { ProducerBatch } from '../../../../storage/log/log.ts'
 import { RETRY_PAUSE_MS } from '../clients/defaults.ts'
 import { PATIENCE_MS } from '../clients/order-rules.ts'
 

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { ResourceType } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { incrementalAlterConfigs } from '../../../../protocol/messages/incremental-alter-configs.ts'
+import { expectReusedSequencesReplicated } from '../../frame/reused-sequences.ts'
 import type { Program } from '../move-nodes.ts'
 import type { MixedCluster } from './cluster.ts'
 import { COPY, PARTITIONS, SOURCE } from './load.ts'
@@ -63,6 +64,10 @@ export async function combinedRequests(cluster: MixedCluster): Promise<void> {
     const changed = responses.filter(each => each.errorCode === ErrorCode.NONE).map(each => each.resourceName)
     assert.deepEqual(changed, [COPY])
   }
+  const { ids, bootstrap } = cluster.nodes
+  const followers = ids.filter(each => each !== nodeId)
+  await expectReusedSequencesReplicated(bootstrap.split(',')[ids.indexOf(nodeId)]!, [nodeId, ...followers])
+  await cluster.replace(nodeId, 'kafka')
 }
 
 /** The fault hits Kafka's active controller beside one node of moldau, and then moldau's beside one node of Kafka. */
