@@ -160,7 +160,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     budget: 670,
     ci: ['commands', 'installed', 'upgrade'],
     full: ['alerts', 'mirror-upgrade', 'test-kit', 'tiering'],
-    release: ['securing', 'upgrade-0.1.0', 'upgrade-0.2.0', 'upgrade-0.3.0', 'upgrade-0.4.0']
+    release: ['securing', 'upgrade-0.1.0', 'upgrade-0.2.0', 'upgrade-0.3.0', 'upgrade-0.4.0', 'upgrade-0.5.0']
   },
   {
     name: 'fault-table',

@@ -20,7 +20,14 @@ import {
 import { nodeRdkafka } from './clients/node-rdkafka.ts'
 import { python } from './clients/python.ts'
 import { replicas } from './cluster/replicas.ts'
-import { upgrade, upgradeFromFirst, upgradeFromFourth, upgradeFromSecond, upgradeFromThird } from './cluster/upgrade.ts'
+import {
+  upgrade,
+  upgradeFromFifth,
+  upgradeFromFirst,
+  upgradeFromFourth,
+  upgradeFromSecond,
+  upgradeFromThird
+} from './cluster/upgrade.ts'
 import { voters } from './cluster/voters.ts'
 import { connect } from './connect/connect.ts'
 import { mirrorMaker } from './connect/mirror-maker.ts'
@@ -112,6 +119,7 @@ export const SUITES: readonly Suite[] = [
   mixed,
   powerCuts,
   upgrade,
+  upgradeFromFifth,
   upgradeFromFourth,
   upgradeFromThird,
   upgradeFromSecond,
@@ -166,6 +174,7 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
         javaGroups,
         mirrorUpgrade,
         upgrade,
+        upgradeFromFifth,
         upgradeFromFourth,
         upgradeFromThird,
         upgradeFromSecond,
@@ -238,6 +247,7 @@ export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {
     'fault-table-quick': ['0.5.0'],
     chart: [NEWEST_RELEASE],
     upgrade: [NEWEST_RELEASE],
+    'upgrade-0.5.0': isFast ? [] : ['0.5.0'],
     'upgrade-0.4.0': isFast ? [] : ['0.4.0'],
     'upgrade-0.3.0': isFast ? [] : ['0.3.0'],
     'upgrade-0.2.0': isFast ? [] : ['0.2.0'],

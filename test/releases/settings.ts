@@ -36,3 +36,10 @@ export function withStore(settings: Settings, directory: string): Settings {
     'log.retention.check.interval.ms': 200
   }
 }
+
+/** Retention deletes segments without delay. */
+export const PROMPT_RETENTION: Settings = {
+  'log.initial.task.delay.ms': 0,
+  'log.retention.check.interval.ms': 200,
+  'log.segment.delete.delay.ms': 0
+}

@@ -39,6 +39,7 @@ const TOGETHER_MS = 2000
 const METADATA_VERSION = 'metadata.version'
 
 export const upgrade = upgradeFrom(NEWEST_RELEASE, 'upgrade')
+export const upgradeFromFifth = upgradeFrom('0.5.0', 'upgrade-0.5.0')
 export const upgradeFromFourth = upgradeFrom('0.4.0', 'upgrade-0.4.0')
 export const upgradeFromThird = upgradeFrom('0.3.0', 'upgrade-0.3.0')
 export const upgradeFromSecond = upgradeFrom('0.2.0', 'upgrade-0.2.0')

@@ -37,11 +37,12 @@ export const RELEASES = {
   '0.2.0': 'f711a42c',
   '0.3.0': 'b5198e7a',
   '0.4.0': '4fce83bb',
-  '0.5.0': '4fd0b696'
+  '0.5.0': '4fd0b696',
+  '0.6.0': '2dc37cfb'
 } as const
 export type Release = keyof typeof RELEASES
 /** The fast run upgrades only from this one. */
-export const NEWEST_RELEASE: Release = '0.5.0'
+export const NEWEST_RELEASE: Release = '0.6.0'
 export const folderOf = (commit: string): string => join(cache, `moldau-${commit}`)
 export const programOf = (commit: string): string => join(folderOf(commit), 'build/bin/moldau.cjs')
 export const repository = resolve(import.meta.dirname, '../../../..')
@@ -141,6 +142,7 @@ const STEPS = {
   '0.3.0': releaseStep(RELEASES['0.3.0']),
   '0.4.0': releaseStep(RELEASES['0.4.0']),
   '0.5.0': releaseStep(RELEASES['0.5.0']),
+  '0.6.0': releaseStep(RELEASES['0.6.0']),
   'schemas-npm': {
     done: schemaClients.npm,
     folder: dirname(schemaClients.npm),

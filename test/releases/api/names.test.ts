@@ -11,6 +11,7 @@ import { commandsAndFlags } from './help.ts'
 import { checkNames } from './name-lists.ts'
 
 const WITH_LISTS = ALL_RELEASES.filter(release => release !== '0.1.0')
+const EVENT_IN_FIRST_COLUMN = /(?<=^\| [^|\n]*`)[a-z][\w-]*(?=`)/gm
 const shell = new Shell(temporaryDirectory())
 
 test('commands and flags', async t => {
@@ -44,6 +45,6 @@ test('exports', async t => {
 test('alerts and log events', async t => {
   const namesIn = (file: string, pattern: RegExp) =>
     readFileSync(join(PROJECT, 'docs', file), 'utf8').match(pattern) ?? []
-  checkNames(t, 'alerts', namesIn('alerts.yml', /(?<=alert: )\w+/g), '0.5.0')
-  checkNames(t, 'log-events', namesIn('reference/log-events.md', /(?<=^\| `)[a-z][\w-]*(?=`)/gm), '0.5.0')
+  checkNames(t, 'alerts', namesIn('alerts.yml', /(?<=alert: )\w+/g), '0.5.0', '0.6.0')
+  checkNames(t, 'log-events', namesIn('reference/log-events.md', EVENT_IN_FIRST_COLUMN), '0.5.0', '0.6.0')
 })

@@ -102,6 +102,35 @@ export async function jobs(same: [main.AddOptions, main.Backoff, main.NewJob, ma
   await Promise.all([all.add('tea', added), all.addAll([job]), all.run(each => each.release('why', release).then(() => each.release(release)))])
   return [stock, same]
 }`,
+  '0.6.0': `
+import { startBroker } from 'moldau'
+import { Kafka } from 'moldau/kafkajs'
+import type { AdminExtensions, AlteredResource, AssignedPartitions, ConfigChange, ConsumerStatus, ExtendedAdmin, ExtendedConsumer } from 'moldau/kafkajs'
+import type { HandlerOptions, KafkaWithReplay, PartitionStatus, ReplayPosition, RevokedPartitions } from 'moldau/kafkajs'
+import type { ReleaseOptions } from 'moldau/queue'
+export async function use(position: ReplayPosition, kafka = new Kafka({ brokers: [] })) {
+  const ofTests: KafkaWithReplay = (await startBroker()).kafka()
+  const handlers: HandlerOptions = {
+    maxBatchRecords: 1,
+    onPartitionsAssigned: ({ partitions }: AssignedPartitions) => partitions[0]?.topic.length,
+    onPartitionsRevoked: async ({ lost }: RevokedPartitions) => lost
+  }
+  kafka.consumer({ groupId: 'g', groupProtocol: 'classic' }).status?.()
+  const consumer = kafka.consumer({ groupId: 'g', groupProtocol: 'consumer', groupInstanceId: 'pod-0', ...handlers }) as ExtendedConsumer
+  await consumer.run({ eachBatch: async () => {}, maxBatchRecords: 1 })
+  const { state, lag, lastProgressAt, partitions }: ConsumerStatus = consumer.status()
+  const states: (typeof state)[] = ['stopped', 'joining', 'running', 'rebalancing', 'unreachable', 'restarting', 'stopping', 'crashed']
+  const first: PartitionStatus | undefined = partitions[0]
+  const admin = kafka.admin() as ExtendedAdmin
+  const extensions: AdminExtensions = admin
+  const configEntries: ConfigChange[] = [{ name: 'a', value: 'b', operation: 'append' }, { name: 'a', operation: 'delete' }]
+  const altered: AlteredResource[] = (await extensions.incrementalAlterConfigs({ resources: [{ type: 2, name: 't', configEntries }], validateOnly: true })).resources
+  await kafka.admin().deleteOffsets?.({ groupId: 'g', topic: 't', partitions: [0] })
+  ofTests.replay({ topic: 't', from: '2026-01-01', to: await admin.fetchOffsets({ groupId: 'g' }), openTransactions: 'stop' })
+  const release: ReleaseOptions = { delayMs: 1, usesAttempt: false }
+  const numbers: (number | null | undefined)[] = [lag, lastProgressAt, first?.lag, first?.position?.length, position.partitions[0]?.leaderEpoch, position.partitionCounts?.t]
+  return [states, altered, release, numbers]
+}`,
   [CLIENT_PACKAGE]: clientProgram('kafkajs')
 }
 

@@ -6,7 +6,7 @@ import { freePort } from '../../harness/ports.ts'
 import { until } from '../../harness/waiting.ts'
 import { type Broker, brokerIn, type Nodes, nodesIn } from '../broker.ts'
 import { retry } from '../retries.ts'
-import { LONG_HISTORY, SMALL, withStore } from '../settings.ts'
+import { LONG_HISTORY, type Settings, SMALL, withStore } from '../settings.ts'
 import { range } from './records.ts'
 
 /** Mirrors and profiles store the address of a broker, so these brokers cannot use arbitrary ports. */
@@ -33,8 +33,9 @@ export async function startWithBackup(t: Test, directory: string, logDir: string
   return await brokerIn(t, directory, { logDirs: [logDir], settings, saslPort: await freePort() })
 }
 
-export function startWithStore(t: Test, directory: string, logDir = 'data'): Promise<Broker> {
-  return brokerIn(t, directory, { logDirs: [logDir], settings: withStore(LONG_HISTORY, join(directory, 'bucket')) })
+export function startWithStore(t: Test, directory: string, logDir = 'data', more: Settings = {}): Promise<Broker> {
+  const settings = { ...withStore(LONG_HISTORY, join(directory, 'bucket')), ...more }
+  return brokerIn(t, directory, { logDirs: [logDir], settings })
 }
 
 /** The nodes of recovered-quorum.tgz. A recovered quorum stores the addresses of its voters. */

@@ -71,3 +71,15 @@ export const WIDE = { partitions: 64, records: 36, bytes: 30_000 }
 
 /** The topic `events` of shutdown.tgz has two segments, and records before and after its last checkpoint. */
 export const EVENTS = { start: 7, checkpointed: 40, end: 60, bytes: 30_000 }
+
+/** The topic `history` of time-bounds.tgz is tiered in segments of five records. The record at the offset `late` has the
+ *  timestamp of that at `lateAs`. */
+export const HISTORY = { start: 10, end: 200, late: 152, lateAs: 31 }
+
+/** A value in dead-letters.tgz whose dead letter exceeds 2,000 bytes, even with gzip. */
+export const LARGE_JOB = range(1, 3000)
+  .map(n => (n ** 3 % 7919).toString(36))
+  .join('')
+
+/** A member in marked-commits.tgz. */
+export const STATIC_MEMBER = { groupId: 'static', groupProtocol: 'consumer', groupInstanceId: 'pod-0' } as const

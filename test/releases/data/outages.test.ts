@@ -1,11 +1,14 @@
 // Clusters that a release has brought through a full outage, or through the loss of their majority, become whole again.
+
 import { readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Test } from 'tap'
+import { shows } from '../../harness/shows.ts'
 import { type Broker, clusterIn } from '../broker.ts'
 import { releasedFiles } from '../released-files.ts'
 import { eventuallyEquals, eventuallyMatches, retry } from '../retries.ts'
 import { SMALL } from '../settings.ts'
+import { jsonLines } from '../shell.ts'
 import { producePayments } from '../write/payments.ts'
 import { factsIn, testEach } from './archives.ts'
 import { recoveredNodes, waitForThreeInSync } from './brokers.ts'
@@ -64,3 +67,20 @@ testEach(RECOVERED, 'the survivor has not started yet', async (t, directory) => 
   renameSync(join(directory, 'pending'), join(directory, 'data-1'))
   await checkRecovered(t, directory, 20)
 })
+
+for (const stage of ['late', 'returned']) {
+  const name = `the ${stage} leader has quarantined its record as uncommitted`
+  testEach(releasedFiles('uncommitted.tgz', '0.6.0'), name, async (t, directory) => {
+    const { formerLeader } = factsIn<{ formerLeader: number }>(directory)
+    const [broker] = await clusterIn(t, join(directory, stage), SMALL)
+    await waitForThreeInSync(broker, 'events')
+    t.strictSame(await consume(broker, 'events'), recordsAt(range(0, 30)))
+    const list = () => broker.json<unknown[]>('quarantine list events')
+    const quarantined = await retry(list, found => found.length > 0)
+    shows(t, quarantined, [{ broker: formerLeader, kind: 'uncommitted', topic: 'events', partition: 0 }])
+    shows(t, jsonLines(await broker.ok('quarantine export events')), [{ offset: 21, value: 'unreplicated' }])
+    await broker.ok('quarantine remove --kind uncommitted')
+    t.strictSame(await list(), [])
+    await produce(broker, 'events', [30])
+  })
+}

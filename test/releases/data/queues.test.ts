@@ -5,7 +5,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import type { Test } from 'tap'
 import { shows } from '../../harness/shows.ts'
-import type { Broker } from '../broker.ts'
+import { type Broker, brokerIn } from '../broker.ts'
 import { releasedFiles } from '../released-files.ts'
 import { eventuallyMatches } from '../retries.ts'
 import { testEach } from './archives.ts'
@@ -58,4 +58,12 @@ testEach(ARCHIVES, 'a backup has the settings and the first unfinished offset', 
   await broker.ok(`restore --from ${pathToFileURL(join(directory, 'bucket'))} --take-over`)
   const orders = range(0, ORDERS).map(offset => `${offset}#1`)
   t.strictSame((await resumeOrders(t, broker, ORDERS)).sort(), orders.sort())
+})
+
+testEach(releasedFiles('postponed-jobs.tgz', '0.6.0'), 'postponed jobs outlast a rewind', async (t, directory) => {
+  const broker = await brokerIn(t, directory)
+  t.strictSame((await work(queueOf(broker, 'calls'), 5)).sort(), ['1#1', '3#2', '6#1', '7#1', '8#1'])
+  const postponed = { topic: 'calls', partition: 0, offset: 2 }
+  shows(t, await broker.http('POST /api/groups/phone/retry', postponed), { isChanged: true })
+  t.strictSame(await work(queueOf(broker, 'calls'), 1), ['2#1'])
 })

@@ -1,4 +1,4 @@
-// The jobs of queues.tgz, and a worker for them.
+// The jobs of queues.tgz, and a worker for the queues of all archives.
 import type { Job, QueueOptions } from '../../../clients/queue/index.ts'
 import { until } from '../../harness/waiting.ts'
 import type { Broker } from '../broker.ts'
@@ -10,7 +10,7 @@ export const ORDERS = 1200
 export const MAILS = 6000
 export const isPostponed = (offset: number): boolean => offset % 1000 === 1
 
-const GROUPS = { orders: 'kitchen', mails: 'post', reminders: 'alarm' }
+const GROUPS = { orders: 'kitchen', mails: 'post', reminders: 'alarm', scans: 'office', calls: 'phone' }
 export type QueueTopic = keyof typeof GROUPS
 
 export function queueOf({ bootstrap }: Broker, topic: QueueTopic, options: Partial<QueueOptions> = {}) {

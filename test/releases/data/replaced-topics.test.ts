@@ -32,3 +32,19 @@ testEach(releasedFiles('replaced-topics.tgz', '0.5.0'), 'replacements hold', asy
   await retry(() => broker.ok('store backup'))
   await retry(() => broker.ok('store verify --read-all'))
 })
+
+testEach(releasedFiles('later-snapshots.tgz', '0.6.0'), 'a restore uses later snapshots', async (t, directory) => {
+  const restore = `restore --topic orders --at ${factsIn<{ good: string }>(directory).good}`
+  const broker = await startWithStore(t, directory)
+  await produce(broker, 'prices', [25])
+  t.strictSame(await consume(broker, 'prices'), recordsAt([...range(0, 10), ...range(15, 26)]), 'the gap remains')
+  await retry(() => broker.ok('store backup'))
+  const plan = await broker.json<{ effects: { records?: { from: number } }[] }>(`${restore} --as before --dry-run`)
+  const openTransaction = plan.effects.find(each => each.records?.from === 10)
+  shows(t, openTransaction, { kind: 'missing' })
+  await broker.ok(`${restore} --as before`)
+  t.strictSame(await consume(broker, 'before'), recordsAt(range(0, 10)))
+  await broker.ok(`${restore} --replace`)
+  t.strictSame(await consume(broker, 'orders'), recordsAt([...range(0, 12), ...range(13, 25)]))
+  await retry(() => broker.ok('store verify --read-all'))
+})

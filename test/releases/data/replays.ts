@@ -1,4 +1,4 @@
-// The replays whose positions replay-positions.tgz contains.
+// The replays whose positions replay-positions.tgz contains, and ranges by time.
 import type { ReplayMessage, ReplayOptions, ReplayPosition } from '../../../clients/kafkajs/replay-types.ts'
 import { PAYMENTS } from './contents.ts'
 import { range, timeOf } from './records.ts'
@@ -40,4 +40,9 @@ export const REPLAYS: Readonly<Record<string, StoredReplay>> = {
     count: Number.POSITIVE_INFINITY,
     expected: salesSince(10)
   }
+}
+
+/** The limits are in minutes, as for `timeOf`. */
+export function during(topic: string, from: number, to: number): ReplayOptions {
+  return { topic, from: new Date(timeOf(from)), to: new Date(timeOf(to)) }
 }

@@ -1,5 +1,6 @@
 // Writes the archives and name lists of the current build, for a new release. The steps run as tap tests, so that their
 // brokers are terminated and their failures are reported as in all other tests.
+
 import { mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import tap from 'tap'
@@ -7,16 +8,20 @@ import { PROJECT } from '../../harness/directories.ts'
 import { outputOf } from '../../harness/processes.ts'
 import { writeBackupHistory } from './backup-history.ts'
 import { writeCoordinators, writeStartOffsets } from './coordinators.ts'
+import { writeDeadLetters } from './dead-letters.ts'
 import { writeDeletedTopics } from './deleted-topics.ts'
 import { writeJournal, writeLargeJournal, writeOverlappingJournal } from './journal.ts'
-import { writeRecoveredQuorum, writeSkippedEpochs } from './outages.ts'
-import { writeQueues } from './queues.ts'
-import { writeReplacedTopics } from './replaced-topics.ts'
-import { writeReplayPositions } from './replay-positions.ts'
+import { writeMarkedCommits } from './marked-commits.ts'
+import { writeMissingLogs, writeTopicMarks } from './new-logs.ts'
+import { writeRecoveredQuorum, writeSkippedEpochs, writeUncommitted } from './outages.ts'
+import { writePostponedJobs, writeQueues } from './queues.ts'
+import { writeLaterSnapshots, writeReplacedTopics } from './replaced-topics.ts'
+import { writeReplayEpochs, writeReplayPositions } from './replay-positions.ts'
 import { writeSchemas } from './schemas.ts'
 import { writeShutdown } from './shutdown.ts'
 import { writeMirror, writeProfiles, writeReversedMirror } from './stored-addresses.ts'
 import { writeTiered } from './tiered.ts'
+import { writeTimeBounds } from './time-bounds.ts'
 import { writeCleanBroker, writeCluster, writeKilledBroker } from './topics.ts'
 import { Workspace, type Writer } from './workspace.ts'
 
@@ -46,6 +51,15 @@ const STEPS: Readonly<Record<string, Writer>> = {
   queues: writeQueues,
   'replaced-topics': writeReplacedTopics,
   'replay-positions': writeReplayPositions,
+  'postponed-jobs': writePostponedJobs,
+  'missing-logs': writeMissingLogs,
+  'topic-marks': writeTopicMarks,
+  'time-bounds': writeTimeBounds,
+  'dead-letters': writeDeadLetters,
+  'marked-commits': writeMarkedCommits,
+  uncommitted: writeUncommitted,
+  'later-snapshots': writeLaterSnapshots,
+  'replay-epochs': writeReplayEpochs,
   schemas: writeSchemas,
   tiered: writeTiered,
   'backup-history': writeBackupHistory,

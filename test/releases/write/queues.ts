@@ -1,9 +1,11 @@
-// Writes the archive for data/queues.test.ts.
+// Writes the archives for data/queues.test.ts.
+
 import assert from 'node:assert/strict'
 import type { Job, NewJob } from '../../../clients/queue/index.ts'
+import { brokerIn } from '../broker.ts'
 import { startWithStore } from '../data/brokers.ts'
 import { isPostponed, MAILS, ORDERS, type QueueTopic, queueOf, work } from '../data/queues.ts'
-import { range } from '../data/records.ts'
+import { produce, range, timeOf } from '../data/records.ts'
 import type { Writer } from './workspace.ts'
 
 const FIFTY_YEARS_MS = 50 * 365 * 86_400_000
@@ -44,4 +46,21 @@ export const writeQueues: Writer = async (t, workspace) => {
   await broker.stop()
   assert.ok(Date.now() < dueMs, 'jobs became due too early')
   workspace.pack('queues.tgz', 'data', 'bucket')
+}
+
+/** Jobs 1 and 2 are postponed without using an attempt, and job 3 has failed once. The queue is rewound to job 6. */
+export const writePostponedJobs: Writer = async (t, workspace) => {
+  const broker = await brokerIn(t, workspace.directory)
+  await broker.ok('topic create calls -p 1')
+  await produce(broker, 'calls', range(0, 9))
+  const dueMs = Date.now() + SOON_MS
+  await work(queueOf(broker, 'calls'), 9, async job => {
+    if (job.offset === 1) await job.release({ delayMs: SOON_MS, usesAttempt: false })
+    if (job.offset === 2) await job.release({ delayMs: FIFTY_YEARS_MS, usesAttempt: false })
+    if (job.offset === 3) await job.release({ delayMs: SOON_MS })
+  })
+  await broker.ok(`group seek phone --to ${new Date(timeOf(6)).toISOString()}`)
+  await broker.kill()
+  assert.ok(Date.now() < dueMs, 'jobs became due too early')
+  workspace.pack('postponed-jobs.tgz', 'data')
 }

@@ -1,0 +1,32 @@
+// Dead letters are redriven with their headers after the originals are deleted, and none is sent a second time.
+import { shows } from '../../harness/shows.ts'
+import { brokerIn } from '../broker.ts'
+import { releasedFiles } from '../released-files.ts'
+import { linesOf } from '../shell.ts'
+import { testEach } from './archives.ts'
+import { LARGE_JOB } from './contents.ts'
+import { queueOf, work } from './queues.ts'
+
+testEach(
+  releasedFiles('dead-letters.tgz', '0.6.0'),
+  'the remaining dead letters are redriven',
+  async (t, directory) => {
+    const broker = await brokerIn(t, directory)
+    const checkRedrive = async (group: string, selection: string, originals: number[]): Promise<void> => {
+      shows(t, await broker.json(`group redrive ${group}`), { sent: originals.length, unavailable: 0 })
+      const sent = linesOf(await broker.ok(`consume ${selection} --exit --format %k|%v|%h`))
+      const expected = originals.map(n => `k${n}|record ${n} |n=${n}`)
+      t.strictSame(sent.sort(), expected, group)
+    }
+    await checkRedrive('kitchen', 'orders --from 8', [0, 2, 3, 5])
+    await checkRedrive('shop --from failed', 'sales --from 4', [0, 2])
+
+    shows(t, await broker.json('group redrive post --dry-run'), { examples: { 0: { reason: /retention/ } } })
+    await checkRedrive('post', 'mails --from 3', [0, 1, 2])
+    t.strictSame((await work(queueOf(broker, 'mails'), 3)).sort(), ['3#1', '4#1', '5#1'])
+
+    await broker.ok('group redrive office')
+    const large = await broker.ok('consume scans --from 1 --exit --format %k|%v')
+    t.equal(large, `large|${LARGE_JOB}\n`, 'a dead letter without a copy uses its original')
+  }
+)
