@@ -130,6 +130,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
       'librdkafka-three',
       'mirror-maker',
       'node-rdkafka',
+      'platformatic',
       'queue-client',
       'running-groups',
       'schemas',

@@ -18,6 +18,7 @@ import {
   librdkafkaThreeNoAutoCreate
 } from './clients/librdkafka.ts'
 import { nodeRdkafka } from './clients/node-rdkafka.ts'
+import { platformatic } from './clients/platformatic.ts'
 import { python } from './clients/python.ts'
 import { replicas } from './cluster/replicas.ts'
 import {
@@ -89,6 +90,7 @@ export const SUITES: readonly Suite[] = [
   replayOnKafka,
   kcat,
   python,
+  platformatic,
   javaTools,
   javaGroups,
   javaFiles,
@@ -180,6 +182,7 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
         upgradeFromSecond,
         upgradeFromFirst,
         faultTableQuick,
+        platformatic,
         schemas,
         commands,
         groupProtocolsThree,
@@ -235,7 +238,8 @@ export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {
     installed: ['test-runners'],
     'client-package': isFast ? [] : ['test-runners'],
     'kafkajs-mocks': ['test-runners'],
-    manual: ['schemas-npm', 'guides', 'test-runners', 'librdkafka', 'confluent-binding'],
+    manual: ['schemas-npm', 'guides', 'platformatic', 'test-runners', 'librdkafka', 'confluent-binding'],
+    platformatic: ['platformatic'],
     schemas: ['schemas-npm', 'schemas-pip', 'schemas-go'],
     'avro-java': ['avro'],
     streams: ['streams'],

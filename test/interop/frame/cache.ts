@@ -68,15 +68,20 @@ export const schemaClients = {
   go: join(schemaFolder('go', readFileSync(goSource, 'utf8')), 'schemas')
 }
 
-/** What the guides tell their readers to install. Version 2 of Platformatic's client needs Node.js 22. */
+/** What the guides tell their readers to install. */
 const GUIDE_PACKAGES =
   '@nestjs/common@12.7.2 @nestjs/core@12.7.0 @nestjs/microservices@12.6.3 kafkajs@2.2.4 reflect-metadata@0.2.2' +
-  ' rxjs@7.8.2 @platformatic/kafka@1.35.0 pg@8.23.1'
+  ' rxjs@7.8.2 pg@8.23.1'
 export const guidePackages = join(
   cache,
   `guides-${createHash('sha256').update(GUIDE_PACKAGES).digest('hex').slice(0, 12)}`
 )
 export const confluentBinding = join(librdkafkaTests, '../../../build/Release/confluent-kafka-javascript.node')
+
+/** Platformatic's client does not run on Node.js 20, so a later one is installed beside it. */
+const PLATFORMATIC = { client: '2.15.0', node: '24.24.0' }
+export const platformaticFolder = join(cache, `platformatic-${PLATFORMATIC.client}-${PLATFORMATIC.node}`)
+export const platformaticNode = join(platformaticFolder, 'node_modules/.bin/node')
 
 interface Step {
   done: string
@@ -152,6 +157,13 @@ const STEPS = {
     done: join(guidePackages, 'installed'),
     folder: guidePackages,
     command: `npm init -y >/dev/null && npm i --ignore-scripts --no-audit --no-fund ${GUIDE_PACKAGES} && touch installed`
+  },
+  platformatic: {
+    done: platformaticNode,
+    folder: platformaticFolder,
+    command:
+      'npm init -y >/dev/null && npm i --ignore-scripts --no-audit --no-fund' +
+      ` @platformatic/kafka@${PLATFORMATIC.client} node-linux-${process.arch}@${PLATFORMATIC.node}`
   },
   'schemas-pip': {
     done: schemaClients.pip,

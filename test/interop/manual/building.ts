@@ -1,7 +1,14 @@
 // The scenes of the guides in docs/building.
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
-import { cache, confluentBinding, guidePackages, schemaClients, testRunners } from '../frame/cache.ts'
+import {
+  cache,
+  confluentBinding,
+  guidePackages,
+  platformaticFolder,
+  schemaClients,
+  testRunners
+} from '../frame/cache.ts'
 import { blocksOf, CLONE } from './blocks.ts'
 import { REBUILD } from './rebuild.ts'
 import { type Scene, startBroker, withBilling } from './stage.ts'
@@ -82,9 +89,11 @@ export const BUILDING: Readonly<Record<string, Scene>> = {
     needs: confluentBinding,
     continues: SECURED,
     async prepare(terminal) {
-      terminal.link(guidePackages, '@platformatic')
+      terminal.link(platformaticFolder, '@platformatic', '.bin/node')
       terminal.link(join(cache, 'rdk'), '@confluentinc')
-    }
+    },
+    // Confluent's binding is compiled for the Node.js that runs the tests.
+    before: { 'node confluent.mjs': terminal => terminal.run('rm node_modules/.bin/node') }
   },
   'docs/building/testing.md': {
     needs: join(testRunners, 'node_modules/.bin/jest'),
