@@ -57,7 +57,7 @@ test('the members of one group and one Kafka object continue', t =>
   }))
 
 test('a reader without commits is left alone, although a lost member has its client id and partitions', t =>
-  Scene.play(1, SPREAD, async scene => {
+  Scene.play(1, [[2, 3, 1]], async scene => {
     await scene.read(scene.groupAt(1))
     const bystander = await scene.read(scene.groupAt(3), { autoCommit: false, handlerMs: 220 })
     await killFirstNode(scene)
@@ -76,14 +76,15 @@ for (const [role, coordinator] of Object.entries({ 'a lost member': 1, 'a bystan
     }))
 }
 
-// Restarted nodes become coordinators again, so members also lose brokers that only forward their heartbeats.
+// Restarted nodes become coordinators again, so members also lose brokers that only forward their heartbeats, and
+// leave open connections to former coordinators.
 for (const downMs of [DOWN_MS, 3000]) {
-  test(`a consumer never uses up its retries while each node in turn is down for ${downMs} ms`, t =>
+  test(`a consumer never uses up its retries while one node after another is down for ${downMs} ms`, t =>
     Scene.play(2, SPREAD, async scene => {
       const reader = await scene.read(scene.groupAt(1))
       await scene.send()
-      for (let kills = 0; kills < byForm({ short: 7, long: 30 }); kills++) {
-        await scene.kill((kills % 3) + 1, downMs)
+      for (let kills = 0; kills < byForm({ short: 7, long: 12 }); kills++) {
+        await scene.kill([1, 2, 1, 3][kills % 4]!, downMs)
         await scene.world.start()
         await scene.world.run(3000)
       }

@@ -9,7 +9,11 @@ import { pause } from '../../../../storage/files/pause.ts'
 
 export const TOPIC = 'orders'
 const LIMIT_MS = 120_000
-const SETTINGS = { 'offsets.topic.num.partitions': 3, 'min.insync.replicas': 2 }
+const SETTINGS = {
+  'offsets.topic.num.partitions': 3,
+  'min.insync.replicas': 2,
+  'leader.imbalance.check.interval.seconds': 2
+}
 
 export interface Reader {
   readonly consumer: KafkaJs.Consumer
