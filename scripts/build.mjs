@@ -161,6 +161,8 @@ async function buildEntries(build) {
   }))
   await build(entryOptions('clients/kafkajs/index.js', 'kafkajs', [zstd, onlyUsedApis]))
   writeKafkajsTypes()
+  for (const file of ['register.cjs', 'register.d.cts'])
+    fs.copyFileSync(join(aside, 'clients/kafkajs/hooks', file), join(aside, 'bin', file))
   await build(entryOptions('clients/queue/index.js', 'queue', [zstd, builtInsWithoutRequire]))
   writeExports('queue', 'clients/queue/index.js', ['queue'])
   await build(entryOptions('clients/entry.js', 'entry', [lazyQueue, builtInsWithoutRequire]))

@@ -1,6 +1,7 @@
 // The files of moldau-kafkajs, the client-only package that is installed under the name kafkajs. It contains stock
 // kafkajs, because an override would also replace a dependency on it.
 //   index.js, client.js             the entry, and the bundle of `moldau/kafkajs`
+//   register.js                     `moldau/register`, for the copies of kafkajs that no override replaces
 //   src/                            stock kafkajs, unchanged, for the client and for deep imports
 //   traced/node_modules/kafkajs/    the files that tracers hook. Tracers recognize a package by the name of its directory,
 //                                   and pnpm gives that directory the package's own name.
@@ -71,6 +72,8 @@ export function writeClientPackage(folder: string): void {
   write(`${TRACED}/package.json`, JSON.stringify({ name: 'kafkajs', version: require('kafkajs/package.json').version }))
   write('client.js', relocated(join(root, 'build/bin/kafkajs.cjs'), 'client.js'))
   write('index.js', ENTRY)
+  write('register.js', read(root, 'build/bin/register.cjs').replace("'kafkajs.cjs'", "'client.js'"))
+  write('register.d.ts', read(root, 'build/bin/register.d.cts'))
   write('types/stock.d.ts', read(stock, 'types/index.d.ts'))
   write('types/index.d.ts', read(root, 'build/bin/kafkajs.d.cts').replaceAll("from 'kafkajs'", "from './stock'"))
   write('package.json', `${JSON.stringify(manifest(), null, 2)}\n`)

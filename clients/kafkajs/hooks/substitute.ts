@@ -1,5 +1,5 @@
-// Finds out whether the application has replaced kafkajs: with a mock, or with the client-only package. The replacement
-// then takes the place of this client too, so that a test with a mocked kafkajs never reaches a broker.
+// Finds out whether the application has replaced kafkajs: with a mock, the client-only package or `moldau/register`. The
+// replacement then takes the place of this client too, so that a test with a mocked kafkajs never reaches a broker.
 import type * as Public from 'kafkajs'
 // jest applies `__mocks__/kafkajs.js` and `moduleNameMapper` only to the package's name.
 import named from 'kafkajs'
@@ -8,7 +8,8 @@ import { isStockClass, type kafkajs, main } from './stock.ts'
 /** If the name is an alias of this module, its exports are still undefined. */
 const seen = (named.Kafka === undefined ? main : named) as typeof kafkajs
 
-export const substitute = isStockClass(seen.Kafka) ? undefined : seen
+/** The class of `moldau/register` is a subclass of the stock class, like that of a tracer. */
+export const substitute = isStockClass(seen.Kafka) && !('replay' in seen.Kafka.prototype) ? undefined : seen
 
 /** Recognizes the functions of jest, vitest, node:test and sinon. */
 export function isMock(value: unknown): boolean {
