@@ -3,7 +3,7 @@
 
 // An application that bundles this file as an ES module has no `require`.
 const fs = process.getBuiltinModule('node:fs')
-const { dirname, join } = process.getBuiltinModule('node:path')
+const { join } = process.getBuiltinModule('node:path')
 const Module = process.getBuiltinModule('node:module')
 
 type Codecs = Record<string, () => unknown>
@@ -19,6 +19,10 @@ const REGISTERED = Symbol.for('moldau.register')
 const SUPPORTED = /^kafkajs 2\.[0-2]\.\d+$/
 const CLASS_FILE = join('src/index.js')
 const JEST = join('/jest-runtime/build/index.js')
+const USE_ALIAS = 'Make kafkajs an alias of moldau/kafkajs, or install moldau-kafkajs under that name'
+/** By then, a service has loaded its modules. */
+const STARTED_MS = 10_000
+const seen = new WeakSet<NodeJS.Module>()
 const warned = new Set<string>()
 
 function warn(what: string, advice: string): void {
@@ -32,6 +36,13 @@ function isFileOfKafkajs(file: string, name: string): boolean {
   return file.endsWith(name) && `${file.slice(0, -name.length)}${join('src/consumer/assignerProtocol.js')}` in cache
 }
 
+/** The client-only package has the same files, but its class has `replay`. */
+function isNewCopy(main: NodeJS.Module | undefined): main is NodeJS.Module {
+  if (!main?.filename || !isFileOfKafkajs(main.filename, 'index.js') || seen.has(main)) return false
+  const prototype = main.exports.Kafka?.prototype
+  return prototype !== undefined && !('replay' in prototype)
+}
+
 /** Each copy gets its own instance of the client, which uses that copy's error classes, partitioners and tracer hooks. */
 function clientFor(main: NodeJS.Module): { Kafka: unknown; CompressionCodecs: Codecs } {
   const file = join(__dirname, 'kafkajs.cjs')
@@ -39,7 +50,7 @@ function clientFor(main: NodeJS.Module): { Kafka: unknown; CompressionCodecs: Co
   // Not through `require`, where a tracer would wrap the stock class in addition to its replacement.
   const stock = { ...main.exports }
   client.require = (name: string) => {
-    if (Module.isBuiltin(name)) return module.require(name)
+    if (Module.isBuiltin(name)) return process.getBuiltinModule(name)
     return name.includes('/src/') ? main.require(`.${name.slice(name.indexOf('/src/'))}`) : stock
   }
   compile.call(client, fs.readFileSync(file, 'utf8'), file)
@@ -55,10 +66,10 @@ function shareCodecs(own: Codecs, stock: Codecs): void {
   Object.setPrototypeOf(own, stock)
 }
 
-/** Returns whether the class was replaced. The client-only package needs no replacement. */
+/** Returns whether the class was replaced. */
 function replaceIn(main: NodeJS.Module): boolean {
-  if (main.exports.Kafka?.prototype?.replay) return false
-  const folder = dirname(main.filename)
+  seen.add(main)
+  const folder = main.path
   try {
     const { name, version } = JSON.parse(fs.readFileSync(join(folder, 'package.json'), 'utf8'))
     if (!SUPPORTED.test(`${name} ${version}`)) {
@@ -88,19 +99,28 @@ const compileAndReplace: Compile = function (source, file, ...rest) {
   const result = compile.call(this, source, file, ...rest)
   // Tools that compile a string may give it no name.
   if (typeof file !== 'string') return result
-  if (isFileOfKafkajs(file, 'index.js')) replaceIn(this)
+  if (isNewCopy(cache[file])) replaceIn(this)
+  // A deep import of the class can come before any import of the package.
   else if (isFileOfKafkajs(file, CLASS_FILE) && !(join(file, '../../index.js') in cache)) this.require('../index.js')
-  else if (file.endsWith(JEST)) warn("on Jest's tests", 'Install moldau-kafkajs under the name kafkajs')
+  else if (file.endsWith(JEST)) warn("on Jest's tests", USE_ALIAS)
   return result
+}
+
+/** If an asynchronous loader hook provides the source of a CommonJS file, Node.js runs it without `_compile`. */
+function warnIfBypassed(): void {
+  for (const main of Object.values(cache).filter(isNewCopy))
+    warn(`on ${main.path}, which a custom loader has loaded`, USE_ALIAS)
 }
 
 function register(): void {
   Reflect.set(Module, REGISTERED, true)
   loader._compile = compileAndReplace
-  for (const [file, each] of Object.entries(cache)) {
-    if (each?.loaded && isFileOfKafkajs(file, 'index.js') && replaceIn(each))
-      warn(`on code that has already imported ${dirname(file)}`, 'Load it first, with node --require moldau/register')
+  for (const main of Object.values(cache).filter(isNewCopy)) {
+    if (replaceIn(main))
+      warn(`on code that has already imported ${main.path}`, 'Load it first, with node --require moldau/register')
   }
+  setTimeout(warnIfBypassed, STARTED_MS).unref()
+  process.once('beforeExit', warnIfBypassed)
   // The source of an ES module does not pass the hook.
   const entry = process.argv[1] ?? ''
   try {
@@ -110,6 +130,5 @@ function register(): void {
   }
 }
 
-if (cache[module.filename] !== module)
-  warn('inside a bundle or the module system of a test runner', 'Install moldau-kafkajs under the name kafkajs')
+if (cache[module.filename] !== module) warn('inside a bundle or the module system of a test runner', USE_ALIAS)
 else if (!(REGISTERED in Module)) register()
