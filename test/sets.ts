@@ -90,6 +90,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'clients/kafkajs/handlers',
     'clients/kafkajs/producer',
     'clients/kafkajs/rebalancing',
+    'clients/kafkajs/register',
     'clients/kafkajs/replay/model',
     'clients/kafkajs/replay/replay',
     'clients/kafkajs/replay/tiered',

@@ -13,6 +13,11 @@ kafka.producer({ deliveryTimeout: 'soon' })`
 export const PROGRAMS = {
   'required.cjs': APPLICATION['required.cjs']!.replace('moldau/kafkajs', 'kafkajs'),
   'imported.mjs': APPLICATION['imported.mjs']!.replace('moldau/kafkajs', 'kafkajs'),
+  // Stock kafkajs has no named exports for its errors.
+  'stock.mjs': APPLICATION['imported.mjs']!.replace(
+    /.*/,
+    "import all, { Kafka } from 'kafkajs'\nconst { CompressionTypes, KafkaJSError, logLevel } = all"
+  ),
   'typed.ts': TYPED,
   'typed.mts': TYPED,
   'contents.cjs': `const assert = require('node:assert/strict')
@@ -26,6 +31,7 @@ kafkajs.CompressionCodecs[kafkajs.CompressionTypes.LZ4]().compress({ buffer: Buf
   assert.ok(Object.keys(require.cache).some(path => /crc32[^/]*\\.node$/.test(path)))
 })
 import('kafkajs').then(names => assert.deepEqual(Object.keys(kafkajs).filter(name => !(name in names)), []))`,
+  'with-library.cjs': "require('kafkajs')\nrequire('library')",
   'with-snappy.cjs': `const { CompressionCodecs, CompressionTypes } = require('kafkajs')
 CompressionCodecs[CompressionTypes.Snappy]().compress({ buffer: Buffer.alloc(10_000) })
   .then(bytes => require('node:assert').ok(bytes.length < 1000))`,
@@ -54,6 +60,8 @@ async function main() {
   await app.listen()
   const client = ClientProxyFactory.create({ transport: Transport.KAFKA, options })
   client.subscribeToResponseOf(topic)
+  await client.connect()
+  if (!client.unwrap().replay) throw new Error('This is stock kafkajs')
   console.log((await firstValueFrom(client.send(topic, { count: 21 }))).count)
   await Promise.all([client.close(), app.close()])
 }

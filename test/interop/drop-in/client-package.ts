@@ -1,4 +1,5 @@
-// The client-only package, installed in place of kafkajs with the entries of package.json that the guide shows.
+// The client-only package, installed in place of kafkajs with the entries of package.json that the guide shows,
+// and `moldau/register` with the same programs.
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs'
@@ -30,6 +31,7 @@ const NEST = [
 ]
 /** npm refuses an installation that violates this range. */
 const PLUGIN = { name: 'plugin', version: '1.0.0', peerDependencies: { kafkajs: '~2.2.4' } }
+const LIBRARY = { name: 'library', version: '1.0.0', dependencies: { kafkajs: '2.0.0' } }
 const ENV = {
   ...FOR_DOWNLOADS,
   npm_config_audit: 'false',
@@ -62,8 +64,10 @@ export const clientPackage: Suite = {
     await checks.check('an alias with npm, below 5 MB', () => checkAlias(setting), LIMIT)
     if (target.fast) return
     await checkTools(target, checks)
-    for (const [name, way] of Object.entries(MANAGERS))
+    for (const [name, way] of Object.entries(MANAGERS)) {
+      await checks.check(`moldau/register with ${name}`, () => checkRegister(way, setting), LIMIT)
       await checks.check(`an override with ${name}: moldau, NestJS, tracing`, () => checkOverride(way, setting), LIMIT)
+    }
   }
 }
 
@@ -78,6 +82,7 @@ async function install({ tool, env }: Way, manifest: object, { scratch, tarball 
     ...serviceFiles(TRACERS.OpenTelemetry, 'kafkajs'),
     'package.json': JSON.stringify({ name: 'shop', private: true, ...manifest }),
     plugin: { 'package.json': JSON.stringify(PLUGIN) },
+    library: { 'package.json': JSON.stringify(LIBRARY), 'index.js': PROGRAMS['required.cjs'] },
     vendor: { [tarball]: readFileSync(join(scratch, tarball)) }
   }
   const project = new Project(files, { ...ENV, ...(await variablesOf(tool, scratch)), ...env })
@@ -121,6 +126,16 @@ async function checkOverride(way: Way, setting: Setting): Promise<void> {
   await prints(project, 'nest.mjs', setting, '42\n')
   const { summary } = await runService(project, 'require', setting.bootstrap, 'LZ4')
   assert.deepEqual(summary, await summaryOfStock(TRACERS.OpenTelemetry, 'require', setting.bootstrap))
+}
+
+/** The application, a library and moldau each have another version of kafkajs. */
+async function checkRegister(way: Way, setting: Setting): Promise<void> {
+  const nest = Object.fromEntries(NEST.map(each => each.split(/\b@/)))
+  const dependencies = { ...nest, kafkajs: '2.1.0', library: 'file:library', moldau: `file:${await packedFile()}` }
+  const project = await install(way, { dependencies }, setting)
+  project.launcher = [...project.launcher, '--import', 'moldau/register']
+  for (const file of ['required.cjs', 'stock.mjs', 'with-library.cjs']) await prints(project, file, setting, CODECS)
+  await prints(project, 'nest.mjs', setting, '42\n')
 }
 
 async function checkTools(target: Target, checks: Checks): Promise<void> {

@@ -86,6 +86,17 @@ const OTHERS = {
     const test = asModule("import { jest } from '@jest/globals'", 'jest.unstable_mockModule')
     return jest(shop({ 'a.test.mjs': test }).withMoldauAndStock())
   },
+  async 'jest: moldau/register warns, outside and inside of the tests'() {
+    const project = shop({ 'a.test.js': "test('loads', () => { require('moldau/register') })" }).withMoldauAndStock()
+    project.launcher = [process.execPath, '--redirect-warnings=warnings', '--require=moldau/register']
+    await jest(project)
+    assert.match(readFileSync(join(project.folder, 'warnings'), 'utf8'), /on Jest's tests.*of a test runner/s)
+  },
+  'vitest: moldau/register applies'() {
+    const test = "import { Kafka } from 'kafkajs'\ntest('own', () => expect(Kafka.prototype.replay).toBeDefined())"
+    const vitest = [join(testRunners, 'node_modules/vitest/vitest.mjs'), 'run', '--globals']
+    return shop({ 'a.test.mjs': test }).withMoldauAndStock().node(vitest, { NODE_OPTIONS: '--import moldau/register' })
+  },
   "vitest: the guide's line"() {
     const project = shop({ 'a.test.mjs': asModule("import { expect, test, vi } from 'vitest'", 'vi.mock') })
     project.withMoldauAndStock().link('vitest', join(testRunners, 'node_modules/vitest'))

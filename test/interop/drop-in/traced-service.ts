@@ -7,6 +7,7 @@ import type { Tracer } from './tracers.ts'
 const SERVICE = `
 async function main([bootstrap, topic, codec]) {
   const kafka = new Kafka({ brokers: bootstrap.split(','), logLevel: 0 })
+  if (codec === 'LZ4' && !kafka.replay) throw new Error('This is stock kafkajs')
   const batches = topic + '-batches'
   const admin = kafka.admin()
   await admin.createTopics({ topics: [topic, batches].map(topic => ({ topic, numPartitions: 1 })) })
@@ -89,7 +90,7 @@ export function runTraced(project: Project, args: readonly string[]): Promise<[s
   return collect(COLLECTOR => project.node(args, { COLLECTOR, no_proxy: '127.0.0.1' }))
 }
 
-/** Stock kafkajs cannot write lz4, so that codec proves which client has run. */
+/** With lz4, the service fails if it gets stock kafkajs. */
 export async function runService(
   project: Project,
   start: keyof typeof STARTS,

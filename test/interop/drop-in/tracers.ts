@@ -62,7 +62,8 @@ Sentry.init({
   integrations: [Sentry.kafkaIntegration()],
   sendClientReports: false,
   spotlight: false,
-  enableOpenTelemetrySetup: process.argv[1].endsWith('worker.cjs')
+  // With --require, this also runs in the thread of the loader hooks, which has no script.
+  enableOpenTelemetrySetup: process.argv[1]?.endsWith('worker.cjs')
 })
 exports.inSpan = (name, work) => Sentry.startSpan({ name }, work)
 exports.flush = () => Sentry.close()`

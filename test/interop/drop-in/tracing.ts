@@ -45,6 +45,20 @@ export async function summaryOfStock(
   return summary
 }
 
+function registered(tracer: Tracer, start: 'require' | 'import'): Record<string, () => Promise<Project>> {
+  const preloading = (client: string, modules: string[]) => async () => {
+    const project = (await tracedProject(tracer, client)).withMoldauAndStock()
+    project.launcher = [process.execPath, ...modules.map(each => `--${start}=${each}`)]
+    return project
+  }
+  const setUp = start === 'require' ? './tracer.cjs' : './preload.mjs'
+  return {
+    'moldau/register before the tracer': preloading('kafkajs', ['moldau/register']),
+    'moldau/register after the tracer': preloading('kafkajs', [setUp, 'moldau/register']),
+    'moldau/register with moldau/kafkajs': preloading('moldau/kafkajs', ['moldau/register'])
+  }
+}
+
 async function checkTracer(name: string, tracer: Tracer, { bootstrap, fast }: Target, checks: Checks): Promise<void> {
   const projects = {
     'moldau/kafkajs': async () => (await tracedProject(tracer, 'moldau/kafkajs')).withMoldauAndStock(),
@@ -55,7 +69,7 @@ async function checkTracer(name: string, tracer: Tracer, { bootstrap, fast }: Ta
   }
   for (const start of fast ? (['require'] as const) : (['require', 'import'] as const)) {
     let expected: string[] | undefined
-    for (const [client, create] of Object.entries(projects)) {
+    for (const [client, create] of Object.entries({ ...projects, ...registered(tracer, start) })) {
       const compare = async (): Promise<void> => {
         expected ??= await summaryOfStock(tracer, start, bootstrap)
         assert.deepEqual((await runService(await create(), start, bootstrap, 'LZ4')).summary, expected)

@@ -30,7 +30,8 @@ async function main([bootstrap, topic]) {
 }
 main(process.argv.slice(2))`
 
-const TYPED = `import { type Job, queue } from 'moldau/queue'
+const TYPED = `import {} from 'moldau/register'
+import { type Job, queue } from 'moldau/queue'
 import { CompressionTypes, type Consumer, Kafka } from 'moldau/kafkajs'
 const kafka = new Kafka({ brokers: [] })
 export const consumer: Consumer = kafka.consumer({ groupId: 'billing', deadLetter: { topic: 'failed' } })
