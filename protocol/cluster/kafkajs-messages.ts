@@ -107,6 +107,8 @@ export const findConsumers = api({
   response: {
     /** The partitions of __consumer_offsets that `members` covers. */
     shards: array(i32),
+    /** Since the last loss of a broker; infinite if the receiver has seen none. */
+    lossAgoMs: f64,
     members: array({
       groupId: text,
       generationId: i32,
@@ -118,8 +120,9 @@ export const findConsumers = api({
     }),
     /** The members that send their heartbeats to the receiver. */
     connected: array({ memberId: text, joinedAgoMs: f64 }),
-    /** The latest Fetch of each connection since the loss of a broker, and for how long it has not moved back. */
-    positions: array({ topic: text, partition: i32, offset: i64, forwardForMs: f64 })
+    /** The latest Fetch of each connection since the loss of a broker, for how long it has not moved back, and whether
+     *  it was answered with records. */
+    positions: array({ topic: text, partition: i32, offset: i64, forwardForMs: f64, hasRecords: bool })
   }
 })
 

@@ -26,6 +26,8 @@ export class Fetcher {
   /** The consumer may need to find its coordinator, and after that a reset of its retries. */
   #need: 'coordinator' | 'reset' | 'nothing' = 'nothing'
   #refusalCount = 0
+  #pauseCount = 0
+  #hasRecords = false
   #wasLost = false
   #failedMs = NEVER
   /** The responses since the loss or the last interruption, and when the first of them was requested. */
@@ -38,6 +40,7 @@ export class Fetcher {
       this.#lossMs = lossMs
       this.#need = 'coordinator'
       this.#refusalCount = 0
+      this.#pauseCount = 0
       this.#servedCount = 0
       this.#wasLost = false
     }
@@ -47,16 +50,23 @@ export class Fetcher {
     } else this.#noteChanges(topics, lossMs, nowMs)
     this.#topics = topics
     this.#receivedMs = nowMs
+    this.#hasRecords = false
+    if (this.#hasPaused) this.#pauseCount++
   }
 
   /** Called only after a recent loss. */
-  served(nowMs: number): void {
+  served(hasRecords: boolean, nowMs: number): void {
+    this.#hasRecords = hasRecords
     if (this.#servedCount++ === 0) this.#resumedMs = this.#receivedMs
     this.#servedMs = nowMs
   }
 
   positions(nowMs: number): Position[] {
-    return offsetsIn(this.#topics).map(each => ({ ...each, forwardForMs: nowMs - this.#forwardSinceMs }))
+    return offsetsIn(this.#topics).map(each => ({
+      ...each,
+      forwardForMs: nowMs - this.#forwardSinceMs,
+      hasRecords: this.#hasRecords
+    }))
   }
 
   get needsVerdict(): boolean {
@@ -68,12 +78,14 @@ export class Fetcher {
   /** The error code for the latest Fetch. `consumers` is null if the brokers' reports are incomplete. */
   decide(consumers: Consumers | null, nowMs: number): number {
     this.#decidedMs = nowMs
-    if (consumers === null) return ErrorCode.NONE
+    if (consumers === null || this.#lossMs === null) return ErrorCode.NONE
     // The joins that 'join-now' causes reset nothing. They end at about the time when the consumer resumes.
     const failedMs = this.#wasLost ? this.#resumedMs + RESET_AFTER_MS / 2 : this.#failedMs
     const facts = {
       positions: this.positions(nowMs),
-      hasPaused: this.#receivedMs - this.#servedMs >= RETRY_PAUSE_MS,
+      hasPaused: this.#hasPaused,
+      pauseCount: this.#pauseCount,
+      lossAgoMs: nowMs - this.#lossMs,
       wasLost: this.#wasLost,
       failedAgoMs: nowMs - failedMs
     }
@@ -87,6 +99,10 @@ export class Fetcher {
     // The time that the join takes is no sign of a failure.
     this.#servedMs = Number.POSITIVE_INFINITY
     return this.#wasLost ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.REBALANCE_IN_PROGRESS
+  }
+
+  get #hasPaused(): boolean {
+    return this.#receivedMs - this.#servedMs >= RETRY_PAUSE_MS
   }
 
   #noteChanges(topics: Topics, lossMs: number, nowMs: number): void {

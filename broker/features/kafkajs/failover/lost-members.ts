@@ -10,6 +10,7 @@ import type { RequestOf, ResponseDraft } from '../../../../protocol/schema.ts'
 import { isActive } from '../../../../replication/controller/decision.ts'
 import { FINDS_CONSUMERS, hasMark } from '../../../../replication/metadata/programs.ts'
 import { pause } from '../../../../storage/files/pause.ts'
+import { recordBytesOf } from '../../../quotas/metered-request.ts'
 import { andThen } from '../../../runtime/later.ts'
 import { type Client, NEVER } from '../clients/client.ts'
 import { KAFKAJS, RETRY_PAUSE_MS } from '../clients/defaults.ts'
@@ -36,12 +37,14 @@ export class LostMembers {
   readonly #continuing = new WeakSet<Client>()
   /** By client id: the searches that have not begun yet. */
   readonly #searches = new Map<string, Promise<Consumers | null>>()
+  readonly #startedMs: number
   #lossMs = NEVER
 
   constructor(broker: Surroundings, others: OtherBrokers, clients: ReadonlyMap<unknown, Client>) {
     this.#broker = broker
     this.#others = others
     this.#clients = clients
+    this.#startedMs = this.#nowMs
     // A broker that registers is fenced too, but has not been live.
     let live = others.live
     broker.metadata.onChange((image, delta) => {
@@ -61,10 +64,11 @@ export class LostMembers {
     if (lossMs === null) return serve()
     const served = () =>
       andThen(serve(), response => {
-        fetcher.served(this.#nowMs)
+        fetcher.served(recordBytesOf(response) > 0, this.#nowMs)
         return response
       })
-    if (!fetcher.needsVerdict) return served()
+    // The join that follows a refusal must fall into the recovery too.
+    if (!fetcher.needsVerdict || this.#nowMs > lossMs + RECOVERY_MS - RETURN_MS) return served()
     return this.#find(client.clientId).then(async consumers => {
       const errorCode = fetcher.decide(consumers, this.#nowMs)
       return errorCode === ErrorCode.NONE ? await served() : refusalOf(request, errorCode)
@@ -78,6 +82,7 @@ export class LostMembers {
     client.joinedMs = this.#nowMs
     // kafkajs leaves the connection to its former coordinator open.
     if (hasMoved && this.#isKnownToAll) void this.#others.ask(memberMoved, { memberId })
+    await this.#learnOfOwnLoss(client.clientId)
     const consumers = await this.#findWhen(client, found => !hasLostSibling(memberId, found))
     const before = consumers?.members.find(each => each.memberId === memberId)
     const response = await join()
@@ -121,7 +126,12 @@ export class LostMembers {
     const positions = clients
       .filter(each => each.fetchedMs >= this.#lossMs)
       .flatMap(each => this.#fetchers.get(each)?.positions(nowMs) ?? [])
-    return { ...this.#broker.groups.membersNamed(clientId), connected, positions }
+    return {
+      ...this.#broker.groups.membersNamed(clientId),
+      lossAgoMs: nowMs - this.#lossMs,
+      connected,
+      positions
+    }
   }
 
   get #nowMs(): number {
@@ -136,6 +146,13 @@ export class LostMembers {
   get #isKnownToAll(): boolean {
     const { brokers } = this.#broker.metadata.image
     return this.#others.live.every(id => hasMark(brokers.get(id)!, FINDS_CONSUMERS))
+  }
+
+  /** A restarted broker can coordinate its groups again while they still recover from its loss. */
+  async #learnOfOwnLoss(clientId: string): Promise<void> {
+    if (this.#lossMs !== NEVER || this.#nowMs > this.#startedMs + RECOVERY_MS || !this.#isKnownToAll) return
+    for (const report of await this.#others.ask(findConsumers, { clientId }))
+      if (report !== null) this.#lossMs = Math.max(this.#lossMs, this.#nowMs - report.lossAgoMs)
   }
 
   /** Repeats the search until it is complete and `isReady`, for as long as lost members are expected. */

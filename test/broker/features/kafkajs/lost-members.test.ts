@@ -1,5 +1,12 @@
 // Consumers of unchanged kafkajs, on their defaults, when nodes are killed. All times are simulated.
 import { type Test, test } from 'tap'
+import { keyOf } from '../../../../broker/features/kafkajs/clients/surroundings.ts'
+import {
+  consumersOf,
+  type Position,
+  positionOf,
+  verdictOf
+} from '../../../../broker/features/kafkajs/failover/member-rules.ts'
 import { byForm } from '../../../form.ts'
 import { SPREAD } from './fixture.ts'
 import { type Reader, Scene, TOPIC } from './simulated.ts'
@@ -32,7 +39,7 @@ for (const [led, replicas] of Object.entries(LAYOUTS)) {
       const bystander = await read('bystander', 3, { autoCommit: false })
       await killFirstNode(scene)
       for (const each of [billing, replay, tail, bystander]) continues(t, scene, each)
-      t.strictSame([replay.jumps, tail.jumps, bystander.jumps, bystander.joins], [0, 0, 0, 1])
+      t.strictSame([replay.jumps, tail.jumps, bystander.jumps, bystander.joins], [[], [], [], 1])
     }))
 }
 
@@ -44,7 +51,7 @@ test('the groups of one Kafka object continue, and one whose coordinator survive
     const bystander = await scene.read(scene.groupAt(3), { kafka, handlerMs: 100 })
     await killFirstNode(scene)
     for (const each of [first, second, bystander]) continues(t, scene, each)
-    t.equal(bystander.jumps, 0)
+    t.strictSame(bystander.jumps, [])
   }))
 
 test('the members of one group and one Kafka object continue', t =>
@@ -61,7 +68,7 @@ test('a reader without commits is left alone, although a lost member has its cli
     await scene.read(scene.groupAt(1))
     const bystander = await scene.read(scene.groupAt(3), { autoCommit: false, handlerMs: 220 })
     await killFirstNode(scene)
-    t.strictSame([bystander.jumps, bystander.joins], [0, 1])
+    t.strictSame([bystander.jumps, bystander.joins], [[], 1])
   }))
 
 for (const [role, coordinator] of Object.entries({ 'a lost member': 1, 'a bystander': 3 })) {
@@ -72,9 +79,64 @@ for (const [role, coordinator] of Object.entries({ 'a lost member': 1, 'a bystan
       await scene.until(replay.consumer.commitOffsets([{ topic: TOPIC, partition: 0, offset: '90' }]))
       await killFirstNode(scene)
       continues(t, scene, replay)
-      t.equal(replay.jumps, 0)
+      t.strictSame(replay.jumps, [])
     }))
 }
+
+test('a lost member first fetches the partitions of the lost leader, in which it may be replaying', async t => {
+  const partitions = [0, 1].map(partition => ({ topic: TOPIC, partition, offset: 100, committedAgoMs: 60_000 }))
+  const member = { groupId: 'g', generationId: 1, memberId: 'm', clientHost: '', hasCommits: true, partitions }
+  const at = (partition: number, offset: number) => ({
+    topic: TOPIC,
+    partition,
+    offset,
+    forwardForMs: 500,
+    hasRecords: false
+  })
+  const seeing = (...positions: Position[]) =>
+    consumersOf([{ shards: [], lossAgoMs: 500, members: [member], connected: [], positions }])
+  const fetch = {
+    positions: [at(0, 100)],
+    hasPaused: true,
+    pauseCount: 1,
+    lossAgoMs: 500,
+    wasLost: false,
+    failedAgoMs: Infinity
+  }
+  t.equal(verdictOf(fetch, seeing(at(0, 100))), 'undecided')
+  t.equal(verdictOf({ ...fetch, pauseCount: 3 }, seeing(at(0, 100))), 'join-now', 'the partition may be paused')
+  const complete = seeing(at(0, 100), at(1, 40))
+  t.equal(verdictOf(fetch, complete), 'join-now')
+  t.strictSame(
+    partitions.map(each => positionOf('m', keyOf(each), complete)),
+    [null, 40]
+  )
+})
+
+test('a member does not inherit the positions of a consumer that has stopped', t =>
+  Scene.play(1, SPREAD, async scene => {
+    const reader = await scene.read(scene.groupAt(1), { autoCommit: false })
+    const stopping = await scene.read(scene.groupAt(3))
+    reader.consumer.pause([{ topic: TOPIC, partitions: [1] }])
+    await scene.send()
+    await scene.kill(1, 1000)
+    await scene.until(stopping.consumer.stop())
+    await scene.world.run(40_000)
+    reader.consumer.resume([{ topic: TOPIC }])
+    await scene.finish()
+    t.ok(Number.isFinite(scene.longestDelayMs(reader)))
+  }))
+
+test('members whose positions cannot be told apart keep them if their coordinator returns soon', t =>
+  Scene.play(1, SPREAD, async scene => {
+    const first = await scene.read(scene.groupAt(1, 'first'), { autoCommit: false })
+    const second = await scene.read(scene.groupAt(1, 'second'), { autoCommit: false })
+    await scene.send()
+    await scene.kill(1, 2000)
+    await scene.world.start()
+    await scene.finish()
+    t.strictSame([first.jumps, second.jumps], [[], []])
+  }))
 
 // Restarted nodes become coordinators again, so members also lose brokers that only forward their heartbeats, and
 // leave open connections to former coordinators.

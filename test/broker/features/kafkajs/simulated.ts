@@ -22,8 +22,8 @@ export interface Reader {
   readonly memberIds: Set<string>
   joins: number
   readonly crashes: string[]
-  /** How often an offset did not follow the one before it. */
-  jumps: number
+  /** The partition of each offset that did not follow the one before it. */
+  readonly jumps: number[]
 }
 
 export interface ReaderOptions {
@@ -90,7 +90,7 @@ export class Scene {
   async read(groupId: string, options: ReaderOptions = {}): Promise<Reader> {
     const { kafka = this.kafka(), autoCommit = true, fromBeginning = true, handlerMs = 0 } = options
     const consumer = kafka.consumer({ groupId })
-    const reader: Reader = { consumer, handled: new Map(), memberIds: new Set(), joins: 0, crashes: [], jumps: 0 }
+    const reader: Reader = { consumer, handled: new Map(), memberIds: new Set(), joins: 0, crashes: [], jumps: [] }
     consumer.on(consumer.events.CRASH, ({ payload }) => reader.crashes.push(`${this.world.nowMs} ms: ${payload.error}`))
     consumer.on(consumer.events.GROUP_JOIN, ({ payload }) => {
       reader.joins++
@@ -99,7 +99,7 @@ export class Scene {
     const next = new Map<number, number>()
     const eachMessage: KafkaJs.EachMessageHandler = async ({ partition, message }) => {
       const offset = Number(message.offset)
-      if (offset !== (next.get(partition) ?? offset)) reader.jumps++
+      if (offset !== (next.get(partition) ?? offset)) reader.jumps.push(partition)
       next.set(partition, offset + 1)
       if (!reader.handled.has(String(message.value))) reader.handled.set(String(message.value), this.world.nowMs)
       if (handlerMs > 0) await pause(this.#room.clock, handlerMs)
