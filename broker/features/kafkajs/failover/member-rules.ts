@@ -141,8 +141,8 @@ function mustWait({ memberId, hasCommits, partitions }: Member, fetch: FetchFact
     return known.some(each => owners.get(key)!.every(owner => isReplay(owner, each)))
   }
   const mayBeStale = fetch.pauseCount < RETRIES_FOR_LEADERS
-  if ([...partitions].some(isAtRisk)) return mayBeStale || fetch.lossAgoMs < LAST_RETRY_MS
-  return mayBeStale && [...partitions.keys()].some(key => !positions.has(key))
+  if (mayBeStale && [...partitions.keys()].some(key => !positions.has(key))) return true
+  return fetch.lossAgoMs < LAST_RETRY_MS && [...partitions].some(isAtRisk)
 }
 
 function isReplay({ partitions }: Member, position: Position): boolean {

@@ -138,6 +138,16 @@ test('members whose positions cannot be told apart keep them if their coordinato
     t.strictSame([first.jumps, second.jumps], [[], []])
   }))
 
+test('a member does not use up its retries for the sake of a lost reader whose position is ambiguous', t =>
+  Scene.play(1, [[1, 2, 3]], async scene => {
+    const billing = await scene.read(scene.groupAt(1, 'billing'))
+    await scene.read(scene.groupAt(1, 'tail'), { autoCommit: false })
+    await scene.send({ everyMs: 4000 })
+    await scene.kill(1, 40_000)
+    await scene.finish()
+    continues(t, scene, billing)
+  }))
+
 // Restarted nodes become coordinators again, so members also lose brokers that only forward their heartbeats, and
 // leave open connections to former coordinators.
 for (const downMs of [DOWN_MS, 3000]) {
