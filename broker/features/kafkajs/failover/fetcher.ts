@@ -3,7 +3,7 @@ import { ErrorCode } from '../../../../protocol/errors.ts'
 import type { fetch } from '../../../../protocol/messages/fetch.ts'
 import type { RequestOf } from '../../../../protocol/schema.ts'
 import { NEVER } from '../clients/client.ts'
-import { FETCH_WAIT_MS, KAFKAJS, RETRY_PAUSE_MS } from '../clients/defaults.ts'
+import { FETCH_WAIT_MS, RETRY_PAUSE_MS } from '../clients/defaults.ts'
 import { keyOf } from '../clients/surroundings.ts'
 import { type Consumers, type Position, resetVerdictOf, verdictOf } from './member-rules.ts'
 
@@ -11,9 +11,9 @@ type Topics = RequestOf<typeof fetch>['topics']
 
 /** A refusal has no effect if another fetcher of the consumer fails first, so it is repeated. */
 const REFUSALS_MAX = 4
-/** A reset waits for the consumer's idle fetchers. So it comes shortly before their sleep ends, and after enough
- *  responses that the records of the outage do not wait for it. */
-const RESET_AFTER_MS = KAFKAJS.maxWaitMs - 2 * FETCH_WAIT_MS
+/** A reset comes soon, because three quick losses would use up the retries. It waits for the consumer's idle fetchers,
+ *  so it follows enough responses that the records of the outage do not wait for it. */
+const RESET_AFTER_MS = 2 * FETCH_WAIT_MS
 const RESET_AFTER_RESPONSES = 3
 
 export class Fetcher {

@@ -164,3 +164,20 @@ for (const downMs of [DOWN_MS, 3000]) {
       continues(t, scene, reader)
     }))
 }
+
+test('a consumer never uses up its retries while each kill follows the last recovery within seconds', t =>
+  Scene.play(1, SPREAD, async scene => {
+    const reader = await scene.read(scene.groupAt(1))
+    await scene.send()
+    await scene.world.run(2000)
+    for (let kills = 0; kills < 9; kills++) {
+      scene.world.node((kills % 3) + 1).kill()
+      await scene.world.run(1000)
+      const waiting = [...scene.acknowledged.keys()]
+      await scene.world.waitFor(() => waiting.every(each => reader.handled.has(each)), 60_000)
+      await scene.world.start()
+      await scene.world.run(2500)
+    }
+    await scene.finish()
+    continues(t, scene, reader)
+  }))
