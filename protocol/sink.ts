@@ -31,7 +31,7 @@ export function countOf(items: unknown): number {
 
 /** `instanceof` would refuse the buffers of another realm, such as a test in Jest. */
 export function sizeOf(bytes: unknown): number {
-  const isBytes = ArrayBuffer.isView(bytes) && (bytes as Uint8Array).BYTES_PER_ELEMENT === 1
+  const isBytes = ArrayBuffer.isView(bytes) && (bytes as Uint8Array).length === bytes.byteLength
   return isBytes ? bytes.byteLength : refuseType('a Buffer', bytes)
 }
 

@@ -287,13 +287,14 @@ test('messages are decoded by the interpreter if code generation is forbidden', 
 const SIZED = { text, uuid, bytes, records, array: array(text) }
 const WRONG_VALUES = [7, true, 1n, {}, [{}], [undefined, 7], () => 1, Symbol(), new Uint16Array(2)]
 const WRONG_LENGTHS = [-9, 0.5, 22, '3', Number.NaN, Number.POSITIVE_INFINITY].map(length => ({ length }))
+const WRONG_BUFFER = Object.defineProperty(Buffer.from('abc'), 'length', { value: 0.5 })
 
 test('a value of a wrong type is refused, and changes neither the message before it nor the one after it', async t => {
   const neighbour = () => encodeBody(codecOf(only(text), 0), { field: 'ok' })
   for (const [name, type] of Object.entries(SIZED)) {
     const codecs = [0, 1].flatMap(version => [compile(only(type), version), interpret(only(type), version)])
     const neighbours = [neighbour()]
-    for (const field of [...WRONG_VALUES, ...WRONG_LENGTHS]) {
+    for (const field of [...WRONG_VALUES, ...WRONG_LENGTHS, WRONG_BUFFER]) {
       for (const codec of codecs) {
         t.throws(() => encodeBody(codec, { field }), /a field of a message must be/, name)
         neighbours.push(neighbour())

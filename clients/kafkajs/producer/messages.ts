@@ -38,7 +38,8 @@ export function checkMessage(original: Message): CheckedMessage {
 
 function lengthOf(field: unknown, name: string): number {
   if (field === null) return 0
-  if (typeof field === 'string' || field instanceof Buffer || types.isUint8Array(field)) return field.length
+  if (typeof field === 'string') return field.length
+  if ((field instanceof Buffer || types.isUint8Array(field)) && field.length === field.byteLength) return field.length
   throw new kafkajs.KafkaJSNonRetriableError(
     `The ${name} of a message must be a string, a Buffer or null, but has the type ${typeof field}`
   )
