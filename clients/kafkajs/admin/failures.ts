@@ -67,7 +67,7 @@ export function adminErrorOf(thrown: unknown): Error {
   return cause instanceof kafkajs.KafkaJSRequestTimeoutError || cause instanceof ConnectionClosed ? cause : error
 }
 
-/** For the classes whose constructors kafkajs declares wrongly or not at all. */
+/** For the classes whose constructors kafkajs declares wrongly or not at all. Before version 2.2, kafkajs lacks some. */
 export function newError(name: Extract<keyof typeof kafkajs, `KafkaJS${string}`>, ...details: unknown[]): Error {
-  return Reflect.construct(kafkajs[name], details)
+  return Reflect.construct(kafkajs[name] ?? kafkajs.KafkaJSError, details)
 }

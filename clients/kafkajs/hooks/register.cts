@@ -28,7 +28,9 @@ const warned = new Set<string>()
 function warn(what: string, advice: string): void {
   if (warned.has(what)) return
   warned.add(what)
-  process.emitWarning(`moldau/register has no effect ${what}. ${advice}.`, { code: 'MOLDAU_REGISTER' })
+  const warning = new Error(`moldau/register has no effect ${what}. ${advice}.`)
+  // `emitWarning` waits for the next tick, which an exiting process does not have.
+  process.emit('warning', Object.assign(warning, { name: 'Warning', code: 'MOLDAU_REGISTER' }))
 }
 
 /** Recognizes a loaded copy by its files, because an alias gives the directory another name. */
@@ -120,11 +122,11 @@ function register(): void {
       warn(`on code that has already imported ${main.path}`, 'Load it first, with node --require moldau/register')
   }
   setTimeout(warnIfBypassed, STARTED_MS).unref()
-  process.once('beforeExit', warnIfBypassed)
+  process.once('exit', warnIfBypassed)
   // The source of an ES module does not pass the hook.
-  const entry = process.argv[1] ?? ''
   try {
-    if (/\.m?js$/.test(entry)) warnIfBundle(fs.readFileSync(entry, 'latin1'), fs.realpathSync(entry))
+    const entry = Module.createRequire(__filename).resolve(process.argv[1] ?? '')
+    if (/\.m?js$/.test(entry)) warnIfBundle(fs.readFileSync(entry, 'latin1'), entry)
   } catch {
     // With --eval, the argument need not be a file.
   }

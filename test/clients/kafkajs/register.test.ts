@@ -105,6 +105,8 @@ test('it warns about a loader that bypasses its hook', async t => {
     await output([...REQUIRE, '--import', './with-loader.mjs', 'app.mjs']),
     /^stock\nno effect .* custom loader.*$/
   )
+  const exiting = ['--input-type=module', '-e', "await import('./app.mjs'); process.exit()"]
+  t.match(await output([...REQUIRE, '--import', './with-loader.mjs', ...exiting]), /no effect .* custom loader/)
 })
 
 test('it warns about a bundle that contains kafkajs, or the module itself', async t => {
@@ -119,4 +121,12 @@ test('it warns about a bundle that contains kafkajs, or the module itself', asyn
     t.match(await output([...IMPORT, await bundle('app.mjs', format)]), /^stock\nno effect .* bundled into .*$/)
     t.match(await output([await bundle('first.mjs', format)]), /^stock\nno effect inside a bundle.*$/)
   }
+})
+
+test('it warns about a bundled ES module that is started without its extension', async t => {
+  const project = new Project({ esm: { 'package.json': '{ "type": "module" }' } }).withMoldauAndStock()
+  const js = "const require = (await import('node:module')).createRequire(import.meta.url);"
+  const options = { absWorkingDir: shop.folder, entryPoints: ['app.mjs'], outfile: join(project.folder, 'esm/main.js') }
+  await build({ ...options, format: 'esm', banner: { js }, bundle: true, platform: 'node' })
+  t.match(await output([...IMPORT, 'esm/main'], project), /^stock\nno effect .* bundled into .*$/)
 })
