@@ -1,19 +1,18 @@
 // Shortens the list of faults that causes a violation. It leaves out half of the faults, then quarters, and finally
 // single faults. A shorter list is kept if the same invariant is still violated. Each attempt is a whole run with the
 // same seed.
-import type { Fault } from '../world/fault-kinds.ts'
 
-export interface Shrunk {
+export interface Shrunk<Fault> {
   readonly faults: readonly Fault[]
   readonly tries: number
 }
 
 /** `fails` runs the simulation with the given faults, and returns true if the same invariant is violated. */
-export async function shrink(
+export async function shrink<Fault>(
   faults: readonly Fault[],
   fails: (faults: readonly Fault[]) => Promise<boolean>,
   mostTries: number
-): Promise<Shrunk> {
+): Promise<Shrunk<Fault>> {
   let kept = faults
   let tries = 0
   let size = Math.ceil(kept.length / 2)

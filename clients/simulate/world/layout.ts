@@ -33,6 +33,8 @@ export interface NodePlan {
   /** The same number for all nodes of a machine. */
   readonly machine: number
   readonly directories: readonly string[]
+  /** Replace the settings that follow from the layout. */
+  readonly settings?: Readonly<Record<string, string>>
 }
 
 export interface LayoutOptions {
@@ -131,6 +133,7 @@ export function placeOf(layout: Layout, node: NodePlan): Record<string, string |
       ? { 'controller.quorum.voters': (node.voters ?? firstVoters).map(id => `${id}@${addressOf(id)}`).join() }
       : { 'controller.quorum.bootstrap.servers': candidates.map(addressOf).join() }),
     ...(features.includes('racks') ? { 'broker.rack': RACKS[node.machine % RACKS.length]! } : {}),
-    ...(sharesMachines ? { 'moldau.machine': `machine-${node.machine}` } : {})
+    ...(sharesMachines ? { 'moldau.machine': `machine-${node.machine}` } : {}),
+    ...node.settings
   }
 }

@@ -6,17 +6,40 @@ import { createRequire, isBuiltin } from 'node:module'
 import { compileFunction } from 'node:vm'
 import type { Room } from './courier.ts'
 
+export interface Machine extends Pick<Room, 'clock' | 'random'> {
+  /** Replacements for modules of Node.js, by their names without `node:`. */
+  readonly builtIns?: Readonly<Record<string, unknown>>
+  /** Holds the timers that have neither fired nor been cancelled. */
+  readonly timers?: Set<Timer>
+}
+
 /** What `setTimeout` returns. */
-class Timer {
-  readonly #start: () => { cancel(): void }
+export class Timer {
+  keepsAlive = true
+  readonly callback: () => void
+  readonly #machine: Machine
+  readonly #ms: number
   #running: { cancel(): void }
 
-  constructor(clock: Room['clock'], ms: number, run: () => void) {
-    this.#start = () => clock.after(ms, run)
+  constructor(machine: Machine, ms: number, callback: () => void) {
+    this.#machine = machine
+    this.#ms = ms
+    this.callback = callback
     this.#running = this.#start()
   }
 
+  #start(): { cancel(): void } {
+    const { clock, timers } = this.#machine
+    timers?.add(this)
+    // Node.js replaces a delay that is no number, or too long, by one millisecond.
+    return clock.after(this.#ms < 2 ** 31 ? this.#ms : 1, () => {
+      timers?.delete(this)
+      this.callback()
+    })
+  }
+
   cancel(): void {
+    this.#machine.timers?.delete(this)
     this.#running.cancel()
   }
 
@@ -27,10 +50,12 @@ class Timer {
   }
 
   ref(): this {
+    this.keepsAlive = true
     return this
   }
 
   unref(): this {
+    this.keepsAlive = false
     return this
   }
 }
@@ -42,14 +67,18 @@ const compiled = new Map<string, ReturnType<typeof compileFunction>>()
 const resolved = new Map<string, string>()
 const realRequire = createRequire(import.meta.url)
 
-export function simulatedRequire(name: string, machine: Pick<Room, 'clock' | 'random'>): unknown {
-  const globals = globalsOf(machine)
+export function simulatedRequire(name: string, machine: Machine): unknown {
+  const builtIn = (specifier: string): unknown =>
+    specifier === 'node:timers'
+      ? globals
+      : (machine.builtIns?.[specifier.replace('node:', '')] ?? realRequire(specifier))
+  const globals = globalsOf(machine, builtIn)
   const parameters = ['module', 'exports', 'require', '__filename', ...Object.keys(globals)]
   const modules = new Map<string, { exports: unknown }>()
   const requireFrom = (parent: string) => (specifier: string) => {
-    if (specifier === 'node:timers') return globals
+    if (isBuiltin(specifier)) return builtIn(specifier)
     const file = resolve(parent, specifier)
-    if (isBuiltin(file) || file.endsWith('.json')) return realRequire(file)
+    if (file.endsWith('.json')) return realRequire(file)
     const known = modules.get(file)
     if (known !== undefined) return known.exports
     const loading = { exports: {} }
@@ -70,7 +99,8 @@ function resolve(parent: string, specifier: string): string {
   return file
 }
 
-function globalsOf({ clock, random }: Pick<Room, 'clock' | 'random'>): Record<string, unknown> {
+function globalsOf(machine: Machine, getBuiltinModule: (name: string) => unknown): Record<string, unknown> {
+  const { clock, random } = machine
   const cancel = (timer?: Timer | null): void => timer?.cancel()
   const hrtime = ([seconds, nanos]: [number, number] = [0, 0]): [number, number] => {
     const passed = Math.round(clock.monotonicMs() * 1e6) - seconds * 1e9 - nanos
@@ -79,15 +109,15 @@ function globalsOf({ clock, random }: Pick<Room, 'clock' | 'random'>): Record<st
   return {
     // An idle connection of kafkajs sets a timer with a negative delay, which does nothing but set the next one.
     setTimeout: (run: (...values: unknown[]) => void, ms = 0, ...values: unknown[]) =>
-      ms < 0 ? null : new Timer(clock, ms, () => run(...values)),
+      ms < 0 ? null : new Timer(machine, ms, () => run(...values)),
     setInterval: (run: () => void, ms: number): Timer => {
-      const timer = new Timer(clock, ms === TIMEOUT_CHECK.askedMs ? TIMEOUT_CHECK.usedMs : ms, () => {
+      const timer = new Timer(machine, ms === TIMEOUT_CHECK.askedMs ? TIMEOUT_CHECK.usedMs : ms, () => {
         timer.refresh()
         run()
       })
       return timer
     },
-    setImmediate: (run: () => void) => new Timer(clock, 0, run),
+    setImmediate: (run: () => void) => new Timer(machine, 0, run),
     clearImmediate: cancel,
     clearTimeout: cancel,
     clearInterval: cancel,
@@ -99,6 +129,13 @@ function globalsOf({ clock, random }: Pick<Room, 'clock' | 'random'>): Record<st
       crypto: { randomBytes: (length: number) => Buffer.from(Array.from({ length }, () => random.below(256))) }
     },
     // NODE_ENV=test would change how kafkajs retries.
-    process: { env: {}, arch: process.arch, platform: process.platform, nextTick: process.nextTick, hrtime }
+    process: {
+      env: {},
+      arch: process.arch,
+      platform: process.platform,
+      nextTick: process.nextTick,
+      hrtime,
+      getBuiltinModule
+    }
   }
 }

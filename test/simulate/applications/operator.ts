@@ -1,0 +1,114 @@
+// Creates and changes the topics of a plan, and writes its bursts of records. Only outages affect it.
+
+import { addPartitions, createOwnTopic } from '../../../clients/simulate/models/delivery.ts'
+import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
+import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
+import { DEAD_LETTERS, JOBS, RECEIPTS, SCRATCH, TOPICS } from './plan/plan.ts'
+import { SHORT_RETENTION_MS } from './plan/times.ts'
+import { RECOVERY_MS, type Site } from './site.ts'
+import { Supervisor } from './supervisor.ts'
+
+const SHORT_RETENTION = { 'retention.ms': String(SHORT_RETENTION_MS), 'segment.ms': '10000' }
+const TIMEOUT_MS = 5000
+const POLL_MS = 200
+const MOST_PARTITIONS = 6
+
+export class Operator {
+  /** Its process has the producer of the bursts. */
+  readonly supervisor: Supervisor
+  readonly #site: Site
+  readonly #services: readonly Supervisor[]
+
+  constructor(site: Site, services: readonly Supervisor[]) {
+    this.#site = site
+    this.#services = services
+    const producer = { options: { idempotent: true }, topic: SCRATCH, everyMs: 2 ** 30 }
+    this.supervisor = new Supervisor(site, 'operator', { producer }, services)
+  }
+
+  async createTopics(): Promise<void> {
+    const site = this.#site
+    for (const topic of [...TOPICS, JOBS]) await this.#create(topic)
+    for (const topic of [RECEIPTS, DEAD_LETTERS, SCRATCH]) await createOwnTopic(site.courier, topic, {})
+    await site.wait(POLL_MS)
+    this.supervisor.start(0)
+    await site.wait(POLL_MS)
+  }
+
+  send(topic: string, count: number): void {
+    const { writer } = this.supervisor.instanceIn(0)!
+    const messages = this.#site
+      .placesOf(topic)
+      .flatMap(({ partition }) => writer?.messages(topic, count, partition) ?? [])
+    if (writer?.isConnected && messages.length > 0) void writer.write({ topic, messages })
+  }
+
+  /** Waits for the end of an outage, so that it is known when the change takes effect. */
+  async change(kind: 'add-partition' | 'delete-records' | 'recreate', topic: string): Promise<void> {
+    const site = this.#site
+    if (site.outage !== null) {
+      while (site.outage !== null) await site.wait(POLL_MS)
+      await site.wait(RECOVERY_MS)
+    }
+    if (kind === 'recreate') await site.change(() => this.#recreate(topic))
+    else if (kind === 'delete-records') await site.change(() => this.#deleteRecords(topic))
+    else if (site.sizeOf(topic) > 0 && site.sizeOf(topic) < MOST_PARTITIONS) {
+      await addPartitions(site.courier, topic, site.sizeOf(topic) + 1)
+      await site.wait(POLL_MS)
+      for (const { group } of this.#readersOf(topic)) group!.topicChanged(topic, 'grown')
+    }
+  }
+
+  async verifyLogs(): Promise<void> {
+    const site = this.#site
+    for (const place of [...TOPICS, RECEIPTS].flatMap(topic => site.placesOf(topic))) {
+      const leader = site.leaderOf(place)
+      // The last stable offset must have passed all acknowledged records.
+      const endOffset = leader?.highWatermark ?? 0
+      while ((site.leaderOf(place)?.lastStableOffset ?? 0) < endOffset) await site.wait(POLL_MS)
+      const log = await site.read(place)
+      site.ledger.verify(place, log, site.leaderOf(place)?.logStartOffset ?? Number.POSITIVE_INFINITY)
+    }
+  }
+
+  #create(topic: string): Promise<void> {
+    const { courier, plan } = this.#site
+    return createOwnTopic(courier, topic, topic === TOPICS[2] ? SHORT_RETENTION : {}, plan.partitions)
+  }
+
+  #readersOf(topic: string): Supervisor[] {
+    return this.#services.filter(each => each.group?.topics.includes(topic))
+  }
+
+  async #recreate(topic: string): Promise<void> {
+    const site = this.#site
+    const beganMs = site.nowMs
+    const readers = this.#readersOf(topic)
+    site.hasChangedOffsets = true
+    site.ledger.deleting(topic)
+    for (const { group } of readers) group!.topicDeleted(topic)
+    await site.courier.ask(1, deleteTopics, 5, { topicNames: [topic], timeoutMs: TIMEOUT_MS }, TIMEOUT_MS)
+    await site.wait(site.courier.room.random.below(2) * TIMEOUT_MS)
+    await this.#create(topic)
+    await site.wait(POLL_MS)
+    site.ledger.created(topic)
+    for (const { group, service, living } of readers) {
+      group!.topicChanged(topic, 'created')
+      // The application's own commits name the topic, so they can carry the offsets of the deleted one.
+      const commitsItself = service.consumer!.commits !== undefined && service.consumer!.commits !== 'never'
+      const mayHaveOld = [...living].some(each => each.reader?.wasBusySince(beganMs) || each.machine.cut !== null)
+      if (commitsItself && mayHaveOld) group!.abandon(topic)
+    }
+  }
+
+  async #deleteRecords(topic: string): Promise<void> {
+    const site = this.#site
+    for (const { partition } of site.placesOf(topic)) {
+      const leader = site.leaderOf({ topic, partition })
+      if (leader === undefined) continue
+      const offset = Math.max(leader.logStartOffset, leader.lastStableOffset - 1)
+      const topics = [{ name: topic, partitions: [{ partitionIndex: partition, offset }] }]
+      await site.courier.ask(leader.leaderId, deleteRecords, 2, { topics, timeoutMs: TIMEOUT_MS }, TIMEOUT_MS)
+    }
+  }
+}

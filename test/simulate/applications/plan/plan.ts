@@ -1,0 +1,129 @@
+// A plan is a cluster, its services, and what happens to them. It is plain data, so a printed plan can be kept as a test.
+import type { CallName } from '../process/calls.ts'
+
+/** Options of the client. Where one takes a function, the value is a name from process/option-values.ts. */
+export type Options = Readonly<Record<string, unknown>>
+
+export interface Plan {
+  /** Decides what the plan leaves open, such as latencies and the records on which a handler fails. */
+  readonly seed: number
+  readonly brokers: number
+  /** The initial number of partitions of each topic. */
+  readonly partitions: number
+  readonly settings: Readonly<Record<string, string | number | boolean>>
+  /** By name, which is also that of the service's group. */
+  readonly services: Readonly<Record<string, Service>>
+  readonly steps: readonly Step[]
+}
+
+export interface Service {
+  readonly client?: Options
+  readonly admin?: Options
+  readonly producer?: Producing
+  readonly consumer?: Consuming
+  readonly worker?: Working
+  /** The options are getters of a class instead of properties. */
+  readonly hasGetters?: boolean
+  /** An option with a wrong value. The service then owes no work, but its calls must settle and harm no other. */
+  readonly mistake?: Mistake
+}
+
+export interface Mistake {
+  readonly of: 'client' | 'producer' | 'consumer' | 'run' | 'worker'
+  readonly option: string
+  readonly value: unknown
+}
+
+export interface Producing {
+  readonly options?: Options
+  readonly send?: Options
+  readonly topic: string
+  /** The pause between two sends. */
+  readonly everyMs: number
+  readonly size?: number
+  /** Starts each send without waiting for the previous one. */
+  readonly neverWaits?: boolean
+}
+
+/** How a handler or a callback behaves. */
+export interface Work {
+  readonly usualMs?: number
+  /** The duration of one call in twenty. */
+  readonly slowMs?: number
+  readonly throwsOneIn?: number
+}
+
+export interface Consuming {
+  readonly options?: Options
+  readonly run?: Options
+  readonly topics: readonly string[]
+  readonly fromBeginning?: boolean
+  readonly hasBatches?: boolean
+  /** Without it, `autoCommit` is on. With 'later', a timer writes the collected records in a transaction. */
+  readonly commits?: 'manually' | 'never' | 'transaction' | 'later'
+  readonly handler?: Work
+  /** Without it, the consumer has no callbacks. */
+  readonly callbacks?: Work
+}
+
+export interface Working {
+  readonly options?: Options
+  readonly hasLoop?: boolean
+  readonly handler?: Work
+  /** The pause between two added jobs. */
+  readonly addsEveryMs?: number
+}
+
+/** A place for one process of a service. A supervisor restarts a process that exits. */
+export interface Slot {
+  readonly service: string
+  readonly slot: number
+}
+
+/** These affect the nodes. */
+export const OUTAGES = ['kill-one', 'restart-one', 'hang-one', 'kill-majority', 'kill-all', 'hang-all'] as const
+/** These affect the processes of the services. With 'closed', a proxy accepts each connection and closes it. */
+export const CUTS = ['silent', 'refused', 'closed', 'no-tokens', 'slow-link', 'frozen'] as const
+export type Outage = (typeof OUTAGES)[number]
+export type Cut = (typeof CUTS)[number]
+
+/** Where a call is made. Except with 'timer', it waits for the next such occasion in its slot. */
+export const ORIGINS = ['timer', 'handler', 'callback', 'listener', 'start'] as const
+export type Origin = (typeof ORIGINS)[number]
+
+export interface CallStep extends Slot {
+  readonly do: 'call'
+  readonly call: CallName
+  readonly from?: Origin
+  /** Selects the partition, the offset or the variant of the call. */
+  readonly n?: number
+  /** The time until a call is undone, as `resume()` undoes `pause()`. */
+  readonly ms?: number
+  readonly options?: Options
+  /** Replaces one value in the arguments. */
+  readonly wrong?: unknown
+}
+
+/** Only 'wait' and the changes of topics take time. Faults end by themselves while the later steps continue. */
+export type Step =
+  | { readonly do: 'wait'; readonly ms: number }
+  | ({ readonly do: 'start' | 'stop' | 'kill' } & Slot)
+  /** A new process takes the slot. The old one is stopped `ms` later, or that much earlier if `ms` is negative. */
+  | ({ readonly do: 'deploy'; readonly ms: number } & Slot)
+  | { readonly do: 'outage'; readonly kind: Outage; readonly node: number; readonly ms: number }
+  /** Without a slot, it affects all processes. */
+  | ({ readonly do: 'cut'; readonly kind: Cut; readonly ms: number } & Partial<Slot>)
+  /** Writes `count` records to each partition. */
+  | { readonly do: 'send'; readonly topic: string; readonly count: number }
+  | { readonly do: 'add-partition' | 'delete-records' | 'recreate'; readonly topic: string }
+  | CallStep
+
+/** The topics that services read. The last one has a short retention. */
+export const TOPICS = ['orders', 'payments', 'clicks'] as const
+/** Exists only after a step 'recreate'. */
+export const LATE_TOPIC = 'orders-eu'
+export const JOBS = 'jobs'
+export const RECEIPTS = 'receipts'
+export const DEAD_LETTERS = 'dead-letters'
+/** For calls whose effect no check follows. */
+export const SCRATCH = 'scratch'

@@ -1,0 +1,91 @@
+// The timeouts, sessions and expiries that apply to a plan, with the defaults that the manual states.
+import type { Options, Plan, Service } from './plan.ts'
+
+/** Weeks and days, shortened to minutes. Each plan uses some of them. */
+export const SHORT_SETTINGS = {
+  'offsets.retention.minutes': 2,
+  'transactional.id.expiration.ms': 70_000,
+  'producer.id.expiration.ms': 80_000,
+  'connections.max.idle.ms': 50_000,
+  'connections.max.reauth.ms': 40_000,
+  'moldau.deleted.topics.retention.ms': 30_000
+} as const
+
+/** How often the brokers look for what has expired. */
+export const EXPIRY_CHECK_MS = 3000
+export const SHORT_RETENTION_MS = 100_000
+const BROKER_SESSION_MS = 6000
+/** For consumer groups (KIP-848) and share groups. */
+export const BROKER_SIDE_SESSION_MS = 45_000
+const RETRIES_MS = 30_000
+const LAST_ATTEMPT_MS = 15_000
+const PROVISIONAL_COMMIT_MS = 60_000
+const JOB_LOCK_MS = 30_000
+const REPLAY_STALL_MS = 75_000
+
+export function numberOr(value: unknown, usual: number): number {
+  return value === undefined || Number.isNaN(Number(value)) ? usual : Number(value)
+}
+
+export type Part = 'producer' | 'consumer' | 'admin'
+
+function retryOf(service: Service, part: Part): Options {
+  const own = part === 'admin' ? service.admin : service[part]?.options
+  const entries = Object.entries({ ...(service.client?.retry as Options), ...(own?.retry as Options) })
+  return Object.fromEntries(entries.filter(([, value]) => !Number.isNaN(value)))
+}
+
+/** For how long a client repeats a request that fails at once. */
+export function retriesMsOf(service: Service, part: Part): number {
+  const { retries, initialRetryTime, multiplier, maxRetryTime } = retryOf(service, part)
+  let sumMs = 0
+  for (let index = 0; index < numberOr(retries, 5); index++)
+    sumMs += Math.min(
+      numberOr(initialRetryTime, 300) * numberOr(multiplier, 2) ** index,
+      numberOr(maxRetryTime, 30_000)
+    )
+  const hasOwnTime = part === 'admin' && (initialRetryTime ?? maxRetryTime) !== undefined
+  return retries === undefined && !hasOwnTime ? Math.max(sumMs, RETRIES_MS) : sumMs
+}
+
+/** The pause before a consumer's restart, with its largest random part. */
+function longestPauseMsOf({ retries, initialRetryTime, multiplier, factor, maxRetryTime }: Options): number {
+  const usualMs = numberOr(initialRetryTime, 300) * numberOr(multiplier, 2) ** numberOr(retries, 5)
+  const pauseMs = Math.min(usualMs * (1 + numberOr(factor, 0.2)), numberOr(maxRetryTime, 30_000))
+  return Math.max(pauseMs, numberOr(initialRetryTime, 0))
+}
+
+export function timesOf(service: Service) {
+  const { client = {}, producer, consumer } = service
+  const own = consumer?.options ?? {}
+  const requestMs = numberOr(client.requestTimeout, 30_000)
+  const classicSessionMs = numberOr(own.sessionTimeout, 30_000)
+  const isClassic = (own.groupProtocol ?? 'classic') === 'classic'
+  const usualDeliveryMs = Math.max(retriesMsOf(service, 'producer'), requestMs) + LAST_ATTEMPT_MS
+  return {
+    connectionMs: numberOr(client.connectionTimeout, 10_000),
+    requestMs,
+    sessionMs: isClassic ? classicSessionMs : Math.max(classicSessionMs, BROKER_SIDE_SESSION_MS),
+    rebalanceMs: numberOr(own.rebalanceTimeout, 60_000),
+    handlerMs: numberOr(own.handlerTimeout, 300_000),
+    deliveryMs: numberOr(producer?.options?.deliveryTimeout, usualDeliveryMs),
+    transactionMs: numberOr(producer?.options?.transactionTimeout, 60_000),
+    consumerRetriesMs: retriesMsOf(service, 'consumer'),
+    longestPauseMs: longestPauseMsOf(retryOf(service, 'consumer'))
+  }
+}
+
+export function offsetsRetentionMsOf({ settings }: Pick<Plan, 'settings'>): number {
+  return numberOr(settings['offsets.retention.minutes'], 10_080) * 60_000
+}
+
+/** The expiries that the plan has shortened. */
+export function expiriesOf(plan: Pick<Plan, 'settings'>): number[] {
+  const names = Object.keys(SHORT_SETTINGS).filter(name => plan.settings[name])
+  return names.map(name => (name.endsWith('.ms') ? Number(plan.settings[name]) : offsetsRetentionMsOf(plan)))
+}
+
+export function timeoutsOf(services: readonly Service[]): number[] {
+  const fixed = [BROKER_SESSION_MS, PROVISIONAL_COMMIT_MS, JOB_LOCK_MS, REPLAY_STALL_MS, SHORT_RETENTION_MS]
+  return [...fixed, ...services.flatMap(each => Object.values(timesOf(each)))]
+}

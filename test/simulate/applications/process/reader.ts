@@ -1,0 +1,287 @@
+// The consumer of a process, with its handlers, callbacks and listeners.
+import type * as Client from '../../../../clients/kafkajs/types.ts'
+import type { GroupHistory, Member } from '../checks/group.ts'
+import { Positions } from '../checks/handlers.ts'
+import type { Place } from '../checks/ledger.ts'
+import { type Consuming, TOPICS } from '../plan/plan.ts'
+import { ENDING_MS, type Instance, ignore } from './instance.ts'
+import { optionsOf } from './option-values.ts'
+import { Receipts, type Received } from './receipts.ts'
+
+export class Reader implements Member {
+  readonly consumer: Client.ExtendedConsumer
+  readonly group: GroupHistory
+  readonly part: Consuming
+  readonly positions: Positions
+  /** The pauses that the application has not undone yet. */
+  pauseCount = 0
+  /** True from `run()` to `stop()` or `disconnect()`. */
+  isRunning = false
+  joinedMs = Number.POSITIVE_INFINITY
+  readonly #instance: Instance
+  readonly #receipts: Receipts | undefined
+  #busyCount = 0
+  #busyMs = 0
+  #longestWorkMs = 0
+  #hasThrown = false
+  #isStopping = false
+
+  constructor(instance: Instance, part: Consuming) {
+    this.#instance = instance
+    this.part = part
+    this.group = instance.supervisor.group!
+    this.positions = new Positions(instance.machine)
+    const callback = () => this.#whileBusy(() => this.#callback())
+    const callbacks = part.callbacks && { onPartitionsAssigned: callback, onPartitionsRevoked: callback }
+    const options = optionsOf(instance, 'consumer', part.options, { groupId: this.group.groupId, ...callbacks })
+    this.consumer = instance.kafka.consumer(options) as Client.ExtendedConsumer
+    instance.machine.clientCount++
+    if (part.commits === 'transaction' || part.commits === 'later') this.#receipts = new Receipts(instance)
+    this.#listen()
+  }
+
+  get name(): string {
+    return this.#instance.machine.name
+  }
+
+  get isAbsent(): boolean {
+    return this.#instance.machine.cut !== null || this.#isStopping
+  }
+
+  get isBusy(): boolean {
+    return this.#busyCount > 0 || this.pauseCount > 0 || this.#receipts?.isBusy === true
+  }
+
+  /** Whether the application has worked on records since that time, or has some that it has yet to commit. */
+  wasBusySince(sinceMs: number): boolean {
+    return this.isBusy || this.#busyMs >= sinceMs
+  }
+
+  status(): Client.ConsumerStatus {
+    return this.consumer.status()
+  }
+
+  async start(): Promise<void> {
+    const instance = this.#instance
+    const { machine } = instance
+    const { topics, fromBeginning = false, options } = this.part
+    const names = topics.map(topic => (topic === TOPICS[0] && options?.followNewTopics ? /^orders/ : topic))
+    const expectation = { needsBroker: true, mayFail: () => instance.isStopping }
+    this.#joinGroup()
+    await this.#receipts?.writer.connect()
+    if (!instance.isStopping) await machine.call('consumer.connect', expectation, () => this.consumer.connect())
+    if (!instance.isStopping)
+      await machine.call('subscribe', expectation, () => this.consumer.subscribe({ topics: names, fromBeginning }))
+    if (this.part.commits === 'later') void this.#receipts!.keepFlushing()
+    await this.run()
+    await instance.perform('start')
+  }
+
+  async run(): Promise<void> {
+    const instance = this.#instance
+    if (instance.isStopping || instance.machine.isDead) return
+    const { hasBatches, commits, run } = this.part
+    const handlers = hasBatches
+      ? { eachBatch: (payload: Client.EachBatchPayload) => this.#eachBatch(payload) }
+      : { eachMessage: (payload: Client.EachMessagePayload) => this.#eachMessage(payload) }
+    this.#joinGroup()
+    this.isRunning = true
+    const options = optionsOf(instance, 'run', run, { autoCommit: commits === undefined, ...handlers })
+    // It waits for the other members, whose handlers may be slow.
+    const progressMs = () => (this.group.settledMs === 0 ? instance.site.nowMs : 0)
+    await instance.machine.call('run', { progressMs }, () => this.consumer.run(options))
+    if (!instance.machine.isDead) this.group.noteStarts()
+  }
+
+  /** Stops the consumer. A handler may await this. */
+  async end(method: 'stop' | 'disconnect'): Promise<void> {
+    const { machine, site, times } = this.#instance
+    const wasCalm = machine.isCalmSince(site.nowMs) && this.status().state === 'running'
+    const startedMs = site.nowMs
+    this.isRunning = false
+    this.#isStopping = true
+    this.group.membersChanged(0)
+    const progressMs = () => (this.#busyCount > 0 ? site.nowMs : this.#busyMs)
+    try {
+      await machine.call(`consumer.${method}`, { limitMs: () => ENDING_MS, progressMs }, () => this.consumer[method]())
+    } finally {
+      const hasLeft = wasCalm && machine.isCalmSince(startedMs) && !this.part.options?.groupInstanceId
+      this.#leaveGroup(hasLeft ? 0 : times.sessionMs)
+    }
+  }
+
+  async shutDown(): Promise<void> {
+    const isEarly = this.#instance.machine.host.random.isOneIn(2)
+    if (isEarly) await this.#receipts?.flush()
+    await this.end('disconnect').catch(ignore)
+    await this.#receipts?.flush()
+    await this.#receipts?.writer.disconnect()
+  }
+
+  exited(): void {
+    const { sessionMs, transactionMs } = this.#instance.times
+    if (this.#receipts) this.group.disturb(transactionMs + ENDING_MS)
+    this.#leaveGroup(sessionMs)
+  }
+
+  #joinGroup(): void {
+    this.#isStopping = false
+    if (this.group.members.has(this)) return
+    this.group.members.add(this)
+    this.group.membersChanged(0)
+  }
+
+  #leaveGroup(excusedMs: number): void {
+    this.positions.forget()
+    if (this.group.members.delete(this)) this.group.membersChanged(excusedMs)
+  }
+
+  #listen(): void {
+    const instance = this.#instance
+    const { consumer, group } = this
+    const { events } = consumer
+    instance.machine.onLog = ({ resetTo, topic, partition }) => {
+      if (resetTo !== undefined) group.lossReported({ topic, partition } as Place)
+    }
+    consumer.on(events.GROUP_JOIN, ({ payload }) => {
+      instance.site.trace(`${this.name} has joined with ${JSON.stringify(payload.memberAssignment)}`)
+      this.joinedMs = Math.min(this.joinedMs, instance.site.nowMs)
+    })
+    for (const event of [events.GROUP_JOIN, events.REBALANCING, events.COMMIT_OFFSETS, events.END_BATCH_PROCESS])
+      consumer.on(event, () => void instance.perform('listener'))
+    consumer.on(events.CRASH, ({ payload }) => {
+      if (!payload.restart && this.isRunning && !instance.machine.isDead) this.#crashed(payload.error)
+    })
+  }
+
+  #crashed(error: Error & { type?: string }): void {
+    const instance = this.#instance
+    const { service, times, supervisor } = instance
+    const retries = [service.client?.retry, this.part.options?.retry] as (Client.RetryOptions | undefined)[]
+    const hasDeclined = retries.some(each => String(each?.restartOnFailure) === 'declines')
+    const mayHaveHung = this.#busyCount > 0 || this.#longestWorkMs >= times.handlerMs
+    // Of two processes with one id, the one that joins last stays.
+    const hasSuccessor = supervisor.rivalsOf(instance).some(each => (each.reader?.joinedMs ?? 0) > instance.startedMs)
+    const isReplaced = error.type === 'FENCED_INSTANCE_ID' && hasSuccessor
+    if (!service.mistake && !hasDeclined && !mayHaveHung && !isReplaced && !(this.#hasThrown && this.#receipts))
+      instance.site.fail('consumer-survives', `${this.name} has ended with ${error}`)
+    instance.exit('its consumer has crashed')
+  }
+
+  async #whileBusy(work: () => Promise<void>): Promise<void> {
+    const { site } = this.#instance
+    const beganMs = site.nowMs
+    this.#busyCount++
+    try {
+      await work()
+    } catch (error) {
+      this.#hasThrown = true
+      this.group.disturb(this.group.times.longestPauseMs)
+      throw error
+    } finally {
+      this.#busyCount--
+      this.#busyMs = site.nowMs
+      this.#longestWorkMs = Math.max(this.#longestWorkMs, site.nowMs - beganMs)
+    }
+  }
+
+  async #callback(): Promise<void> {
+    await this.#instance.perform('callback')
+    await this.#instance.work(this.part.callbacks)
+  }
+
+  async #handle(place: Place, work: () => Promise<void>): Promise<void> {
+    const { machine, supervisor } = this.#instance
+    if (machine.isDead) await machine.wait(0)
+    const end = supervisor.handlers!.begin(machine, place)
+    try {
+      await this.#whileBusy(work)
+    } finally {
+      end()
+    }
+  }
+
+  async #eachMessage({ topic, partition, message, heartbeat, pause }: Client.EachMessagePayload): Promise<void> {
+    await this.#handle({ topic, partition }, async () => {
+      await this.#process([this.#received(topic, partition, message)], pause)
+      if (Number(message.offset) % 10 === 0) await heartbeat()
+    })
+  }
+
+  async #eachBatch(payload: Client.EachBatchPayload): Promise<void> {
+    const { topic, partition, messages } = payload.batch
+    const records = messages.map(each => this.#received(topic, partition, each))
+    const units = this.part.commits === 'transaction' ? [records] : records.map(each => [each])
+    // With `eachBatchAutoResolve`, returning early would skip the rest.
+    const mayReturn = this.part.run?.eachBatchAutoResolve === false
+    await this.#handle({ topic, partition }, async () => {
+      for (const unit of units) {
+        if (mayReturn && (!payload.isRunning() || payload.isStale())) return
+        await this.#process(unit, payload.pause, payload.isStale)
+        payload.resolveOffset(String(unit.at(-1)!.offset))
+        if (this.part.commits === undefined && payload.uncommittedOffsets()) await payload.commitOffsetsIfNecessary()
+        await payload.heartbeat()
+      }
+    })
+  }
+
+  #received(topic: string, partition: number, { offset, value }: Client.KafkaMessage): Received {
+    const { site, supervisor } = this.#instance
+    if (
+      site.ledger.uncommitted.has(String(value)) &&
+      !this.part.options?.readUncommitted &&
+      !this.#instance.service.mistake
+    )
+      site.fail('exactly-once', `${this.name} has got ${value}, which is not committed`)
+    const moves = supervisor.handlers!.movesOf({ topic, partition })
+    return { topic, partition, offset: Number(offset), value: String(value), moves }
+  }
+
+  async #process(records: Received[], pause: () => () => void, isStale = () => false): Promise<void> {
+    const instance = this.#instance
+    const { commits, handler, options } = this.part
+    const record = records[0]!
+    instance.site.trace(`${this.name} handles ${record.topic}-${record.partition}@${record.offset} (${records.length})`)
+    await instance.perform('handler')
+    if (commits === 'later')
+      return this.#receipts!.collect({ ...record, moves: instance.supervisor.handlers!.movesOf(record) })
+    if (commits === 'transaction') return await this.#receipts!.write(records)
+    await instance.work(handler, () => {
+      if (options?.deadLetter) this.group.mayBeWritten(record.value)
+      if (record.offset % 2 === 0) this.resumeAfter(1000, pause())
+    })
+    if (instance.machine.isDead) return
+    this.group.handled(record.value, record)
+    if (this.#keepsOwnPosition && !isStale()) this.positions.handled(record, record.offset)
+    else if (!isStale()) this.positions.forget()
+    if (commits === 'manually') await this.commit([{ ...record, offset: record.offset + 1 }])
+  }
+
+  /** Whether no commit and no other member can decide where this one continues. */
+  get #keepsOwnPosition(): boolean {
+    const { commits, fromBeginning, options } = this.part
+    const { site, service, supervisor } = this.#instance
+    const isWithoutOffsets = commits === 'never' && !fromBeginning && options?.commitInitialOffsets !== true
+    return (
+      isWithoutOffsets && !service.mistake && !this.#hasThrown && supervisor.hasOneProcess && !site.hasChangedOffsets
+    )
+  }
+
+  resumeAfter(ms: number, resume: () => void): void {
+    const { machine } = this.#instance
+    this.pauseCount++
+    void machine.wait(ms).then(() => {
+      this.pauseCount--
+      this.group.disturb()
+      if (this.isRunning) machine.call('resume', {}, resume).catch(ignore)
+    })
+  }
+
+  /** A commit fails if the group has rebalanced, which the application ignores. */
+  async commit(positions: readonly (Place & { offset: number })[]): Promise<void> {
+    const offsets = positions.map(({ topic, partition, offset }) => ({ topic, partition, offset: String(offset) }))
+    await this.#instance.machine
+      .call('commitOffsets', { mayFail: true }, () => this.consumer.commitOffsets(offsets))
+      .catch(ignore)
+  }
+}

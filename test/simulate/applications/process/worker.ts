@@ -1,0 +1,123 @@
+// The `queue()` of a process: it adds jobs, and runs them in a handler or a loop.
+import type * as Queues from '../../../../clients/queue/index.ts'
+import { BROKER_PORT } from '../../../../clients/simulate/world/layout.ts'
+import type { Jobs } from '../checks/jobs.ts'
+import { JOBS, type Options, type Working } from '../plan/plan.ts'
+import { numberOr } from '../plan/times.ts'
+import { type Instance, ignore } from './instance.ts'
+import { optionsOf } from './option-values.ts'
+
+/** The manual's defaults. */
+const WRITE_MS = 60_000
+const REQUEST_MS = 10_000
+const STOP_MS = 10_000
+const SOON_MS = 5000
+
+export class Worker {
+  readonly queue: Queues.Queue
+  readonly #instance: Instance
+  readonly #part: Working
+  readonly #jobs: Jobs
+  #count = 0
+  #addedMs = 0
+  #working: Promise<void> = Promise.resolve()
+
+  constructor(instance: Instance, part: Working) {
+    const { machine, site, supervisor, stopping } = instance
+    this.#instance = instance
+    this.#part = part
+    this.#jobs = supervisor.jobs!
+    const own = {
+      group: supervisor.name,
+      bootstrap: site.world.nodes.map(({ host }) => `${host}:${BROKER_PORT}`),
+      onWarning: ({ message }: Error) => machine.log({ message })
+    }
+    const given = part.options?.signal ? { ...part.options, signal: stopping.signal } : part.options
+    this.queue = (machine.load('moldau/queue') as typeof Queues).queue(JOBS, optionsOf(instance, 'worker', given, own))
+    // The worker and the writer have their own connections.
+    machine.clientCount += 2
+  }
+
+  start(): void {
+    const instance = this.#instance
+    const { machine, site } = instance
+    const work = () => (this.#part.hasLoop ? this.#loop() : this.queue.run(job => this.#run(job)))
+    // Workers that start at the same moment can fail to change the group's settings.
+    const expectation = { progressMs: () => site.nowMs, mayFail: () => !instance.supervisor.hasOneProcess }
+    this.#working = machine.call('queue.run', expectation, work).catch(() => instance.exit('its worker has failed'))
+    if (this.#part.addsEveryMs !== undefined) void this.#keepAdding(this.#part.addsEveryMs)
+  }
+
+  async #keepAdding(everyMs: number): Promise<void> {
+    const instance = this.#instance
+    while (!instance.isStopping && !instance.site.isEnding) {
+      await this.add(1)
+      await instance.machine.wait(everyMs)
+    }
+  }
+
+  async add(count: number, given: Options = {}): Promise<void> {
+    const { machine, site } = this.#instance
+    const { at, delayMs, ...options } = given
+    const time = at ? { at: machine.host.clock.nowMs() + SOON_MS } : { delayMs: delayMs as number | undefined }
+    const jobs = Array.from({ length: count }, () => ({
+      ...options,
+      ...time,
+      value: `${machine.name}#${this.#count++}`
+    }))
+    for (const { value } of jobs) this.#jobs.adding(value, at ? SOON_MS : Number(delayMs ?? 0))
+    const write = () =>
+      count === 1 ? this.queue.add(jobs[0]!.value, { ...options, ...time }) : this.queue.addAll(jobs)
+    // A call waits for the write before its own.
+    const expectation = { limitMs: () => 2 * (WRITE_MS + 2 * REQUEST_MS) }
+    try {
+      await machine.call('queue.add', expectation, write)
+      if (this.#part.options?.from !== 'end' && !machine.hasMistake)
+        for (const { value } of jobs) this.#jobs.added(value)
+    } catch {
+      // The jobs may or may not be stored.
+    }
+    this.#addedMs = site.nowMs
+  }
+
+  async #loop(): Promise<void> {
+    for await (const job of this.queue) {
+      const settled = this.#run(job)
+        .then(
+          () => job.accept(),
+          error => job.release(error)
+        )
+        .catch(ignore)
+      if (this.#part.options?.concurrency === undefined) await settled
+    }
+  }
+
+  async #run(job: Queues.Job): Promise<void> {
+    const instance = this.#instance
+    const { machine, site } = instance
+    const value = String(job.text)
+    const { throwsOneIn } = this.#part.handler ?? {}
+    const choice = throwsOneIn === undefined || site.isEnding ? -1 : machine.host.random.below(2 * throwsOneIn)
+    if (machine.isDead) await machine.wait(0)
+    site.trace(`${machine.name} runs ${value}, attempt ${job.deliveryCount}`)
+    this.#jobs.started(value)
+    await instance.perform('handler')
+    if (choice === 0) return await job.release({ delayMs: SOON_MS, usesAttempt: false })
+    await instance.work(this.#part.handler)
+    if (machine.isDead) return
+    this.#jobs.finished(value)
+    if (choice === 1) await job.reject('the address is unknown')
+  }
+
+  async shutDown(): Promise<void> {
+    const { machine } = this.#instance
+    const { stopTimeoutMs, jobTimeoutMs } = this.#part.options ?? {}
+    const waitMs = numberOr(stopTimeoutMs, Math.max(STOP_MS, numberOr(jobTimeoutMs, 0)))
+    const limitMs = (startedMs: number) =>
+      machine.isCalmSince(startedMs) ? waitMs + REQUEST_MS : waitMs + 3 * WRITE_MS
+    await machine
+      .call('queue.close', { limitMs, progressMs: () => this.#addedMs }, () => this.queue.close())
+      .catch(ignore)
+    await this.#working
+  }
+}

@@ -1,0 +1,155 @@
+// The producer of a process: its regular sends and its transactions.
+import type * as Client from '../../../../clients/kafkajs/types.ts'
+import type { Options, Producing } from '../plan/plan.ts'
+import { ENDING_MS, type Instance, ignore } from './instance.ts'
+import type { Expectation } from './machine.ts'
+import { optionsOf } from './option-values.ts'
+
+const ABORT_ONE_IN = 6
+
+export interface Outgoing {
+  readonly topic: string
+  readonly messages: Client.Message[]
+  readonly options?: Options | undefined
+  readonly isBatch?: boolean
+}
+
+export class Writer {
+  readonly producer: Client.Producer
+  readonly isTransactional: boolean
+  isConnected = false
+  readonly #instance: Instance
+  readonly #isIdempotent: boolean
+  readonly #hasDeadline: boolean
+  #count = 0
+  #acknowledgedMs = 0
+  #transactionMs: number | null = null
+
+  constructor(instance: Instance, options: Options = {}) {
+    this.#instance = instance
+    this.isTransactional = options.transactionalId !== undefined
+    this.#isIdempotent = options.idempotent === true
+    this.#hasDeadline = options.deliveryTimeout !== undefined
+    this.producer = instance.kafka.producer(optionsOf(instance, 'producer', options))
+    instance.machine.clientCount++
+  }
+
+  async connect(): Promise<void> {
+    const expectation = { needsBroker: true, mayFail: () => this.#instance.isStopping }
+    await this.#instance.machine.call('producer.connect', expectation, () => this.producer.connect())
+    this.isConnected = true
+  }
+
+  async start(part: Producing): Promise<void> {
+    await this.connect()
+    void this.#keepSending(part)
+  }
+
+  async #keepSending({ topic, everyMs, size = 1, neverWaits, send: options }: Producing): Promise<void> {
+    const instance = this.#instance
+    while (!instance.isStopping && !instance.site.isEnding) {
+      const sent = this.write({ topic, messages: this.messages(topic, size), options })
+      if (!neverWaits) await sent
+      await instance.machine.wait(everyMs)
+    }
+  }
+
+  /** Records for random partitions, or for the given one. */
+  messages(topic: string, count: number, partition?: number): Client.Message[] {
+    const { machine, site } = this.#instance
+    const { random } = machine.host
+    return Array.from({ length: count }, () => {
+      const value = `${machine.name}#${this.#count++}`
+      const headers = this.#count % 3 === 0 ? { headers: { origin: machine.name } } : {}
+      if (count === 1 && partition === undefined && random.isOneIn(2)) return { key: value, value, ...headers }
+      return { partition: partition ?? random.below(site.sizeOf(topic)), value, ...headers }
+    })
+  }
+
+  /** Sends records, in a transaction if the producer needs one. Never rejects. */
+  async write(outgoing: Outgoing): Promise<void> {
+    const { machine, site } = this.#instance
+    if (!this.isTransactional) return (await this.send(this.producer, outgoing).catch(ignore))?.()
+    if (this.#transactionMs !== null) return
+    const values = outgoing.messages.map(each => String(each.value))
+    let acknowledge = (): void => {}
+    for (const value of values) site.ledger.uncommitted.add(value)
+    await this.transaction(
+      async transaction => {
+        acknowledge = await this.send(transaction, outgoing)
+        if (machine.host.random.isOneIn(ABORT_ONE_IN)) throw new Error('the order was cancelled')
+        for (const value of values) site.ledger.uncommitted.delete(value)
+      },
+      () => acknowledge()
+    ).catch(ignore)
+  }
+
+  /** Resolves with a function that enters the records in the ledger. */
+  async send(sender: Client.Producer | Client.Transaction, outgoing: Outgoing): Promise<() => void> {
+    const { machine, site, times } = this.#instance
+    const { topic, messages, options, isBatch } = outgoing
+    const sentMs = site.nowMs
+    const expectation = {
+      ...this.#expectation(),
+      limitMs: () => times.deliveryMs,
+      progressMs: () => (this.#hasDeadline ? 0 : this.#acknowledgedMs)
+    }
+    const results = await machine.call(`send to ${topic}`, expectation, () =>
+      isBatch
+        ? sender.sendBatch({ ...options, topicMessages: [{ topic, messages }] })
+        : sender.send({ ...options, topic, messages })
+    )
+    this.#acknowledgedMs = site.nowMs
+    if ((options?.acks ?? -1) !== -1 || machine.isDead) return ignore
+    const next = new Map(results.map(each => [each.partition, Number(each.baseOffset)]))
+    const producer = this.#isIdempotent && !machine.hasMistake ? machine.name : undefined
+    const records = messages.map(({ partition = results[0]!.partition, value }) => {
+      const offset = next.get(partition) ?? Number.NaN
+      next.set(partition, offset + 1)
+      return { topic, partition, offset, value: String(value), sentMs, producer }
+    })
+    return () => {
+      for (const each of records) site.ledger.add(each)
+    }
+  }
+
+  /** Rejects after an abort. The process exits if the transaction's outcome is unknown, as the guide advises. */
+  async transaction(body: (transaction: Client.Transaction) => Promise<void>, onCommitted: () => void): Promise<void> {
+    const instance = this.#instance
+    const step = <T>(name: string, work: () => Promise<T>): Promise<T> =>
+      instance.machine.call(name, this.#expectation(), work).catch(error => {
+        instance.exit(`${name} has failed`)
+        throw error
+      })
+    this.#transactionMs = instance.site.nowMs
+    try {
+      const transaction = await step('transaction', () => this.producer.transaction())
+      try {
+        await body(transaction)
+      } catch (error) {
+        if (transaction.isActive()) await step('abort', () => transaction.abort())
+        throw error
+      }
+      await step('commit', () => transaction.commit())
+      if (!instance.machine.isDead) onCommitted()
+    } finally {
+      this.#transactionMs = null
+    }
+  }
+
+  #expectation(): Expectation {
+    const { site, machine, times } = this.#instance
+    const beganMs = this.#transactionMs
+    const mayFail = (): boolean =>
+      this.#instance.isStopping ||
+      (beganMs !== null &&
+        (this.#instance.hasRival || site.nowMs - beganMs > times.transactionMs || !machine.isCalmSince(beganMs)))
+    return { needsBroker: true, mayFail }
+  }
+
+  async disconnect(): Promise<void> {
+    const { machine, times } = this.#instance
+    const expectation = { limitMs: () => times.deliveryMs + ENDING_MS, progressMs: () => this.#acknowledgedMs }
+    await machine.call('producer.disconnect', expectation, () => this.producer.disconnect()).catch(ignore)
+  }
+}

@@ -1,0 +1,202 @@
+// The cluster of a plan: its outages, and what its brokers know. Checks read that directly, without a client.
+import type { Partition } from '../../../broker/partitions/partition/partition.ts'
+import { committedBatchesOf, fetchCommitted } from '../../../clients/simulate/models/committed-reader.ts'
+import { Courier } from '../../../clients/simulate/world/courier.ts'
+import { BROKER_PORT, CONTROLLER_PORT, hostOf, layoutOf } from '../../../clients/simulate/world/layout.ts'
+import type { SimNode } from '../../../clients/simulate/world/node.ts'
+import { SimulatedCluster } from '../../../clients/simulate/world/world.ts'
+import { Ledger, type Place } from './checks/ledger.ts'
+import { Broken, type PromiseName } from './checks/promises.ts'
+import type { Outage, Plan } from './plan/plan.ts'
+import { EXPIRY_CHECK_MS } from './plan/times.ts'
+
+/** The listener that requires a token. */
+export const LOGIN_PORT = 9094
+/** After a fault, calls may still fail for this long. */
+export const RECOVERY_MS = 12_000
+const UNSIGNED_TOKENS =
+  'org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler'
+
+function settingsOf({ brokers, partitions, settings }: Plan): Plan['settings'] {
+  return {
+    'default.replication.factor': brokers,
+    'min.insync.replicas': Math.min(2, brokers),
+    'num.partitions': partitions,
+    'offsets.topic.num.partitions': 2,
+    'offsets.topic.replication.factor': brokers,
+    'transaction.state.log.num.partitions': 1,
+    'transaction.state.log.replication.factor': brokers,
+    'transaction.state.log.min.isr': Math.min(2, brokers),
+    'share.coordinator.state.topic.num.partitions': 1,
+    'share.coordinator.state.topic.replication.factor': brokers,
+    'share.coordinator.state.topic.min.isr': Math.min(2, brokers),
+    'auto.create.topics.enable': false,
+    'offsets.retention.check.interval.ms': EXPIRY_CHECK_MS,
+    'log.retention.check.interval.ms': EXPIRY_CHECK_MS,
+    'producer.id.expiration.check.interval.ms': EXPIRY_CHECK_MS,
+    'transaction.remove.expired.transaction.cleanup.interval.ms': EXPIRY_CHECK_MS,
+    'transaction.abort.timed.out.transaction.cleanup.interval.ms': EXPIRY_CHECK_MS,
+    'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,LOGIN:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT',
+    'sasl.enabled.mechanisms': 'OAUTHBEARER',
+    'listener.name.login.oauthbearer.sasl.server.callback.handler.class': UNSIGNED_TOKENS,
+    'moldau.log.level': 'info',
+    ...settings
+  }
+}
+
+export class Site {
+  readonly plan: Plan
+  readonly world: SimulatedCluster
+  readonly ledger = new Ledger(this)
+  readonly courier: Courier
+  /** The first one. */
+  broken: Broken | null = null
+  /** Gets a line for each step, call and log entry. */
+  readonly trace: (line: string) => void
+  outage: { readonly kind: Outage; readonly sinceMs: number } | null = null
+  /** In the last phase of a run, handlers and callbacks are quick and throw nothing. */
+  isEnding = false
+  /** True once an administrator has changed offsets or replaced a topic. */
+  hasChangedOffsets = false
+  /** The last times at which the cluster was faulty or being changed, and at which a node hung. */
+  #troubledMs = Number.NEGATIVE_INFINITY
+  #hungMs = Number.NEGATIVE_INFINITY
+  #changes = 0
+
+  constructor(plan: Plan, trace?: (line: string) => void) {
+    this.plan = plan
+    const layout = layoutOf({ brokers: plan.brokers }, plan.seed)
+    const ports = Object.entries({ PLAINTEXT: BROKER_PORT, LOGIN: LOGIN_PORT, CONTROLLER: CONTROLLER_PORT })
+    const nodes = layout.nodes.map(node => {
+      const listeners = ports.map(([name, port]) => `${name}://${hostOf(node.id)}:${port}`).join()
+      return { ...node, settings: { listeners } }
+    })
+    this.world = new SimulatedCluster({ seed: plan.seed, layout: { ...layout, nodes }, settings: settingsOf(plan) })
+    const bootstrap = new Map(this.world.bootstrap.map((address, index) => [index + 1, address]))
+    this.courier = new Courier({ ...this.world.client('auditor'), bootstrap }, 'auditor')
+    this.trace = line => trace?.(`${(this.nowMs / 1000).toFixed(3)} ${line}`)
+  }
+
+  get nowMs(): number {
+    return this.world.nowMs
+  }
+
+  get hasWorkarounds(): boolean {
+    return this.plan.settings['moldau.kafkajs.workarounds.enable'] !== false
+  }
+
+  get keepsDeletedTopics(): boolean {
+    return this.plan.settings['moldau.deleted.topics.retention.ms'] === undefined
+  }
+
+  fail(promise: PromiseName, message: string): void {
+    this.broken ??= new Broken(promise, message)
+  }
+
+  after(ms: number, run: () => void): void {
+    this.world.agenda.after(ms * 1000, run)
+  }
+
+  wait(ms: number): Promise<void> {
+    return new Promise(resolve => this.after(ms, resolve))
+  }
+
+  isCalmSince(sinceMs: number): boolean {
+    return this.outage === null && this.#changes === 0 && this.#troubledMs + RECOVERY_MS < sinceMs
+  }
+
+  hasHungSince(sinceMs: number): boolean {
+    return this.outage?.kind.startsWith('hang') === true || this.#hungMs >= sinceMs
+  }
+
+  /** True if the cluster can serve clients, also while the others have replaced one node. */
+  get isServing(): boolean {
+    if (this.outage === null) return this.#changes === 0
+    return this.plan.brokers > 1 && this.outage.kind.endsWith('one') && this.nowMs > this.outage.sinceMs + RECOVERY_MS
+  }
+
+  get refusesAll(): boolean {
+    return this.world.nodes.every(each => each.process === null)
+  }
+
+  /** Calls may fail during such a change, as during an outage. */
+  async change(work: () => Promise<void>): Promise<void> {
+    this.#changes++
+    await work()
+    this.#changes--
+    this.#troubledMs = this.nowMs
+  }
+
+  /** Resolves when the nodes are back. Does nothing during another outage. */
+  async interrupt(kind: Outage, first: number, ms: number): Promise<void> {
+    if (this.outage !== null) return
+    this.outage = { kind, sinceMs: this.nowMs }
+    const { nodes } = this.world
+    const count = kind.endsWith('one') ? 1 : kind.endsWith('all') ? nodes.length : Math.ceil(nodes.length / 2)
+    const struck = Array.from({ length: count }, (_, index) => nodes[(first - 1 + index) % nodes.length]!)
+    await Promise.all(struck.map(node => this.#interruptNode(node, kind, ms)))
+    this.outage = null
+    this.#troubledMs = this.nowMs
+    if (kind.startsWith('hang')) this.#hungMs = this.nowMs
+  }
+
+  async #interruptNode(node: SimNode, kind: Outage, ms: number): Promise<void> {
+    if (kind.startsWith('hang')) node.pause()
+    else if (kind.startsWith('kill')) node.kill()
+    else await node.stop()
+    await this.wait(ms)
+    if (node.process === null) await node.start()
+    else node.resume()
+  }
+
+  get #services() {
+    return this.world.nodes.flatMap(node => (node.status === 'up' && node.services ? [node.services] : []))
+  }
+
+  /** 0 for an unknown topic, and while no node runs. */
+  sizeOf(topic: string): number {
+    return Math.max(
+      0,
+      ...this.#services.map(each => each.metadata.image.topicsByName.get(topic)?.partitions.length ?? 0)
+    )
+  }
+
+  placesOf(topic: string): Place[] {
+    return Array.from({ length: this.sizeOf(topic) }, (_, partition) => ({ topic, partition }))
+  }
+
+  leaderOf({ topic, partition }: Place): Partition | undefined {
+    const leaders = this.#services.flatMap(each => each.partitions.locate(topic, null, partition).partition ?? [])
+    return leaders.length === 1 ? leaders[0] : undefined
+  }
+
+  /** Undefined unless exactly one node coordinates the group. */
+  coordinatorOf(groupId: string) {
+    const coordinators = this.#services.map(each => each.groups).filter(each => each.isCoordinatorOf(groupId))
+    return coordinators.length === 1 ? coordinators[0] : undefined
+  }
+
+  /** The groups and transactional ids that the brokers still have. */
+  async leftovers(): Promise<string[]> {
+    const left = this.#services.flatMap(each => each.groups.listGroups({ statesFilter: [], typesFilter: [] }).groups)
+    const names = left.filter(each => each.groupType !== 'share').map(each => `the group ${each.groupId}`)
+    for (const each of this.#services)
+      await each.transactions.list('all', id => names.push(`the transactional id ${id}`))
+    return names
+  }
+
+  /** The committed values by offset. */
+  async read(place: Place): Promise<Map<number, string>> {
+    const values = new Map<number, string>()
+    for (let position = 0; ; ) {
+      const leader = this.leaderOf(place)
+      if (leader !== undefined && Math.max(position, leader.logStartOffset) >= leader.lastStableOffset) return values
+      position = Math.max(position, leader?.logStartOffset ?? 0)
+      const fetched = await Promise.race([fetchCommitted(this.courier, place, position, 0), this.wait(2000)])
+      for (const { next, isDelivered, records } of fetched ? committedBatchesOf(fetched) : []) {
+        for (const { offset, value } of isDelivered ? records : []) values.set(offset, String(value))
+        position = next
+      }
+    }
+  }
+}
