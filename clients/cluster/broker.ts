@@ -1,4 +1,5 @@
 // The connections to one address. A connection that has ended is replaced when it is next needed.
+import type { Backoff } from './backoff.ts'
 import { Connection } from './connection.ts'
 import { type Address, ConnectionFailure, type Transport } from './transport.ts'
 import { ignore, Shared, SILENCE_MS, within } from './waiting.ts'
@@ -9,14 +10,16 @@ export type Purpose = 'main' | 'fetch' | 'direct'
 
 export class Broker {
   readonly address: Address
+  readonly backoff: Backoff
   readonly #transport: Transport
   readonly #onLost: () => void
   readonly #connections = new Map<Purpose, Connection>()
   readonly #probing = new Shared<null, boolean>()
   #isClosed = false
 
-  constructor({ host, port }: Address, transport: Transport, onLost: () => void) {
+  constructor({ host, port }: Address, transport: Transport, onLost: () => void, backoff: Backoff) {
     this.address = { host, port }
+    this.backoff = backoff
     this.#transport = transport
     this.#onLost = onLost
   }
@@ -31,7 +34,7 @@ export class Broker {
     if (this.#isClosed)
       throw new ConnectionFailure('ERR_DISCONNECTED', 'the broker was given up', this.address, { stage: 'abandoned' })
     if (this.#connections.get(purpose)?.hasEnded !== false)
-      this.#connections.set(purpose, new Connection(this.address, this.#transport, this.#onLost))
+      this.#connections.set(purpose, new Connection(this.address, this.#transport, this.#onLost, this.backoff))
     return await this.#connections.get(purpose)!.ready()
   }
 

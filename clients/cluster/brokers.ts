@@ -1,5 +1,6 @@
 // The brokers that a client knows until it disconnects, with one object for each address.
 import { MoldauError } from '../../protocol/failure.ts'
+import { Backoff, reconnectMsAfter } from './backoff.ts'
 import { Broker } from './broker.ts'
 import type { Connection } from './connection.ts'
 import { type Address, nameOf, type Transport } from './transport.ts'
@@ -17,7 +18,8 @@ export interface BrokersOptions {
   seeds(): Promise<readonly Address[]>
 }
 
-/** The seeds can come from another service. While a broker is connected, they are kept this long. */
+/** The seeds can come from another service. While a broker is connected, they are kept this long. Otherwise they are
+ *  read as often as an address is tried. */
 const SEEDS_MS = 2000
 
 export const closedError = (): MoldauError => new MoldauError('ERR_CLOSED', 'the client was closed')
@@ -31,12 +33,16 @@ export class Brokers {
   readonly #retiring = new Set<Broker>()
   /** When each broker last answered a question; infinite while it owes an answer. */
   readonly #askedMs = new WeakMap<Broker, number>()
-  #seeds: readonly Address[] = []
-  #seededMs = Number.NEGATIVE_INFINITY
+  /** By address. They outlast this object, because a consumer disconnects before each restart. */
+  readonly #backoffs: Map<string, Backoff>
+  #seeds: { list: Promise<readonly Address[]>; readMs: number; keptMs: number } | undefined
+  /** Since the last metadata. */
+  #seedReads = 0
   #isClosed = false
 
-  constructor(options: BrokersOptions, onLost: () => void) {
+  constructor(options: BrokersOptions, onLost: () => void, backoffs: Map<string, Backoff>) {
     this.#options = options
+    this.#backoffs = backoffs
     this.#onLost = onLost
   }
 
@@ -65,12 +71,12 @@ export class Brokers {
     return await firstOf([...inTurn(known), askSeeds])
   }
 
-  async #currentSeeds(): Promise<readonly Address[]> {
-    if (this.connected().length === 0 || performance.now() > this.#seededMs + SEEDS_MS) {
-      this.#seededMs = performance.now()
-      this.#seeds = await this.#options.seeds()
-    }
-    return this.#seeds
+  #currentSeeds(): Promise<readonly Address[]> {
+    const nowMs = performance.now()
+    const seeds = this.#seeds
+    if (seeds && nowMs < seeds.readMs + (this.connected().length > 0 ? SEEDS_MS : seeds.keptMs)) return seeds.list
+    this.#seeds = { list: this.#options.seeds(), readMs: nowMs, keptMs: reconnectMsAfter(++this.#seedReads) }
+    return this.#seeds.list
   }
 
   async #ask<T>(broker: Broker, question: Question<T>): Promise<T> {
@@ -84,12 +90,19 @@ export class Brokers {
 
   /** Replaces the listed brokers. */
   list(nodes: readonly Node[]): void {
-    const gone = new Set(this.listed.values())
+    const before = new Set(this.listed.values())
+    const gone = new Set(before)
+    this.#seedReads = 0
     this.listed.clear()
     this.add(nodes)
-    for (const each of this.listed.values()) gone.delete(each)
+    for (const each of this.listed.values()) {
+      gone.delete(each)
+      // The broker has returned, and may soon lead partitions.
+      if (before.size > 0 && !before.has(each)) each.backoff.reset()
+    }
     for (const each of gone) {
       this.#byAddress.delete(nameOf(each.address))
+      this.#backoffs.delete(nameOf(each.address))
       this.#retiring.add(each)
       void each.retire().then(() => this.#retiring.delete(each))
     }
@@ -102,10 +115,12 @@ export class Brokers {
 
   at(address: Address): Broker {
     if (this.#isClosed) throw closedError()
-    const known = this.#byAddress.get(nameOf(address))
+    const name = nameOf(address)
+    const known = this.#byAddress.get(name)
     if (known !== undefined) return known
-    const broker = new Broker(address, this.#options.transport, this.#onLost)
-    this.#byAddress.set(nameOf(address), broker)
+    const broker = new Broker(address, this.#options.transport, this.#onLost, this.#backoffs.get(name) ?? new Backoff())
+    this.#backoffs.set(name, broker.backoff)
+    this.#byAddress.set(name, broker)
     this.#askedMs.set(broker, 0)
     return broker
   }

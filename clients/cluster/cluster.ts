@@ -5,6 +5,7 @@ import { MoldauError } from '../../protocol/failure.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
+import type { Backoff } from './backoff.ts'
 import type { Broker, Purpose } from './broker.ts'
 import { Brokers, type BrokersOptions, closedError } from './brokers.ts'
 import type { Connection, SendOptions } from './connection.ts'
@@ -38,6 +39,7 @@ export class Cluster {
   readonly topics = new Topics()
   readonly #options: ClusterOptions
   readonly #refreshing = new Shared<Brokers, void>()
+  readonly #backoffs = new Map<string, Backoff>()
   #brokers: Brokers
   #latest: ClusterMetadata | undefined
   #refreshedMs = Number.NEGATIVE_INFINITY
@@ -49,7 +51,7 @@ export class Cluster {
 
   /** A closed connection is the only sign of a leader change that a producer with acks 0 gets. */
   #noBrokers(): Brokers {
-    return new Brokers(this.#options, () => this.expireMetadata())
+    return new Brokers(this.#options, () => this.expireMetadata(), this.#backoffs)
   }
 
   /** Another object after each `disconnect`. */

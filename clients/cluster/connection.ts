@@ -6,6 +6,7 @@ import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { saslAuthenticate } from '../../protocol/messages/sasl-authenticate.ts'
 import { commonVersion, type Offers, offersOf } from '../../protocol/offers.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
+import { Backoff } from './backoff.ts'
 import { ResponseError } from './errors.ts'
 import { withSize } from './frames.ts'
 import {
@@ -60,6 +61,8 @@ export class Connection {
   features: ReadonlyMap<string, number> = new Map()
   readonly #transport: Transport
   readonly #onLost: () => void
+  readonly #backoff: Backoff
+  readonly #attempt = { startMs: performance.now(), hasBegunLogin: false, hasServed: false }
   readonly #wire: Wire
   readonly #login: Login | undefined
   /** Opens when the first login has succeeded, or the connection has ended. */
@@ -72,8 +75,10 @@ export class Connection {
   /** Set while a quota delays the requests (KIP-219). */
   #throttle: { timer: NodeJS.Timeout; untilMs: number } | undefined
 
-  /** `onLost` is called if the connection fails after it was ready. */
-  constructor(address: Address, transport: Transport, onLost: () => void = ignore) {
+  /** `onLost` is called if the connection fails after it was ready. Throws the last failure during a backoff. */
+  constructor(address: Address, transport: Transport, onLost: () => void = ignore, backoff = new Backoff()) {
+    backoff.check(this.#attempt.startMs)
+    this.#backoff = backoff
     this.address = address
     this.#transport = transport
     this.#onLost = onLost
@@ -114,6 +119,7 @@ export class Connection {
       const version = this.versionOf(api, options)
       const onFrame = (frame: Buffer): void => {
         const { body } = decodeResponse(api, version, frame)
+        this.#noteServed()
         this.#throttleFor(Number(body.throttleTimeMs))
         resolve(body)
       }
@@ -125,8 +131,16 @@ export class Connection {
   sendOneWay<A extends Api>(api: A, request: RequestDraft<A>, options: SendOptions = {}): Promise<undefined> {
     return new Promise((resolve, reject) => {
       const call = this.#callOf(api, this.versionOf(api, options), request, () => resolve(undefined), reject)
+      if (!this.hasEnded) this.#noteServed()
       this.#enqueue({ ...call, response: 'none' })
     })
+  }
+
+  /** Only once, because the responses on an old connection do not show that a new one can log in. */
+  #noteServed(): void {
+    if (this.#attempt.hasServed) return
+    this.#attempt.hasServed = true
+    this.#backoff.reset()
   }
 
   /** Resolves when the requests that matter have ended. */
@@ -267,6 +281,7 @@ export class Connection {
 
   async #logIn(login: Login): Promise<void> {
     const { requestTimeoutMs, loginTimeoutMs = requestTimeoutMs } = this.#transport
+    this.#attempt.hasBegunLogin = true
     this.#cancelLoginTimeout = afterRunning(loginTimeoutMs, () =>
       this.#wire.fail('ERR_TIMEOUT', `no login within ${loginTimeoutMs} ms`, { stage: 'login' })
     )
@@ -297,8 +312,10 @@ export class Connection {
     for (const call of queued) call.reject(failure)
     if (queued.length > 0) this.#transport.observer?.onQueue(this.address, 0)
     if (cause instanceof ConnectionFailure && cause.stage === 'abandoned') return failure
+    this.#backoff.noteFailure(failure, this.#attempt)
     if (wasReady) this.#onLost()
-    this.#transport.observer?.onFailure(this.address, failure)
+    const isIdle = wasReady && queued.length === 0 && this.#wire.inFlight.length === 0
+    this.#transport.observer?.onFailure(this.address, failure, { isIdle, hasServed: this.#attempt.hasServed })
     return failure
   }
 }

@@ -54,7 +54,7 @@ export interface Observer {
   /** The number of requests that wait to be written has changed. */
   onQueue(address: Address, length: number): void
   /** Not called for a connection that the client itself has closed. */
-  onFailure(address: Address, failure: MoldauError): void
+  onFailure(address: Address, failure: MoldauError, state: { isIdle: boolean; hasServed: boolean }): void
 }
 
 export interface Transport {

@@ -32,8 +32,11 @@ export function afterRunning(ms: number, onLate: () => void): () => void {
 }
 
 /** Partly random, so that the clients of a failed broker do not return in step. */
+export const jittered = (ms: number): number => Math.ceil(ms * (1 - Math.random() / 4))
+
+/** Between the attempts of a request. They stay frequent, and backoff.ts limits the connections that they open. */
 export const pauseMsAfter = (failures: number): number =>
-  Math.ceil(backoffMs(failures, FIRST_PAUSE_MS, LONGEST_PAUSE_MS) * (1 - Math.random() / 4))
+  jittered(backoffMs(failures, FIRST_PAUSE_MS, LONGEST_PAUSE_MS))
 
 /** Calls `check` at intervals until `work` has ended. A check that fails changes nothing. */
 export function whileSilent<T>(work: Promise<T>, check: (isWaiting: () => boolean) => Promise<unknown>): Promise<T> {

@@ -63,17 +63,18 @@ export class Wire {
     )
     try {
       this.#stream = this.#transport.connect(this.#address, () => connected.open())
-      this.#listen(this.#stream)
+      this.#listen(this.#stream, connected)
     } catch (cause) {
       this.fail('ERR_DISCONNECTED', messageOf(cause), { stage: 'create', cause })
     }
   }
 
-  #listen(stream: Stream): void {
+  #listen(stream: Stream, connected: Latch): void {
     const onClose = (): void => this.fail('ERR_DISCONNECTED', 'the broker closed the connection', { stage: 'closed' })
     stream.on('data', chunk => this.#receive(chunk))
     stream.on('drain', () => this.#drained?.open())
-    stream.on('end', onClose)
+    // During a TLS handshake, the error that names the cause follows this event.
+    stream.on('end', () => connected.isOpen && onClose())
     stream.on('close', onClose)
     stream.on('error', error => this.#failWith(error))
   }

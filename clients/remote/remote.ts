@@ -13,7 +13,6 @@ import { isLost, mayPass } from '../cluster/errors.ts'
 import { Requests as ClusterRequests } from '../cluster/requests.ts'
 import type { ClusterMetadata } from '../cluster/topics.ts'
 import { ConnectionFailure, type Transport } from '../cluster/transport.ts'
-import { ignore } from '../cluster/waiting.ts'
 import { pause } from '../pause.ts'
 import { addressText } from './addresses.ts'
 import { missingLogin } from './listener-security.ts'
@@ -48,8 +47,8 @@ export class Remote extends ClusterRequests {
   /** True once the broker has answered a request other than ApiVersions, which proves that no SASL login is missing. */
   #hasBeenServed = false
   readonly #notedReasons = new Set<string>()
-  /** What has ended the last connection to each address. */
-  readonly #failures = new Map<string, MoldauError>()
+  /** Finding out what answers at an address opens connections, so it is done once for each failed connection. */
+  readonly #misses = new WeakMap<Error, ReturnType<typeof missAt>>()
 
   private constructor(options: RemoteOptions) {
     const plain = transportOf(options)
@@ -58,11 +57,6 @@ export class Remote extends ClusterRequests {
       connect: (address, onConnect) => {
         if (this.#isExcluded(address)) throw new Silence('unreachable')
         return plain.connect(address, onConnect)
-      },
-      observer: {
-        onResponse: ignore,
-        onQueue: ignore,
-        onFailure: (address, failure) => this.#failures.set(addressText(address), failure)
       }
     }
     const seeds = async () => options.addresses
@@ -148,11 +142,8 @@ export class Remote extends ClusterRequests {
 
   /** Rejects with NoBrokerError, ERR_AUTHENTICATION or ERR_CLOSED. */
   protected override async findBroker(): Promise<Broker> {
-    const tokenFailure = () => [...this.#failures.values()].find(lacksToken)
-    const search = (): Promise<Broker> => {
-      this.#failures.clear()
-      return super.findBroker().catch(error => Promise.reject((isLost(error) && tokenFailure()) || error))
-    }
+    const tokenFailure = () => this.addresses.map(each => this.#failureAt(each)).find(lacksToken)
+    const search = () => super.findBroker().catch(error => Promise.reject((isLost(error) && tokenFailure()) || error))
     try {
       return await this.#retry(search, lacksToken)
     } catch (cause) {
@@ -162,9 +153,19 @@ export class Remote extends ClusterRequests {
         throw new MoldauError('ERR_AUTHENTICATION', message, { cause })
       }
       if (!isLost(cause)) throw cause
-      const misses = this.addresses.map(each => missAt(each, this.#failures.get(addressText(each)), this.#o.silenceMs))
-      throw new NoBrokerError(await Promise.all(misses), this.#o.securityOrigin)
+      throw new NoBrokerError(await Promise.all(this.addresses.map(each => this.#missAt(each))), this.#o.securityOrigin)
     }
+  }
+
+  #failureAt(address: Address): MoldauError | undefined {
+    return this.cluster.brokers.at(address).backoff.failure
+  }
+
+  #missAt(address: Address): ReturnType<typeof missAt> {
+    const failure = this.#failureAt(address)
+    const miss = (failure && this.#misses.get(failure)) ?? missAt(address, failure, this.#o.silenceMs)
+    if (failure !== undefined) this.#misses.set(failure, miss)
+    return miss
   }
 
   async #atAnyBroker<T>(request: () => Promise<T>): Promise<T> {
