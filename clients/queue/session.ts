@@ -10,6 +10,7 @@ import { groupedBy } from '../../protocol/grouped.ts'
 import { shareAcknowledge } from '../../protocol/messages/share-acknowledge.ts'
 import { shareFetch } from '../../protocol/messages/share-fetch.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
+import { Backoff } from '../cluster/backoff.ts'
 import { Connection } from '../cluster/connection.ts'
 import { SILENCE_MS, whileSilent } from '../cluster/waiting.ts'
 import { addressText } from '../remote/addresses.ts'
@@ -81,6 +82,7 @@ export class Session implements LeaderState {
   hasJustFetched = false
   readonly #address: Address
   readonly #o: SessionOptions
+  readonly #backoff = new Backoff()
   #link: Connection | null = null
   #epoch = OPENING_EPOCH
   /** The partitions that the leader has in this session. */
@@ -153,12 +155,13 @@ export class Session implements LeaderState {
     return `the broker at ${addressText(this.#address)}`
   }
 
-  #connect(): Promise<Connection> {
-    this.#link = new Connection(this.#address, transportOf(this.#o), () => {
+  async #connect(): Promise<Connection> {
+    const onLost = (): void => {
       this.disconnect(`the connection to ${this.#title} has ended`)
       this.#o.onChange()
-    })
-    return this.#link.ready()
+    }
+    this.#link = new Connection(this.#address, transportOf(this.#o), onLost, this.#backoff)
+    return await this.#link.ready()
   }
 
   /** `waitMs` is how long the leader may wait on purpose before it responds. */
