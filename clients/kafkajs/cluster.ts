@@ -14,7 +14,7 @@ import type { Place } from './by-topic.ts'
 import type { Failure } from './errors.ts'
 import { errorOf } from './errors.ts'
 import type { HookedCluster } from './hooks/plug-in-cluster.ts'
-import { Patience, withBackoff } from './patience.ts'
+import { Patience } from './patience.ts'
 import { Siblings } from './siblings.ts'
 import { seedsOf } from './transport/seeds.ts'
 import { type CompleteOptions, type TransportOptions, transportOf, withDefaults } from './transport/transport.ts'
@@ -37,6 +37,8 @@ export class Cluster extends BaseCluster implements HookedCluster {
   readonly onDisconnect = new Set<() => Promise<void>>()
   /** Tracers and assigners read the metadata here. */
   readonly brokerPool: { readonly metadata: BrokerMetadata | null }
+  /** For connect(), subscribe() and the metadata of plug-ins, which need no certain broker and so await no failover. */
+  readonly #patience: Patience
 
   constructor(given: ClusterOptions) {
     const options = withDefaults(given)
@@ -49,6 +51,7 @@ export class Cluster extends BaseCluster implements HookedCluster {
     })
     this.options = options
     this.transport = transport
+    this.#patience = new Patience(options.retry, options.logger, 0)
     this.siblings = options.siblings ?? new Siblings()
     const byResponse = new WeakMap<ClusterMetadata, BrokerMetadata>()
     const current = (): BrokerMetadata | null => {
@@ -70,8 +73,8 @@ export class Cluster extends BaseCluster implements HookedCluster {
   }
 
   requests(retry: RetryOptions | undefined): Requests {
-    const patience = new Patience(retry)
-    return new Requests(this, attempt => patience.repeat(this.#untilDisconnect(attempt)))
+    const patience = Patience.ofAdmin(retry, this.options.logger)
+    return new Requests(this, attempt => patience.repeat(this.untilDisconnect(attempt)))
   }
 
   async connect(): Promise<void> {
@@ -84,13 +87,14 @@ export class Cluster extends BaseCluster implements HookedCluster {
     await Promise.all([super.disconnect(awaitsRequests), ...listeners.map(each => each())])
   }
 
-  #untilDisconnect<T>(attempt: () => Promise<T>): () => Promise<T> {
+  /** Keeps the retries of `attempt` from connecting again after the next `disconnect`. */
+  untilDisconnect<T>(attempt: () => Promise<T>): () => Promise<T> {
     const { brokers } = this
     return () => (brokers.isClosed ? Promise.reject(closedError()) : attempt())
   }
 
   #retry<T>(attempt: () => Promise<T>): Promise<T> {
-    return withBackoff(this.options.retry, this.#untilDisconnect(attempt))
+    return this.#patience.repeat(this.untilDisconnect(attempt), 'UNKNOWN_TOPIC_OR_PARTITION')
   }
 
   refreshMetadata(): Promise<void> {
@@ -112,7 +116,7 @@ export class Cluster extends BaseCluster implements HookedCluster {
   }
 
   async addMultipleTargetTopics(topics: string[]): Promise<void> {
-    const learn = this.#untilDisconnect(() => this.learn(topics))
+    const learn = this.untilDisconnect(() => this.learn(topics))
     let leftMs = this.options.allowAutoTopicCreation === false ? PROPAGATION_MS : CREATION_MS
     for (let failures = 1; ; failures++) {
       try {

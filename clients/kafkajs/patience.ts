@@ -1,11 +1,11 @@
 // How long to retry, by the option `retry`.
-import type { RetryOptions } from 'kafkajs'
-import { isFailure } from '../../protocol/failure.ts'
+import type { Logger, RetryOptions } from 'kafkajs'
 import { pauseMsAfter } from '../cluster/waiting.ts'
 import { pause } from '../pause.ts'
 import type { Failure } from './errors.ts'
 import { isRetriable, kafkajsErrorOf } from './errors.ts'
-import { BrokerNotFound, kafkajs } from './hooks/stock.ts'
+import { kafkajs } from './hooks/stock.ts'
+import { logRetry, withoutRepeats } from './quiet-logger.ts'
 
 export type Backoff = Required<Omit<RetryOptions, 'restartOnFailure'>>
 
@@ -20,8 +20,8 @@ export const RETRY_DEFAULTS: Backoff = {
 const TEST_RETRY: Backoff = { retries: 15, initialRetryTime: 50, multiplier: 1.5, maxRetryTime: 1000, factor: 0.02 }
 const BACKOFF_DEFAULTS = process.env.NODE_ENV === 'test' ? TEST_RETRY : RETRY_DEFAULTS
 
-/** By default, timeouts end a connect() after about as long as in kafkajs, whose attempts are shorter. */
-const CONNECTING_MS = 15_000
+/** Unless `retries` is set, its default counts only for as long as kafkajs's default pauses take. One timeout takes longer. */
+const DEFAULT_RETRIES_MS = 9300
 /** kafkajs's default retries end after 9 s, which is when Apache Kafka begins to replace a dead broker. */
 const FAILOVER_MS = 30_000
 /** How long retries may delay stop() and disconnect(). */
@@ -35,26 +35,38 @@ export interface Failures {
 /** kafkajs doubles its pauses, and so can sleep for as long after a failover as the failover took. Here the settings
  *  decide only how long to go on, and the pauses stay short. */
 export class Patience {
+  readonly #logger: Logger
   readonly #retries: number
-  /** By default fewer, because one timeout takes as long as all other retries together. */
-  readonly #timeoutRetries: number
+  readonly #retriesMs: number
   readonly #configuredMs: number = 0
+  /** For the error. A consumer waits this long before it restarts. */
+  readonly #retryTime: number
   /** How long retries continue after the first failure. */
   readonly limitMs: number
   #isEnding = false
   #endMs = Number.POSITIVE_INFINITY
 
-  constructor(retry: RetryOptions = {}, defaultMs = FAILOVER_MS) {
+  /** `defaultMs` is the least time for retries unless `retries` is set. */
+  constructor(retry: RetryOptions | undefined, logger: Logger, defaultMs = FAILOVER_MS) {
     const setting = (name: 'retries' | 'initialRetryTime' | 'multiplier' | 'maxRetryTime'): number =>
-      retry[name] ?? RETRY_DEFAULTS[name]
+      retry?.[name] ?? RETRY_DEFAULTS[name]
     const pauseAt = (index: number): number =>
       Math.min(setting('initialRetryTime') * setting('multiplier') ** index, setting('maxRetryTime'))
+    const isDefault = retry?.retries === undefined
+    this.#logger = withoutRepeats(logger)
     this.#retries = setting('retries')
-    this.#timeoutRetries = retry.retries ?? 1
+    this.#retriesMs = isDefault ? DEFAULT_RETRIES_MS : Number.POSITIVE_INFINITY
+    this.#retryTime = Math.min(pauseAt(0), RETRY_DEFAULTS.initialRetryTime)
     const growing = Math.min(this.#retries, 100)
     for (let index = 0; index < growing; index++) this.#configuredMs += pauseAt(index)
     this.#configuredMs += (this.#retries - growing) * pauseAt(growing)
-    this.limitMs = Math.max(this.#configuredMs, retry.retries === undefined ? defaultMs : 0)
+    this.limitMs = Math.max(this.#configuredMs, isDefault ? defaultMs : 0)
+  }
+
+  /** For calls that an application may use as a health check: each time that it sets replaces the default. */
+  static ofAdmin(retry: RetryOptions | undefined, logger: Logger): Patience {
+    const isSet = (retry?.initialRetryTime ?? retry?.maxRetryTime ?? retry?.multiplier) !== undefined
+    return new Patience(retry, logger, isSet ? 0 : FAILOVER_MS)
   }
 
   setEnding(isEnding: boolean): void {
@@ -69,22 +81,24 @@ export class Patience {
     if (this.#isEnding) this.#endMs = Math.min(this.#endMs, nowMs + ENDING_MS)
     const retryCount = failures.count++
     if (retryCount === 0) failures.sinceMs = nowMs
-    const limitMs = error.type === 'UNKNOWN_TOPIC_OR_PARTITION' ? this.#configuredMs : this.limitMs
-    // A question to any broker reports their silence as BrokerNotFound.
-    const isSilence = error instanceof kafkajs.KafkaJSRequestTimeoutError || error instanceof BrokerNotFound
-    const retries = isSilence ? this.#timeoutRetries : this.#retries
-    if (nowMs < this.#endMs && (retryCount < retries || nowMs < failures.sinceMs + limitMs)) return undefined
-    return new kafkajs.KafkaJSNumberOfRetriesExceeded(error, { retryCount, retryTime: pauseMsAfter(failures.count) })
+    const lastedMs = nowMs - failures.sinceMs
+    const hasTime = lastedMs < (error.type === 'UNKNOWN_TOPIC_OR_PARTITION' ? this.#configuredMs : this.limitMs)
+    const hasRetries = retryCount < this.#retries && lastedMs < this.#retriesMs
+    if (nowMs < this.#endMs && (hasTime || hasRetries)) return undefined
+    return new kafkajs.KafkaJSNumberOfRetriesExceeded(error, { retryCount, retryTime: this.#retryTime })
   }
 
-  readonly repeat = async <T>(attempt: () => Promise<T>): Promise<T> => {
+  /** An error of the type `finalType` is left to the caller. */
+  readonly repeat = async <T>(attempt: () => Promise<T>, finalType?: string): Promise<T> => {
     const failures = { count: 0, sinceMs: 0 }
     for (;;) {
       try {
         return await attempt()
-      } catch (error) {
-        const last = this.count(failures, kafkajsErrorOf(error))
+      } catch (thrown) {
+        const error = kafkajsErrorOf(thrown)
+        const last = finalType !== undefined && error.type === finalType ? error : this.count(failures, error)
         if (last !== undefined) throw last
+        logRetry(this.#logger, failures.count, error)
       }
       await pause(pauseMsAfter(failures.count))
     }
@@ -104,26 +118,4 @@ export function retryTimeOf(
 ): number {
   const jitter = 1 + factor * (2 * Math.random() - 1)
   return Math.ceil(Math.min(initialRetryTime * multiplier ** retryCount * jitter, maxRetryTime))
-}
-
-/** With the growing pauses of kafkajs, for what does not wait for a failover. An unknown topic is left to the caller. */
-export async function withBackoff<T>(retry: RetryOptions | undefined, attempt: () => Promise<T>): Promise<T> {
-  const backoff = backoffOf(retry ?? {})
-  const connectingUntilMs = retry?.retries === undefined ? performance.now() + CONNECTING_MS : Number.POSITIVE_INFINITY
-  for (let retryCount = 0; ; retryCount++) {
-    const beganMs = performance.now()
-    try {
-      return await attempt()
-    } catch (thrown) {
-      const error = kafkajsErrorOf(thrown)
-      if (!isRetriable(error) || error.type === 'UNKNOWN_TOPIC_OR_PARTITION') throw error
-      const retryTime = retryTimeOf(backoff, retryCount)
-      // A broker can close a stalled login before the client's own timeout.
-      const hasStalled = isFailure(thrown, 'ERR_TIMEOUT') || performance.now() > beganMs + CONNECTING_MS
-      const isUnreachable = hasStalled && retryCount > 0 && performance.now() > connectingUntilMs
-      if (retryCount >= backoff.retries || isUnreachable)
-        throw new kafkajs.KafkaJSNumberOfRetriesExceeded(error, { retryCount, retryTime })
-      await pause(retryTime)
-    }
-  }
 }

@@ -1,8 +1,16 @@
-// Limits the log of an outage, during which each broker is tried several times a second.
+// The log of an outage, during which each request is tried several times a second.
 import type { Logger } from 'kafkajs'
+import type { Failure } from './errors.ts'
 
 /** An error that repeats within this time is logged at the debug level. */
 const QUIET_MS = 60_000
+/** These take over a second. Fewer are routine, as while a broker creates a topic or completes a transaction. */
+const LASTING_FAILURES = 10
+
+/** Warns of a failure that lasts. `logger` must omit repeats. */
+export function logRetry(logger: Logger, failures: number, { message, type }: Failure, details?: object): void {
+  if (failures >= LASTING_FAILURES) logger.warn(`A request keeps failing: ${message}`, { ...details, type, failures })
+}
 
 /** Logs a warning or error at the debug level if it was logged for the same broker and topic in the last minute. */
 export function withoutRepeats(logger: Logger, loggedMs = new Map<string, number>()): Logger {

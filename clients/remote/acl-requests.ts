@@ -7,6 +7,9 @@ import { describeAcls } from '../../protocol/messages/describe-acls.ts'
 import { ResponseError } from '../cluster/errors.ts'
 import type { Requests } from '../cluster/requests.ts'
 
+/** Apache Kafka reports some invalid ACLs as UNKNOWN_SERVER_ERROR, so that error ends a creation after this many attempts. */
+const SERVER_ERRORS = 6
+
 export function findAcls(remote: Requests, filter: AclFilter) {
   return remote.persist(async () => {
     const response = await remote.any(describeAcls, filter)
@@ -17,9 +20,14 @@ export function findAcls(remote: Requests, filter: AclFilter) {
 
 export async function storeAcls(remote: Requests, acls: readonly Acl[]): Promise<void> {
   const creations = acls.map(({ patternType, ...rest }) => ({ ...rest, resourcePatternType: patternType }))
-  await remote.persist(async () => {
-    for (const result of (await remote.any(createAcls, { creations })).results) check(result, 'ALTER')
+  let serverErrors = 0
+  const refusal = await remote.persist(async () => {
+    const failed = (await remote.any(createAcls, { creations })).results.find(each => each.errorCode !== ErrorCode.NONE)
+    const isInvalid = failed?.errorCode === ErrorCode.UNKNOWN_SERVER_ERROR && ++serverErrors === SERVER_ERRORS
+    if (failed !== undefined && !isInvalid) check(failed, 'ALTER')
+    return failed
   })
+  if (refusal !== undefined) check(refusal, 'ALTER')
 }
 
 /** One attempt. Returns what it has deleted for each filter. */

@@ -17,6 +17,7 @@ import type { Failure } from '../errors.ts'
 import { errorOf, isRetriable, kafkajsErrorOf, means } from '../errors.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import type { Patience } from '../patience.ts'
+import { logRetry } from '../quiet-logger.ts'
 import type { Batch } from './batch.ts'
 import { Dispatcher, type Entry, type Request } from './dispatcher.ts'
 import type { Identities } from './identity.ts'
@@ -260,6 +261,7 @@ export class Delivery {
     const { topic, partition } = queue
     if (!queue.isFailing && !means(error, 'busy'))
       logger.warn(`A partition has not acknowledged its records: ${error.message}`, { topic, partition })
+    if (means(error, 'busy')) logRetry(logger, batch.failures.count, error, { topic, partition })
     queue.noteFailure(batch)
     this.#sends.noteFailure(error)
     const hasRetriesLeft = (each: Batch): boolean => {

@@ -5,6 +5,7 @@ import { pauseMsAfter } from '../../cluster/waiting.ts'
 import { pause } from '../../pause.ts'
 import { kafkajsErrorOf } from '../errors.ts'
 import type { Failures } from '../patience.ts'
+import { logRetry } from '../quiet-logger.ts'
 import type { Surroundings } from './delivery.ts'
 import type { OpenSends, Send } from './open-sends.ts'
 
@@ -57,7 +58,7 @@ export class MetadataWait {
   }
 
   async #load(topic: string): Promise<void> {
-    const { cluster, patience } = this.#with
+    const { cluster, patience, logger } = this.#with
     const affected = (): Waiting[] => [...this.#waiting].filter(each => each.missing.includes(topic))
     this.#loading.add(topic)
     for (let attempt = 1; affected().length > 0; attempt++) {
@@ -67,6 +68,7 @@ export class MetadataWait {
       } catch (thrown) {
         const error = kafkajsErrorOf(thrown)
         this.#sends.noteFailure(error)
+        logRetry(logger, attempt, error, { topic })
         for (const { send, failures } of affected()) {
           const last = patience.count(failures, error)
           if (last !== undefined) send.fail(last)

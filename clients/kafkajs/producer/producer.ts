@@ -22,7 +22,7 @@ export function createProducer(
   const { cluster, transactionalId, transactionTimeout } = options
   checkPositive(options, 'deliveryTimeout', 'maxBufferedBytes')
   const partitioner = partitionerOf(options.createPartitioner)
-  const patience = new Patience(options.retry, options.deliveryTimeout)
+  const patience = new Patience(options.retry, options.logger.namespace('Producer'), options.deliveryTimeout)
   const limits = {
     timeoutMs: options.deliveryTimeout ?? Math.max(patience.limitMs, cluster.options.requestTimeout) + LAST_ATTEMPT_MS,
     isTimeoutHard: options.deliveryTimeout !== undefined,
@@ -35,7 +35,7 @@ export function createProducer(
     await cluster.connect()
     status = 'connected'
     if (transactions) cluster.siblings.producers.add(transactions)
-    if (identities) await patience.repeat(() => identities.writingTo([]))
+    if (identities) await patience.repeat(cluster.untilDisconnect(() => identities.writingTo([])))
   }
   const disconnect = async (): Promise<void> => {
     status = 'disconnecting'

@@ -1,5 +1,5 @@
 // The requests of a replay other than fetches. They need only the Describe permission, which Read implies.
-import type { RetryOptions } from 'kafkajs'
+import type { Logger, RetryOptions } from 'kafkajs'
 import { LATEST, READ_COMMITTED } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
@@ -22,9 +22,9 @@ export class Lookups implements RangeLookups {
   readonly #cluster: Cluster
   readonly #patience: Patience
 
-  constructor(cluster: Cluster, retry: RetryOptions) {
+  constructor(cluster: Cluster, retry: RetryOptions, logger: Logger) {
     this.#cluster = cluster
-    this.#patience = new Patience(retry)
+    this.#patience = new Patience(retry, logger)
   }
 
   /** Loads the metadata of the topics. */

@@ -18,6 +18,7 @@ import { ArrivalOrder } from './arrival-order.ts'
 import { beyondEndError, listOf, missingError, missingOf, nameOf, replayError, truncatedError } from './errors.ts'
 import { Lookups } from './lookups.ts'
 import type { Order, OrderOwner, Turn } from './order.ts'
+import { withoutRepeats } from '../quiet-logger.ts'
 import { PartitionReader } from './partition-reader.ts'
 import { lookUpRanges, selectedPartitions } from './range.ts'
 import type { Settings } from './settings.ts'
@@ -70,7 +71,7 @@ export class Source implements OrderOwner {
     this.#fail = fail
     this.topicIds = new Map(settings.resumed?.topicIds)
     this.partitionCounts = new Map(settings.resumed?.partitionCounts)
-    this.#lookups = new Lookups(parts.cluster, parts.retry)
+    this.#lookups = new Lookups(parts.cluster, parts.retry, parts.logger.namespace('Replay'))
     this.#order =
       settings.order === 'timestamp' ? new TimestampOrder(this, settings.maxBufferedBytes) : new ArrivalOrder(this)
     this.#prepared = this.#prepare().catch(fail)
@@ -111,7 +112,7 @@ export class Source implements OrderOwner {
     const order = this.#order
     this.#fetcher = new Fetcher({
       cluster,
-      logger: logger.namespace('Replay'),
+      logger: withoutRepeats(logger.namespace('Replay')),
       emitter,
       isolationLevel: READ_COMMITTED,
       topicIds: topics.every(each => cluster.topics.get(each)?.topicId !== ZERO_UUID) ? this.topicIds : undefined,

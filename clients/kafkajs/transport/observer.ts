@@ -8,8 +8,11 @@ import {
   type Observer,
   type SentRequest
 } from '../../cluster/transport.ts'
-import { apiNameOf, kafkajsErrorOf, timesOf, titleOf } from '../errors.ts'
+import { apiNameOf, type Failure, kafkajsErrorOf, timesOf, titleOf } from '../errors.ts'
 import type { Emitter } from '../hooks/internals.ts'
+
+/** A broker closes the connection of a client with the wrong security protocol, and gives no reason. */
+const SECURITY_ADVICE = "If the broker is running, check that the options ssl and sasl match its listener"
 
 export function observerOf(clientId: string | null, logger: Logger, emitter: Emitter | undefined): Observer {
   const emit = (eventName: `network.${string}`, payload: object): void => {
@@ -32,11 +35,15 @@ export function observerOf(clientId: string | null, logger: Logger, emitter: Emi
     },
     onQueue: (address, queueSize) =>
       emit('network.request_queue_size', { broker: nameOf(address), clientId, queueSize }),
-    onFailure(address, failure) {
+    onFailure(address, failure, { isIdle, hasServed }) {
       const { message, stack } = kafkajsErrorOf(failure)
       const lost = failure instanceof ConnectionFailure ? failure : undefined
-      // Brokers close idle connections routinely.
-      logger[lost?.stage === 'closed' ? 'debug' : 'error'](message, { broker: nameOf(address), clientId, stack })
+      const details = { broker: nameOf(address), clientId, stack }
+      const isClosed = lost?.stage === 'closed'
+      const isRejected = !hasServed && (isClosed || (lost?.cause as Failure | undefined)?.code === 'ECONNRESET')
+      // Brokers close idle connections routinely, and all others when they stop.
+      if (isClosed && (isIdle || hasServed)) logger[isIdle ? 'debug' : 'warn'](message, details)
+      else logger.error(isRejected && !isIdle ? `${message}. ${SECURITY_ADVICE}` : message, details)
       if (lost?.request) emit('network.request_timeout', payloadOf(address, lost.request))
     }
   }
