@@ -66,7 +66,7 @@ export class Member implements GenerationOwner {
     this.positions = positions
     this.#subscription = subscription
     this.#logger = settings.logger.namespace('ConsumerGroup')
-    this.#patience = new Patience(settings.retry)
+    this.#patience = new Patience(settings.retry, this.#logger)
     this.coordinator = new Coordinator(settings.cluster, 'group', settings.groupId, this.#patience.repeat)
     this.#fetcher = new Fetcher({
       ...settings,

@@ -13,6 +13,7 @@ import type { Cluster } from '../cluster.ts'
 import type { Failure } from '../errors.ts'
 import { errorOf, kafkajsErrorOf } from '../errors.ts'
 import type { Emitter } from '../hooks/internals.ts'
+import { logRetry } from '../quiet-logger.ts'
 import { corruptionAt, type PartitionBuffer } from './partition-buffer.ts'
 import {
   type FetchSizes,
@@ -151,6 +152,8 @@ export class BrokerLoop {
           this.#options.onFailure(kafkajsErrorOf(error))
           break
         }
+        const topic = this.#targets.values().next().value!.buffer.topic
+        logRetry(this.#options.logger, failures, kafkajsErrorOf(error), { nodeId: this.#nodeId, topic })
         await this.#recover([...this.#targets.values()], ++failures)
       }
     }
@@ -264,12 +267,13 @@ export class BrokerLoop {
   }
 
   /** Passes any other error to the reader. */
-  #isTransient({ buffer }: Target, code: number): boolean {
+  #isTransient({ buffer, failures }: Target, code: number): boolean {
     const { cluster, logger, onFetched } = this.#options
     const { topic, partition, fetchOffset: offset } = buffer
     const error = errorOf(code)
     if (code === ErrorCode.KAFKA_STORAGE_ERROR || code === ErrorCode.UNKNOWN_SERVER_ERROR)
       logger.warn(`A partition cannot be read: ${error.message}`, { topic, partition, offset: String(offset) })
+    else logRetry(logger, failures, error, { topic, partition })
     const isCorrupt = code === ErrorCode.CORRUPT_MESSAGE
     if (cluster.leaderOf(buffer) !== this.#nodeId || (isTransient(code) && !isCorrupt)) return true
     buffer.failure = isCorrupt ? corruptionAt(buffer, offset!, 'the broker cannot read it') : error
