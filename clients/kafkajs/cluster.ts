@@ -46,7 +46,7 @@ export class Cluster extends BaseCluster implements HookedCluster {
     super({
       transport,
       seeds: () => seedsOf(options.brokers),
-      metadataMaxAgeMs: Number(options.metadataMaxAge ?? 0),
+      metadataMaxAgeMs: options.metadataMaxAge ?? 0,
       mayCreateTopics: options.allowAutoTopicCreation ?? true
     })
     this.options = options

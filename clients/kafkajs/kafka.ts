@@ -9,6 +9,7 @@ import { markHandlers } from './hooks/marked-handlers.ts'
 import { kafkajs } from './hooks/stock.ts'
 import { isMock, spiedClient } from './hooks/substitute.ts'
 import { throughWrappers } from './hooks/wrappers.ts'
+import { adminOptionsOf, clientOptionsOf, consumerOptionsOf, producerOptionsOf } from './option-reading.ts'
 import { createProducer } from './producer/producer.ts'
 import { ReplayIterator } from './replay/replay.ts'
 import { settingsOf } from './replay/settings.ts'
@@ -25,14 +26,15 @@ export class Kafka extends kafkajs.Kafka {
 
   constructor(config: KafkaConfig) {
     super(config)
-    this.#config = { ...config }
+    this.#config = clientOptionsOf(config)
     const spied = spiedClient(config)
     // biome-ignore lint/correctness/noConstructorReturn: a test has replaced the class, and expects no real client
     if (spied !== undefined) return spied as Kafka
   }
 
   override producer(...args: [config?: ProducerConfig | undefined]): Producer {
-    return throughWrappers(this, 'producer', args, (config = {}) => {
+    return throughWrappers(this, 'producer', args, (given = {}) => {
+      const config = producerOptionsOf(given)
       const options = { ...config, ...this.#partsFor(config) }
       return hookedProducer(createProducer(options), options)
     })
@@ -40,7 +42,8 @@ export class Kafka extends kafkajs.Kafka {
 
   override consumer(...args: [config?: ConsumerConfig]): Consumer {
     let ownRun: unknown
-    const consumer = throughWrappers(this, 'consumer', args, (config = {} as ConsumerConfig) => {
+    const consumer = throughWrappers(this, 'consumer', args, (given = {} as ConsumerConfig) => {
+      const config = consumerOptionsOf(given)
       const handlerRetry = { ...this.#config.retry, ...(config.retry ?? CONSUMER_RETRY) }
       const options = { ...config, ...this.#partsFor(config, config.readUncommitted ? 0 : 1), handlerRetry }
       const own = hookedConsumer(createConsumer(options), options)
@@ -52,8 +55,8 @@ export class Kafka extends kafkajs.Kafka {
   }
 
   override admin(...args: [config?: AdminConfig | undefined]): Admin {
-    return throughWrappers(this, 'admin', args, (config = {}) =>
-      createAdmin(this.#partsFor({ ...config, allowAutoTopicCreation: false, metadataMaxAge: 0 }))
+    return throughWrappers(this, 'admin', args, (given = {}) =>
+      createAdmin(this.#partsFor({ ...adminOptionsOf(given), allowAutoTopicCreation: false, metadataMaxAge: 0 }))
     )
   }
 

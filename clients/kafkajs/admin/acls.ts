@@ -13,7 +13,9 @@ export async function describeAcls(requests: Requests, filter: AclFilter) {
 export async function createAcls(requests: Requests, { acl }: OptionsOf<'createAcls'>): Promise<boolean> {
   await storeAcls(
     requests,
-    acl.map(each => ({ ...each, patternType: each.resourcePatternType }))
+    acl.map(({ resourceType, resourceName, resourcePatternType, principal, host, operation, permissionType }) => {
+      return { resourceType, resourceName, patternType: resourcePatternType, principal, host, operation, permissionType }
+    })
   )
   return true
 }

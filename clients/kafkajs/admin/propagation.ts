@@ -36,7 +36,7 @@ export async function awaitPropagation(
 }
 
 async function poll(limitMs: number, holds: () => Promise<boolean>): Promise<boolean> {
-  const endMs = performance.now() + Number(limitMs)
+  const endMs = performance.now() + limitMs
   for (let attempts = 1; !(await holds()); attempts++) {
     if (performance.now() >= endMs) return false
     await pause(pauseMsAfter(attempts))

@@ -5,6 +5,7 @@ import type { TopicPartition } from '../../../protocol/types.ts'
 import type { Requests } from '../../cluster/requests.ts'
 import { listReassignments, requestReassignments } from '../../remote/reassignments.ts'
 import { errorOf } from '../errors.ts'
+import { numberOf } from '../option-reading.ts'
 import { type OptionsOf, TIMEOUT_MS } from './arguments.ts'
 import { newError, type Outcome, settle } from './failures.ts'
 
@@ -13,7 +14,7 @@ type Result = Outcome & Partial<TopicPartition>
 
 export async function listPartitionReassignments(requests: Requests, options: OptionsOf<'listPartitionReassignments'>) {
   const asked = options.topics?.map(each => ({ name: each.topic, partitionIndexes: each.partitions })) ?? null
-  const found = await listReassignments(requests, { topics: asked, timeoutMs: options.timeout ?? TIMEOUT_MS })
+  const found = await listReassignments(requests, { topics: asked, timeoutMs: numberOf(options.timeout) ?? TIMEOUT_MS })
   const topics = found.map(({ name, partitions }) => ({
     name,
     partitions: partitions.map(({ partitionIndex, ...replicas }) => ({ partition: partitionIndex, ...replicas }))
@@ -33,7 +34,7 @@ export async function alterPartitionReassignments(
   const { failed, exhausted } = await settle<Result>(requests, [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION], async () => {
     const { errorCode, responses } = await requestReassignments(requests, {
       topics,
-      timeoutMs: options.timeout ?? TIMEOUT_MS
+      timeoutMs: numberOf(options.timeout) ?? TIMEOUT_MS
     })
     if (errorCode !== ErrorCode.NONE) return [{ errorCode }]
     return responses.flatMap(({ name, partitions }) =>

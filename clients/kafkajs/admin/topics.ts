@@ -6,6 +6,7 @@ import type { Requests } from '../../cluster/requests.ts'
 import type { TopicMetadata } from '../../cluster/topics.ts'
 import { requestCreation, requestDeletion, requestPartitions } from '../../remote/topic-changes.ts'
 import { errorOf } from '../errors.ts'
+import { numberOf } from '../option-reading.ts'
 import { type OptionsOf, TIMEOUT_MS } from './arguments.ts'
 import { newError, type Outcome, type Settled, settle, succeeded } from './failures.ts'
 import { awaitLeaders, awaitPropagation } from './propagation.ts'
@@ -32,7 +33,8 @@ const exists = (topic: TopicMetadata): boolean => topic.errorCode !== UNKNOWN_TO
 
 /** Returns false if one of the topics existed before. */
 export async function createTopics(requests: Requests, options: OptionsOf<'createTopics'>): Promise<boolean> {
-  const { timeout, validateOnly = false, waitForLeaders = true } = options
+  const { validateOnly = false, waitForLeaders = true } = options
+  const timeout = numberOf(options.timeout)
   const drafts = new Map(options.topics.map(each => [each.topic, draftOf(each)]))
   const names = [...drafts.keys()]
   const { failed } = await make(requests, {
@@ -69,7 +71,7 @@ function draftOf({ topic, numPartitions, replicationFactor, replicaAssignment, c
 }
 
 export async function createPartitions(requests: Requests, options: OptionsOf<'createPartitions'>): Promise<void> {
-  const { timeout, validateOnly = false } = options
+  const { validateOnly = false } = options
   const drafts = new Map(
     options.topicPartitions.map(({ topic, count, assignments }) => [
       topic,
@@ -78,7 +80,7 @@ export async function createPartitions(requests: Requests, options: OptionsOf<'c
   )
   const change: Change = {
     names: [...drafts.keys()],
-    timeout,
+    timeout: numberOf(options.timeout),
     repeatedCode: INVALID_PARTITIONS,
     isMade: ({ name, partitions }) => partitions.length >= drafts.get(name!)!.count,
     send: (open, timeoutMs) =>
@@ -95,7 +97,7 @@ export async function createPartitions(requests: Requests, options: OptionsOf<'c
 export async function deleteTopics(requests: Requests, { topics, timeout }: OptionsOf<'deleteTopics'>): Promise<void> {
   const change: Change = {
     names: topics,
-    timeout,
+    timeout: numberOf(timeout),
     repeatedCode: UNKNOWN_TOPIC_OR_PARTITION,
     isMade: topic => !exists(topic),
     send: (topicNames, timeoutMs) => requestDeletion(requests, { topicNames, timeoutMs }, VERSIONS.delete)

@@ -7,6 +7,7 @@ import { Emitter } from '../hooks/internals.ts'
 import { plugInCluster } from '../hooks/plug-in-cluster.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import { checkPositive, invalidOption } from '../option-checks.ts'
+import { runOptionsOf } from '../option-reading.ts'
 import type { ConsumerOptions, DeadLetterOptions, HandlerOptions } from '../options.ts'
 import type { Backoff } from '../patience.ts'
 import { backoffOf } from '../patience.ts'
@@ -64,17 +65,14 @@ export interface RunSettings extends Settings {
   readonly eachBatch: ConsumerRunConfig['eachBatch']
 }
 
-/** kafkajs accepts numbers as text, as they come from environment variables. */
-const numberOr = (value: number | null | undefined, otherwise: number): number => Number(value ?? otherwise)
-
 export function settingsOf(given: GivenOptions): Settings {
   checkPositive(given, 'handlerTimeout', 'maxBufferedBytes')
   const { cluster, groupId, retry = {}, partitionAssigners = [kafkajs.PartitionAssigners.roundRobin] } = given
   const logger = given.logger.namespace('Consumer')
-  const sessionTimeout = numberOr(given.sessionTimeout, 30_000)
-  const rebalanceTimeout = numberOr(given.rebalanceTimeout, 60_000)
+  const sessionTimeout = given.sessionTimeout ?? 30_000
+  const rebalanceTimeout = given.rebalanceTimeout ?? 60_000
   const idleMs = Math.floor(Math.min(IDLE_HEARTBEAT_MS, sessionTimeout / 3, rebalanceTimeout / 3))
-  const maxBytes = numberOr(given.maxBytes, 10 * MIB)
+  const maxBytes = given.maxBytes ?? 10 * MIB
   return {
     cluster,
     logger: given.logger,
@@ -87,14 +85,14 @@ export function settingsOf(given: GivenOptions): Settings {
     ),
     sessionTimeout,
     rebalanceTimeout,
-    heartbeatInterval: numberOr(given.heartbeatInterval, HEARTBEAT_MS),
-    idleHeartbeatInterval: numberOr(given.heartbeatInterval, Math.max(HEARTBEAT_MS, idleMs)),
+    heartbeatInterval: given.heartbeatInterval ?? HEARTBEAT_MS,
+    idleHeartbeatInterval: given.heartbeatInterval ?? Math.max(HEARTBEAT_MS, idleMs),
     handlerTimeout: given.handlerTimeout ?? Math.max(HANDLER_TIMEOUT_MS, sessionTimeout),
-    metadataMaxAge: numberOr(given.metadataMaxAge, 300_000),
-    minBytes: numberOr(given.minBytes, 1),
+    metadataMaxAge: given.metadataMaxAge ?? 300_000,
+    minBytes: given.minBytes ?? 1,
     maxBytes,
-    maxBytesPerPartition: numberOr(given.maxBytesPerPartition, MIB),
-    maxWaitMs: numberOr(given.maxWaitTimeInMs, 5000),
+    maxBytesPerPartition: given.maxBytesPerPartition ?? MIB,
+    maxWaitMs: given.maxWaitTimeInMs ?? 5000,
     maxBufferedBytes: given.maxBufferedBytes ?? Math.max(32 * MIB, 2 * maxBytes),
     isolationLevel: given.isolationLevel ?? READ_COMMITTED,
     rackId: given.rackId ?? '',
@@ -120,7 +118,7 @@ function protocolOf({ groupProtocol = 'classic', groupInstanceId, partitionAssig
 }
 
 function handlerOptionsOf(given: HandlerOptions, defaults: HandlerOptions): HandlerOptions {
-  const maxBatchRecords = numberOr(given.maxBatchRecords ?? defaults.maxBatchRecords, Number.POSITIVE_INFINITY)
+  const maxBatchRecords = Number(given.maxBatchRecords ?? defaults.maxBatchRecords ?? Number.POSITIVE_INFINITY)
   if (!(maxBatchRecords >= 1 && Math.floor(maxBatchRecords) === maxBatchRecords))
     throw invalidOption('maxBatchRecords', 'a positive integer', given.maxBatchRecords)
   const callbacks = {
@@ -139,16 +137,17 @@ function deadLetterOf({ topic, attempts = 5 }: DeadLetterOptions): Required<Dead
   return { topic, attempts }
 }
 
-export function runSettingsOf(settings: Settings, config: ConsumerRunConfig & HandlerOptions): RunSettings {
+export function runSettingsOf(settings: Settings, given: ConsumerRunConfig & HandlerOptions): RunSettings {
+  const config = runOptionsOf(given)
   const { autoCommit = true, eachBatchAutoResolve = true, eachMessage, eachBatch } = config
   return {
     ...settings,
     ...handlerOptionsOf(config, settings),
     autoCommit,
-    autoCommitInterval: numberOr(config.autoCommitInterval, Number.POSITIVE_INFINITY),
-    autoCommitThreshold: numberOr(config.autoCommitThreshold, Number.POSITIVE_INFINITY),
+    autoCommitInterval: config.autoCommitInterval ?? Number.POSITIVE_INFINITY,
+    autoCommitThreshold: config.autoCommitThreshold ?? Number.POSITIVE_INFINITY,
     eachBatchAutoResolve,
-    concurrency: Math.max(1, Number(config.partitionsConsumedConcurrently) || 1),
+    concurrency: Math.max(1, config.partitionsConsumedConcurrently ?? 1),
     eachMessage,
     eachBatch
   }

@@ -59,7 +59,7 @@ export function createProducer(
     }
   })
   const logger = withoutRepeats(plain.logger())
-  const isSequential = Number(options.maxInFlightRequests) === 1
+  const isSequential = options.maxInFlightRequests === 1
   const shared = { isSequential, cluster, patience, partitioner, limits, logger, getConnectionStatus: () => status }
   const identities = options.idempotent ? renewedIdentities(cluster) : undefined
   const sender = new Sender(shared, identities)

@@ -7,6 +7,7 @@ import type { Place } from '../by-topic.ts'
 import { kafkajsErrorOf } from '../errors.ts'
 import { plainSender } from '../hooks/internals.ts'
 import { kafkajs } from '../hooks/stock.ts'
+import { numberOf } from '../option-reading.ts'
 import { Delivery, type Surroundings } from './delivery.ts'
 import type { Identities } from './identity.ts'
 import { bytesOf, type CheckedMessage, checkMessage } from './messages.ts'
@@ -62,10 +63,10 @@ export class Sender {
   }
 
   #start(given: ProducerBatch, topicMessages: TopicMessages[]): Promise<RecordMetadata[]> {
-    const { timeout = ACK_TIMEOUT_MS, compression } = given
+    const timeout = numberOf(given.timeout) ?? ACK_TIMEOUT_MS
     // Other Kafka clients spell -1 as 'all'.
     const acks = (given.acks as unknown) === 'all' ? -1 : (given.acks ?? -1)
-    const send = this.#sends.add({ acks: Number(acks), timeout, compression: Number(compression ?? 0) })
+    const send = this.#sends.add({ acks: Number(acks), timeout, compression: Number(given.compression ?? 0) })
     try {
       const isAllowed = this.#options.getConnectionStatus() === 'connected' && (acks === -1 || !this.#identities)
       if (!isAllowed) throw new kafkajs.KafkaJSNonRetriableError('The producer cannot send')

@@ -79,7 +79,7 @@ export class TransactionRequests {
     const request = {
       ...previous,
       transactionalId,
-      transactionTimeoutMs: Number(transactionTimeout ?? TRANSACTION_TIMEOUT_MS)
+      transactionTimeoutMs: transactionTimeout ?? TRANSACTION_TIMEOUT_MS
     }
     let level = 0
     const { producerId, producerEpoch } = await this.#ask(null, connection => {

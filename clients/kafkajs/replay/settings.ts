@@ -44,7 +44,8 @@ export interface Settings
   readonly maxBufferedBytes: number
 }
 
-export function settingsOf(given: ReplayOptions): Settings {
+export function settingsOf(options: ReplayOptions): Settings {
+  const given = copyOf(options)
   checkOptions(given)
   const topics = topicsOf(given)
   const resumed = resumedOf(given.from, topics)
@@ -81,9 +82,15 @@ export function settingsOf(given: ReplayOptions): Settings {
   }
 }
 
+/** A spread would omit getters and inherited properties. */
+function copyOf(given: ReplayOptions): ReplayOptions {
+  if (!isObject(given)) throw new kafkajs.KafkaJSNonRetriableError("replay() takes options such as { topic: 'sales' }")
+  const names = new Set([...Object.keys(given), ...Object.keys(CHOICES).filter(each => each in given)])
+  return Object.fromEntries(Array.from(names, name => [name, Reflect.get(given, name)]))
+}
+
 /** A misspelt limit would silently replay the whole topic. */
 function checkOptions(given: ReplayOptions): void {
-  if (!isObject(given)) throw new kafkajs.KafkaJSNonRetriableError("replay() takes options such as { topic: 'sales' }")
   for (const [name, value] of Object.entries(given)) {
     if (!Object.hasOwn(CHOICES, name)) {
       const known = Object.keys(CHOICES).join(', ')

@@ -37,8 +37,8 @@ const openSocket: ISocketFactory = ({ host, port, ssl, onConnect }) => {
 export function withDefaults<T extends TransportOptions>(given: T): T & CompleteOptions {
   return {
     ...given,
-    connectionTimeout: Number(given.connectionTimeout ?? CONNECTION_TIMEOUT_MS),
-    requestTimeout: Number(given.requestTimeout ?? REQUEST_TIMEOUT_MS),
+    connectionTimeout: given.connectionTimeout ?? CONNECTION_TIMEOUT_MS,
+    requestTimeout: given.requestTimeout ?? REQUEST_TIMEOUT_MS,
     socketFactory: given.socketFactory ?? openSocket
   }
 }
@@ -53,14 +53,14 @@ export function transportOf(options: CompleteOptions): Transport {
     requestTimeout
   } = options
   const logger = withoutRepeats(options.logger).namespace('Connection')
-  const thresholdMs = Number(options.reauthenticationThreshold ?? REAUTHENTICATION_MS)
+  const thresholdMs = options.reauthenticationThreshold ?? REAUTHENTICATION_MS
   return {
     clientId,
     software: { name: KAFKAJS_SOFTWARE, version: VERSION },
     connectTimeoutMs: options.connectionTimeout,
     requestTimeoutMs: enforceRequestTimeout ? requestTimeout : Number.POSITIVE_INFINITY,
     loginTimeoutMs: Math.max(requestTimeout, options.authenticationTimeout ?? AUTHENTICATION_TIMEOUT_MS),
-    maxInFlight: Number(options.maxInFlightRequests) || undefined,
+    maxInFlight: options.maxInFlightRequests || undefined,
     observer: observerOf(clientId, logger, options.instrumentationEmitter),
     connect({ host, port }, onConnect) {
       const socket = socketFactory({ host, port, ssl: ssl as tls.ConnectionOptions, onConnect })
