@@ -1,5 +1,5 @@
 // The default assigners of a classic group, under the names that kafkajs, librdkafka and Kafka's Java client offer.
-import type { Assigner, GroupMember, TopicPartitions } from 'kafkajs'
+import type { Assigner, GroupMember } from 'kafkajs'
 import {
   decodeSubscription,
   encodeAssignment,
@@ -8,13 +8,12 @@ import {
 import { ignoreFailure } from '../../../../protocol/failure.ts'
 import type { Cluster } from '../../cluster.ts'
 import type { Patience } from '../../patience.ts'
-import { assignRanges, assignSticky, type Subscriber } from './assignment.ts'
+import { assignRanges, assignRoundRobin, type Subscriber } from './assignment.ts'
 
-const STRATEGIES = { RoundRobinAssigner: assignSticky, roundrobin: assignSticky, range: assignRanges }
+const STRATEGIES = { RoundRobinAssigner: assignRoundRobin, roundrobin: assignRoundRobin, range: assignRanges }
 
 export interface Previous {
   readonly generationId: number
-  readonly assignment: readonly TopicPartitions[]
 }
 
 type Member = GroupMember & { readonly groupInstanceId?: string | null }
@@ -28,7 +27,7 @@ export function defaultAssigners(cluster: Cluster, patience: Patience, previous:
       const idOf = (member: Member): string => member.groupInstanceId ?? member.memberId
       const sorted = members.toSorted((one, other) => (idOf(one) < idOf(other) ? -1 : 1))
       const subscribers = sorted.map(each => subscriberOf(each, own))
-      const topics = [...new Set(subscribers.flatMap(each => [...each.topics]))]
+      const topics = [...new Set([...own, ...subscribers.flatMap(each => [...each.topics])])]
       const others = topics.filter(each => !own.includes(each))
       if (others.length > 0) await patience.repeat(() => cluster.load(others))
       const owners = strategy(subscribers, new Map(topics.map(each => [each, cluster.partitionCount(each)])))
@@ -43,23 +42,18 @@ export function defaultAssigners(cluster: Cluster, patience: Patience, previous:
   }))
 }
 
-/** The field `ownedPartitions` would tell a coordinator of KIP-848 that the member still has them. The generation makes
- *  each join differ from the last, so that a follower which has found new partitions starts a rebalance. */
-function userDataOf({ generationId, assignment }: Previous): Buffer {
-  return encodeSubscription(2, { ownedPartitions: assignment, generationId })
+/** The generation makes each join differ from the last, so that a follower which has found new partitions starts a
+ *  rebalance. A leader of an older release decodes these bytes as a subscription. */
+function userDataOf({ generationId }: Previous): Buffer {
+  return encodeSubscription(2, { generationId })
 }
 
 /** A custom assigner of the same name may have any format. As in kafkajs, its member gets the leader's topics. */
 function subscriberOf({ memberMetadata }: Member, leaderTopics: string[]): Subscriber {
-  const subscription = subscriptionIn(memberMetadata)
-  const owned = subscriptionIn(subscription?.userData)?.ownedPartitions ?? []
-  return {
-    topics: new Set(subscription?.topics ?? leaderTopics),
-    previous: new Map(owned.map(each => [each.topic, each.partitions.sort((one, other) => one - other)]))
-  }
+  return { topics: new Set(subscriptionIn(memberMetadata)?.topics ?? leaderTopics) }
 }
 
-function subscriptionIn(bytes: Buffer | null | undefined) {
+function subscriptionIn(bytes: Buffer | undefined) {
   try {
     return bytes?.length ? decodeSubscription(bytes).subscription : null
   } catch (error) {
