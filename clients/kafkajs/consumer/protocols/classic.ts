@@ -28,7 +28,7 @@ interface JoinResponse {
 
 /** How much later than `rebalanceTimeout` the response to a join may arrive. */
 const JOIN_MARGIN_MS = 5000
-const NOTHING: Previous = { generationId: -1, assignment: [] }
+const NOTHING: Previous = { generationId: -1 }
 /** The first version of JoinGroup with `groupInstanceId`. */
 const STATIC_FROM = 5
 
@@ -165,7 +165,7 @@ export class ClassicMembership implements Membership {
     const assigned = assignedIn(memberAssignment)
     const topics = this.#subscribedOf(Object.keys(assigned), response)
     const assignment = topics.map(topic => ({ topic, partitions: assigned[topic]! }))
-    this.#previous = { generationId, assignment }
+    this.#previous = { generationId }
     return {
       member: { groupId, memberId, groupGenerationId: generationId },
       leaderId,
