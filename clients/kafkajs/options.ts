@@ -47,7 +47,7 @@ export interface PartitionStatus {
 export interface ConsumerStatus {
   state: 'stopped' | 'joining' | 'running' | 'rebalancing' | 'unreachable' | 'restarting' | 'stopping' | 'crashed'
   partitions: PartitionStatus[]
-  /** The sum of the lags that are known. */
+  /** The sum of the lags that are known. After a crash and during a rebalance, the last such sum. */
   lag: number
   /** The latest progress in any partition since `run()`. */
   lastProgressAt: number | null

@@ -7,11 +7,13 @@ import type { AssignedPartition } from './group/assigned-partition.ts'
 import type { Settings } from './settings.ts'
 
 const END_POLL_MS = 5000
+/** A fetch session omits a partition without news, so after a rebalance only a poll finds the end of an idle one. */
+const UNKNOWN_POLL_MS = 1000
 
 export class Lags {
   readonly #settings: Settings
   readonly #ends = new WeakMap<AssignedPartition, number>()
-  #dueMs = performance.now() + END_POLL_MS
+  #polledMs = performance.now()
 
   constructor(settings: Settings) {
     this.#settings = settings
@@ -31,18 +33,26 @@ export class Lags {
     }
   }
 
-  /** A partition that is paused or whose handler is stuck is not fetched, and its lag would stop growing. */
+  /** The sum of the lags that are known. */
+  sumOf(partitions: readonly AssignedPartition[]): number {
+    return partitions.reduce((sum, each) => sum + (this.statusOf(each).lag ?? 0), 0)
+  }
+
+  /** A fetch reports the end, but a partition is not fetched while it is paused, or while its own backlog or that of the
+   *  others fills the buffer. Only a member that has caught up everywhere needs no poll. */
   async poll(partitions: readonly AssignedPartition[]): Promise<void> {
-    if (performance.now() < this.#dueMs) return
+    const ageMs = performance.now() - this.#polledMs
+    if (ageMs < UNKNOWN_POLL_MS) return
     const { cluster, isolationLevel } = this.#settings
-    const stalledAt = Date.now() - END_POLL_MS
-    const stalled = partitions.filter(
-      ({ position, buffer, progressAt }) =>
-        position >= 0 && (buffer.isSuspended || buffer.bytes > 0) && (progressAt ?? 0) < stalledAt
-    )
-    this.#dueMs = Number.POSITIVE_INFINITY
-    const ends = await listOffsets(cluster, stalled, LATEST, isolationLevel).catch(ignore)
-    for (const each of partitions) this.#ends.set(each, ends?.get(each.key) ?? -1)
-    this.#dueMs = performance.now() + END_POLL_MS
+    const located = partitions.filter(each => each.position >= 0)
+    const isDue = (each: AssignedPartition): boolean => {
+      const { lag } = this.statusOf(each)
+      return lag === null || (ageMs >= END_POLL_MS && (lag > 0 || each.buffer.isSuspended))
+    }
+    if (!located.some(isDue)) return
+    this.#polledMs = Number.POSITIVE_INFINITY
+    const ends = await listOffsets(cluster, located, LATEST, isolationLevel).catch(ignore)
+    for (const each of located) this.#ends.set(each, ends?.get(each.key) ?? this.#ends.get(each) ?? -1)
+    this.#polledMs = performance.now()
   }
 }
