@@ -24,6 +24,7 @@ interface Run {
   /** What the members before the current one have left. */
   assignment: TopicPartitions[]
   progressAt: number | null
+  lag?: number
   /** Set when no restart is promised. */
   crash?: Failure | undefined
 }
@@ -94,9 +95,9 @@ export class Lifecycle {
     const {
       state = this.isRunning ? whileAbsent : 'stopped',
       partitions = [],
+      lag = this.isRunning ? (this.#run!.lag ?? 0) : 0,
       lastProgressAt
     } = this.member?.status() ?? {}
-    const lag = partitions.reduce((sum, each) => sum + (each.lag ?? 0), 0)
     return { state, partitions, lag, lastProgressAt: lastProgressAt ?? this.#run?.progressAt ?? null }
   }
 
@@ -134,6 +135,7 @@ export class Lifecycle {
     }
     run.assignment = member.assignment ?? run.assignment
     run.progressAt = this.status().lastProgressAt
+    run.lag = this.status().lag
     this.member = undefined
     emitter.emit('consumer.stop')
     this.#logger.info('Stopped', { groupId })

@@ -118,12 +118,13 @@ export class Member implements GenerationOwner {
     )
   }
 
-  status(): Omit<ConsumerStatus, 'lag'> {
+  status(): Omit<ConsumerStatus, 'lag'> & { lag: number | undefined } {
     const generation = this.#generation
     const held = generation?.heartbeats.isStopped === false ? generation.partitions : []
     return {
       state: this.#state(),
       partitions: held.map(each => this.#lags.statusOf(each)),
+      lag: generation && this.#lags.sumOf(generation.partitions),
       lastProgressAt: this.#runner.progressAt
     }
   }
