@@ -167,10 +167,16 @@ export class Delivery {
       const result = results.get(entry.queue)
       const code = result?.errorCode ?? (response === undefined ? ErrorCode.NONE : ErrorCode.NETWORK_EXCEPTION)
       hasStored ||= STORED.includes(code)
-      if (STORED.includes(code)) entry.queue.confirm(entry.batch, result)
+      if (STORED.includes(code)) this.#confirm(entry, result)
       else this.#fail(entry, errorOf(code), entry.batch.parts.length > 1)
     }
     if (hasStored) this.#sends.noteProgress(response?.throttleTimeMs ?? 0)
+  }
+
+  #confirm({ queue, batch }: Entry, result: PartitionResponse | undefined): void {
+    // An abandoned batch may belong to an earlier transaction.
+    if (batch.stamp !== undefined && !batch.isAbandoned) this.#identities?.noteStored?.(batch.stamp.identity)
+    queue.confirm(batch, result)
   }
 
   async #write({ leader, entries, markWritten }: Request): Promise<ResponseOf<typeof produce> | undefined> {
@@ -231,7 +237,11 @@ export class Delivery {
     batch.isInDoubt ||= batch.stamp !== undefined && mayRetry && !means(error, 'busy')
     if (batch.stamp !== undefined && means(error, 'sequence-gap')) this.#afterGap(queue, batch, error)
     else if (batch.isAbandoned) this.#giveUp(queue, batch, error)
-    else if (mayRetry) this.#retry(queue, batch, error)
+    else if (batch.stamp && !batch.whole && this.#identities?.replaceIfExpired?.(batch.stamp.identity, error)) {
+      batch.stamp = undefined
+      batch.isInDoubt = false
+      queue.putBack(batch)
+    } else if (mayRetry) this.#retry(queue, batch, error)
     else if (isShared && !batch.isIsolated) queue.isolate(batch, means(error, 'too-large'))
     else this.#giveUp(queue, batch, error)
   }

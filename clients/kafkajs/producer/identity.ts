@@ -29,6 +29,10 @@ export interface Identities {
   retire(identity: Identity, cause: Error): void
   /** A request with this identity got no response, and may still arrive. */
   noteLost?(identity: Identity): void
+  /** A leader has acknowledged a batch. */
+  noteStored?(identity: Identity): void
+  /** True if the error says that the identity has expired, and the write can be repeated under the next one. */
+  replaceIfExpired?(identity: Identity, error: Error): boolean
   /** Called before a send is rejected. */
   noteRejected?(cause: Error): void
 }

@@ -5,8 +5,12 @@
 // 1. It aborts. That proves that it still owns the transactional id: InitProducerId would abort the open transaction of
 //    a successor before it compares the epoch.
 // 2. It sends InitProducerId with its id and epoch (KIP-360), so that it cannot fence a successor.
+//
+// A transactional id expires while its producer is idle, which the first write of a transaction reveals. The transaction
+// then gets a new identity in the same two steps, and repeats its writes.
 import assert from 'node:assert'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { errorOf } from '../errors.ts'
 import type { Identity } from './identity.ts'
 
 export interface State {
@@ -17,6 +21,10 @@ export interface State {
   readonly due: 'none' | 'abort' | 'init'
   /** True if a broker may know of the current transaction. */
   readonly hasWritten: boolean
+  /** True once a broker has accepted a request of the current transaction. */
+  readonly hasStored: boolean
+  /** The identity with which the current transaction has begun, if that has expired. */
+  readonly expired: Identity | undefined
   /** The first failure of a call. The current transaction can then only be aborted. */
   readonly failure: Error | undefined
   /** Final. */
@@ -26,6 +34,7 @@ export interface State {
 export type Event =
   | { readonly kind: 'initialized'; readonly identity: Identity }
   | { readonly kind: 'init-failed' | 'begun' | 'writing' | 'closing' | 'closed' | 'commit-refused' | 'fenced' }
+  | { readonly kind: 'stored' | 'expired' | 'replaced'; readonly identity: Identity }
   /** A request got no response, or the outcome of an EndTxn is not what was asked for. */
   | { readonly kind: 'doubted' }
   | { readonly kind: 'failed'; readonly error: Error }
@@ -37,6 +46,8 @@ export const INITIAL: State = {
   identity: undefined,
   due: 'init',
   hasWritten: false,
+  hasStored: false,
+  expired: undefined,
   failure: undefined,
   isFenced: false
 }
@@ -55,6 +66,16 @@ export function step(state: State, event: Event): State {
     case 'writing':
       assert(mayWrite(state))
       return hasWritten ? state : { ...state, hasWritten: true }
+    case 'stored':
+      // A late response. What it confirms was aborted before the id expired.
+      if (event.identity === state.expired) return step(state, { kind: 'failed', error: expiredError() })
+      return state.hasStored ? state : { ...state, hasStored: true }
+    case 'expired':
+      assert(mayReplace(state, event.identity))
+      return { ...state, expired: event.identity }
+    case 'replaced':
+      assert(phase !== 'idle' && state.identity === state.expired && !state.hasStored)
+      return { ...state, identity: event.identity }
     case 'failed':
       if (phase === 'idle') return state
       // A failed batch may be stored or on its way, so the next sequence numbers are unknown too.
@@ -74,7 +95,7 @@ export function step(state: State, event: Event): State {
       return phase === 'idle' ? { ...state, due: 'init' } : state
     case 'closed':
       assert(phase === 'closing')
-      return { ...state, phase: 'idle', hasWritten: false, failure: undefined }
+      return { ...state, phase: 'idle', hasWritten: false, hasStored: false, expired: undefined, failure: undefined }
     case 'fenced':
       return { ...state, isFenced: true }
   }
@@ -83,6 +104,15 @@ export function step(state: State, event: Event): State {
 /** Also true while closing, for the sends that were called before. */
 export const mayWrite = ({ phase, failure, isFenced }: State): boolean =>
   phase !== 'idle' && failure === undefined && !isFenced
+
+/** Whether a write that was refused for this expired identity may be repeated under another. An expiry after an accepted
+ *  write has followed the transaction's timeout, and so its abort. */
+export function mayReplace(state: State, identity: Identity): boolean {
+  if (!mayWrite(state)) return false
+  return state.expired === undefined ? identity === state.identity && !state.hasStored : identity === state.expired
+}
+
+const expiredError = (): Error => errorOf(ErrorCode.INVALID_PRODUCER_ID_MAPPING)
 
 /** True if this error of an abort says that no transaction is open: none was added, it has ended, or the transactional
  *  id has expired. */

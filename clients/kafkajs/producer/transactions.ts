@@ -13,7 +13,7 @@ import { type Claim, oldestFirst } from '../siblings.ts'
 import type { Identities, Identity } from './identity.ts'
 import { Sender, type SenderOptions } from './sender.ts'
 import { type RequestOptions, TransactionRequests } from './transaction-requests.ts'
-import { type Event, INITIAL, isNothingToAbort, mayWrite, type State, step } from './transaction-state.ts'
+import { type Event, INITIAL, isNothingToAbort, mayReplace, mayWrite, type State, step } from './transaction-state.ts'
 
 /** A transaction under this producer's id that keeps a consumer waiting for this long is taken for that of a killed
  *  predecessor. */
@@ -33,6 +33,8 @@ export class Transactions implements Identities {
   /** The end of the last request to a coordinator. They are sent one at a time, in the order of their calls. */
   #last: Promise<unknown> = Promise.resolve()
   #closing: Promise<unknown> | undefined
+  /** Set if the current transaction has found its identity expired. */
+  #replacing: Promise<void> | undefined
   #current: Transaction | undefined
   /** The open transaction of another instance, and when it was first seen. */
   #foreign: { startedAt: number; seenMs: number } | undefined
@@ -96,6 +98,7 @@ export class Transactions implements Identities {
     }
     this.#step({ kind: 'begun' })
     this.#added.clear()
+    this.#replacing = undefined
     const isActive = (): boolean => this.#current === transaction && this.#state.phase === 'open'
     const whileOpen =
       <A extends unknown[], R>(action: (...values: A) => Promise<R>) =>
@@ -120,19 +123,52 @@ export class Transactions implements Identities {
 
   /** The partitions of all leaders are added in one request, because a coordinator refuses a second one meanwhile. */
   async writingTo(places: Place[]): Promise<Identity> {
+    if (this.#replacing !== undefined) await this.#replacing
     const identity = this.#write()
     const missing = identity.transactionVersion === 2 ? [] : places.filter(each => !this.#added.has(keyOf(each)))
     if (missing.length === 0) return identity
     const add = async (): Promise<void> => {
       const all = this.#adding!.places
       this.#adding = undefined
-      await this.#requests.addPartitions(this.#write(), all).catch(this.#noteFencing)
+      await this.#store(async current => {
+        if (current.transactionVersion === 1) await this.#requests.addPartitions(current, all).catch(this.#noteFencing)
+      })
       for (const each of all) this.#added.add(keyOf(each))
     }
     this.#adding ??= { places: [], done: this.#inOrder(add) }
     this.#adding.places.push(...missing)
     await this.#adding.done
-    return identity
+    return this.#state.identity!
+  }
+
+  /** For the writes to coordinators. */
+  async #store(request: (identity: Identity) => Promise<void>): Promise<void> {
+    if (this.#replacing !== undefined) await this.#replacing
+    const identity = this.#write()
+    try {
+      await request(identity)
+    } catch (error) {
+      if (!this.replaceIfExpired(identity, error as Failure)) throw error
+      return await this.#store(request)
+    }
+    this.noteStored(identity)
+  }
+
+  noteStored(identity: Identity): void {
+    this.#step({ kind: 'stored', identity })
+  }
+
+  replaceIfExpired(identity: Identity, { code }: Failure): boolean {
+    if (code !== ErrorCode.INVALID_PRODUCER_ID_MAPPING || !mayReplace(this.#state, identity)) return false
+    this.#step({ kind: 'expired', identity })
+    this.#replacing ??= this.#replace(identity)
+    this.#replacing.catch(ignore)
+    return true
+  }
+
+  async #replace(expired: Identity): Promise<void> {
+    await this.#requestEnd(false)
+    this.#step({ kind: 'replaced', identity: await this.#requests.init(expired).catch(this.#noteFencing) })
   }
 
   retire(identity: Identity, cause: Error): void {
@@ -168,9 +204,7 @@ export class Transactions implements Identities {
         return { ...each, claim, leaderEpoch: claim?.epochBefore(Number(each.offset)) ?? -1 }
       })
       const claims = oldestFirst(offsets.flatMap(each => each.claim ?? []))
-      return async () => {
-        if (offsets.length === 0) return
-        const identity = this.#write()
+      const send = async (identity: Identity): Promise<void> => {
         if (identity.transactionVersion === 1) await this.#requests.addGroup(identity, groupId).catch(this.#noteFencing)
         const commit = async (): Promise<void> => {
           failIfReleased(claims)
@@ -182,6 +216,7 @@ export class Transactions implements Identities {
         for (const { topic, partition, offset } of offsets)
           this.#cluster.markOffsetAsCommitted({ groupId, topic, partition, offset })
       }
+      return offsets.length === 0 ? async () => {} : () => this.#store(send)
     } catch (error) {
       return () => Promise.reject(error)
     }
@@ -191,6 +226,7 @@ export class Transactions implements Identities {
     this.#step({ kind: 'closing' })
     await this.#sender.idle()
     await this.#last
+    await this.#replacing?.catch(ignore)
     if (committed && this.#state.failure !== undefined) {
       this.#step({ kind: 'commit-refused' })
       throw this.#whyNotWritable()
@@ -206,11 +242,14 @@ export class Transactions implements Identities {
   }
 
   async #end(committed: boolean): Promise<void> {
-    const next = await this.#requests.end(this.#state.identity!, committed).catch((error: Failure) => {
+    this.#step({ kind: 'ended', next: await this.#requestEnd(committed) })
+  }
+
+  #requestEnd(committed: boolean): Promise<Identity | undefined> {
+    return this.#requests.end(this.#state.identity!, committed).catch((error: Failure) => {
       this.#step({ kind: 'doubted' })
       return !committed && isNothingToAbort(error.code) ? undefined : this.#noteFencing(error)
     })
-    this.#step({ kind: 'ended', next })
   }
 
   #inOrder(work: () => Promise<void>): Promise<void> {

@@ -110,11 +110,45 @@ inBothProtocols('a producer that must renew its epoch stays fenced, and spares i
   t.strictSame(await readUpTo('1'), ['1'])
 })
 
-inBothProtocols('a producer goes on after its transactional id has expired', async (t, scene) => {
-  const { producer, record, write, readUpTo } = scene
+const expire = () => broker.advance(8 * 24 * 3_600_000)
+
+inBothProtocols('each transaction commits, although its id has expired before it', async (t, scene) => {
+  const { stage, producer, record, offsets, write, readUpTo } = scene
+  await write(producer, '0')
+  await expire()
+  stage.loseResponse('Produce')
+  await write(producer, '1')
   const transaction = await producer.transaction()
-  await broker.advance(8 * 24 * 3_600_000)
-  await t.rejects(transaction.send(record('0')), protocolError('INVALID_PRODUCER_ID_MAPPING'))
+  await expire()
+  await Promise.all([
+    transaction.sendOffsets(offsets('1')),
+    transaction.send(record('2')),
+    transaction.send(record('3')),
+    transaction.commit()
+  ])
+  t.strictSame(await stage.committed(), ['1'])
+  t.strictSame((await readUpTo('3')).slice(-2), ['2', '3'])
+})
+
+inBothProtocols('a producer whose id has expired does not take it from a successor', async (t, scene) => {
+  const { producer, instance, record, write, readUpTo } = scene
+  await write(producer, '0')
+  await expire()
+  const successor = await (await instance()).transaction()
+  await successor.send(record('1'))
+  await t.rejects(write(producer, '2'), FENCED)
+  await successor.commit()
+  t.strictSame((await readUpTo('1')).at(-1), '1')
+})
+
+inBothProtocols('a transaction fails if its id expires after a write', async (t, scene) => {
+  const { producer, record, offsets, write, readUpTo } = scene
+  const transaction = await producer.transaction()
+  await transaction.send(record('0'))
+  await expire()
+  await expire()
+  await t.rejects(transaction.sendOffsets(offsets('1')), protocolError('INVALID_PRODUCER_ID_MAPPING'))
+  await t.rejects(transaction.commit(), /must be aborted/)
   await transaction.abort()
   await write(producer, '1')
   t.strictSame(await readUpTo('1'), ['1'])
