@@ -2,11 +2,13 @@
 import type { Backoff } from './backoff.ts'
 import { Connection } from './connection.ts'
 import { type Address, ConnectionFailure, type Transport } from './transport.ts'
-import { ignore, Shared, SILENCE_MS, within } from './waiting.ts'
+import { afterRunning, ignore, Latch, Shared, SILENCE_MS, within } from './waiting.ts'
 
 /** A broker responds in order, so fetches, which wait for records, have a connection of their own. So do the
  *  commands' requests to a certain broker, which must not wait behind one that needs the controller. */
 export type Purpose = 'main' | 'fetch' | 'direct'
+
+type Probed = 'responds' | 'fails' | 'silent'
 
 export class Broker {
   readonly address: Address
@@ -14,7 +16,8 @@ export class Broker {
   readonly #transport: Transport
   readonly #onLost: () => void
   readonly #connections = new Map<Purpose, Connection>()
-  readonly #probing = new Shared<null, boolean>()
+  readonly #probing = new Shared<number, Probed>()
+  readonly #probes = new Set<Connection>()
   #isClosed = false
 
   constructor({ host, port }: Address, transport: Transport, onLost: () => void, backoff: Backoff) {
@@ -43,17 +46,30 @@ export class Broker {
   }
 
   /** Tells a slow request from a stopped process, on a new connection without a login. */
-  responds(): Promise<boolean> {
-    return this.#probing.run(null, () => this.#probe())
+  async responds(): Promise<boolean> {
+    return (await this.#probe(SILENCE_MS)) === 'responds'
   }
 
-  async #probe(): Promise<boolean> {
-    if (this.#isClosed) return false
-    const probe = new Connection(this.address, { ...this.#transport, loginAt: ignore })
-    await within(SILENCE_MS, probe.ready().catch(ignore))
-    const { isReady } = probe
-    probe.abandon()
-    return isReady
+  /** A broker that refuses connections stays open, because it keeps nobody waiting. */
+  async closeIfSilent(limitMs: number): Promise<void> {
+    if ((await this.#probe(limitMs)) === 'silent') this.close()
+  }
+
+  #probe(limitMs: number): Promise<Probed> {
+    return this.#probing.run(limitMs, async () => {
+      if (this.#isClosed) return 'fails'
+      const limits = { connectTimeoutMs: Number.POSITIVE_INFINITY, requestTimeoutMs: Number.POSITIVE_INFINITY }
+      const probe = new Connection(this.address, { ...this.#transport, ...limits, loginAt: ignore })
+      const ended = new Latch()
+      const cancel = afterRunning(limitMs, () => ended.open())
+      this.#probes.add(probe)
+      await Promise.race([probe.ready().catch(ignore), ended.opened])
+      const result = probe.isReady ? 'responds' : probe.hasEnded ? 'fails' : 'silent'
+      cancel()
+      this.#probes.delete(probe)
+      probe.abandon()
+      return result
+    })
   }
 
   idle(): Promise<unknown[]> {
@@ -72,6 +88,7 @@ export class Broker {
 
   close(): void {
     this.#isClosed = true
+    for (const each of this.#probes) each.abandon()
     this.abandon('fetch')
     this.abandon('direct')
     this.#connections.get('main')?.close()

@@ -4,7 +4,7 @@ import { Backoff, reconnectMsAfter } from './backoff.ts'
 import { Broker } from './broker.ts'
 import type { Connection } from './connection.ts'
 import { type Address, nameOf, type Transport } from './transport.ts'
-import { firstOf } from './waiting.ts'
+import { firstOf, SILENCE_MS, within } from './waiting.ts'
 
 export type Question<T> = (connection: Connection, broker: Broker) => Promise<T>
 
@@ -127,6 +127,14 @@ export class Brokers {
 
   idle(): Promise<unknown> {
     return Promise.all(this.#all().map(each => each.idle()))
+  }
+
+  /** Awaits the last work before a disconnect. A slow broker may complete it, but one that also ignores a new connection
+   *  for `limitMs` is closed, which fails its requests. */
+  async drain(work: Promise<unknown>, limitMs: number): Promise<void> {
+    const done = work.then(() => true)
+    while ((await within(2 * SILENCE_MS, done)) === undefined)
+      for (const each of this.#all()) void each.closeIfSilent(limitMs)
   }
 
   close(): void {

@@ -47,7 +47,11 @@ export class Calls {
     }
   }
 
-  async disconnect(): Promise<void> {
+  disconnect(): Promise<void> {
+    return this.#requests.cluster.brokers.drain(this.#finish(), ENDING_MS)
+  }
+
+  async #finish(): Promise<void> {
     if (this.#open.size > 0) await within(ENDING_MS, this.#idle())
     this.#isDisconnected = true
     this.#closing = this.#requests.cluster.disconnect()

@@ -5,7 +5,7 @@ import type { Cluster } from '../cluster.ts'
 import { plainProducer } from '../hooks/internals.ts'
 import { checkPositive } from '../option-checks.ts'
 import type { ProducerOptions } from '../options.ts'
-import { Patience } from '../patience.ts'
+import { ENDING_MS, Patience } from '../patience.ts'
 import { withoutRepeats } from '../quiet-logger.ts'
 import { renewedIdentities } from './identity.ts'
 import { partitionerOf } from './partitioner.ts'
@@ -30,7 +30,16 @@ export function createProducer(
     maxBytes: options.maxBufferedBytes ?? MAX_BUFFERED_BYTES
   }
   let status = 'disconnected'
+  let hasDisconnected = false
+  /** As in kafkajs, a transaction can still end after disconnect(). Its connections must not keep the process alive. */
+  const closeIfUnused = async (): Promise<void> => {
+    if (!hasDisconnected || transactions?.hasCalls) return
+    // The remaining requests are those of sends that have missed their deadlines.
+    transactions?.close()
+    await cluster.disconnect(false)
+  }
   const connect = async (): Promise<void> => {
+    hasDisconnected = false
     patience.setEnding(false)
     await cluster.connect()
     status = 'connected'
@@ -41,10 +50,9 @@ export function createProducer(
     status = 'disconnecting'
     patience.setEnding(true)
     if (transactions) cluster.siblings.producers.delete(transactions)
-    await Promise.all([sender.idle(), transactions?.idle()])
-    // The remaining requests are those of sends that have missed their deadlines.
-    transactions?.close()
-    await cluster.disconnect(false)
+    await cluster.brokers.drain(Promise.all([sender.idle(), transactions?.idle()]), ENDING_MS)
+    hasDisconnected = true
+    await closeIfUnused()
     status = 'disconnected'
   }
   // kafkajs's producer checks the settings and emits the events. It sends nothing, so it gets no producer id.
@@ -64,7 +72,7 @@ export function createProducer(
   const identities = options.idempotent ? renewedIdentities(cluster) : undefined
   const sender = new Sender(shared, identities)
   const transactions = transactionalId
-    ? new Transactions({ ...shared, transactionalId, transactionTimeout })
+    ? new Transactions({ ...shared, transactionalId, transactionTimeout }, closeIfUnused)
     : undefined
   const transaction = transactions === undefined ? plain.transaction : () => transactions.begin()
   return { ...plain, send: sender.send, sendBatch: sender.sendBatch, transaction }

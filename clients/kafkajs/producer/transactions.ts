@@ -26,6 +26,9 @@ export class Transactions implements Identities {
   readonly #sender: Sender
   readonly #cluster: Cluster
   readonly #requests: TransactionRequests
+  readonly #afterCall: () => Promise<void>
+  /** The calls that need a coordinator. */
+  readonly #calls = new Set<Promise<unknown>>()
   readonly #preparing = new Shared<'epoch' | 'predecessor', void>()
   /** Without KIP-890, the partitions of the current transaction. */
   readonly #added = new Set<string>()
@@ -40,7 +43,8 @@ export class Transactions implements Identities {
   #foreign: { startedAt: number; seenMs: number } | undefined
   #state: State = INITIAL
 
-  constructor(options: SenderOptions & RequestOptions) {
+  constructor(options: SenderOptions & RequestOptions, afterCall: () => Promise<void>) {
+    this.#afterCall = afterCall
     this.transactionalId = options.transactionalId
     this.#cluster = options.cluster
     this.#sender = new Sender(options, this)
@@ -53,7 +57,22 @@ export class Transactions implements Identities {
 
   /** Resolves when the calls have ended. */
   async idle(): Promise<void> {
-    await Promise.all([this.#sender.idle(), this.#last, this.#closing])
+    await this.#sender.idle()
+    while (this.hasCalls) await Promise.allSettled(this.#calls)
+  }
+
+  get hasCalls(): boolean {
+    return this.#calls.size > 0
+  }
+
+  async #track<T>(call: Promise<T>): Promise<T> {
+    this.#calls.add(call)
+    try {
+      return await call
+    } finally {
+      this.#calls.delete(call)
+      await this.#afterCall()
+    }
   }
 
   /** Ends the retries for sends that have missed their deadlines. */
@@ -87,7 +106,11 @@ export class Transactions implements Identities {
     this.#step({ kind: 'initialized', identity })
   }
 
-  async begin(): Promise<Transaction> {
+  begin(): Promise<Transaction> {
+    return this.#track(this.#begin())
+  }
+
+  async #begin(): Promise<Transaction> {
     await this.#closing
     await this.#initialize()
     // Applications compare the texts of these refusals, so they are kafkajs's.
@@ -107,13 +130,13 @@ export class Transactions implements Identities {
     const closing = (committed: boolean) => async (): Promise<void> => {
       const closed = this.#close(committed)
       this.#closing = closed.catch(ignore)
-      await closed
+      await this.#track(closed)
     }
     const transaction: Transaction = {
       isActive,
       send: whileOpen(this.#sender.send),
       sendBatch: whileOpen(this.#sender.sendBatch),
-      sendOffsets: whileOpen(this.#sendOffsets),
+      sendOffsets: whileOpen(offsets => this.#track(this.#sendOffsets(offsets))),
       commit: whileOpen(closing(true)),
       abort: whileOpen(closing(false))
     }
