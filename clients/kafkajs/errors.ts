@@ -75,7 +75,8 @@ function connectionErrorOf(failure: ConnectionFailure): Failure {
   const text = stage === 'socket' && failure.code === 'ERR_TIMEOUT' ? 'Connection timeout' : `${prefix}: ${message}`
   const error = new kafkajs.KafkaJSConnectionError(text, { broker, code: (cause as Failure)?.code as string })
   if (cause instanceof Error) error.stack += `\n  Caused by: ${cause.stack}`
-  return error
+  // These stages call the application's token provider, plug-in or socket factory.
+  return cause !== undefined && (stage === 'create' || stage === 'login') ? Object.assign(error, { cause }) : error
 }
 
 export const apiNameOf = ({ name }: Api): string => (name === 'FindCoordinator' ? 'GroupCoordinator' : name)

@@ -22,6 +22,8 @@ export interface HookedCluster extends Delegated {
   readonly onDisconnect: Set<() => Promise<void>>
   getNodeIds(): string[]
   expireMetadata(): void
+  committedOffsets(group: { groupId: string }): object
+  markOffsetAsCommitted(commit: { groupId: string; topic: string; partition: number; offset: string }): void
 }
 
 export function plugInCluster(own: HookedCluster): Public.Cluster {
@@ -34,7 +36,7 @@ export function plugInCluster(own: HookedCluster): Public.Cluster {
     await stock.refreshMetadataIfNecessary()
     return stock
   }
-  const methods: Partial<Public.Cluster> = {
+  const methods: Partial<Public.Cluster> & Pick<HookedCluster, 'committedOffsets' | 'markOffsetAsCommitted'> = {
     addMultipleTargetTopics: topics => own.addMultipleTargetTopics(topics),
     connect: () => own.connect(),
     disconnect: () => own.disconnect(),
@@ -42,6 +44,8 @@ export function plugInCluster(own: HookedCluster): Public.Cluster {
     metadata: (...args) => own.metadata(...args),
     refreshMetadata: () => own.refreshMetadata(),
     refreshMetadataIfNecessary: () => own.refreshMetadataIfNecessary(),
+    committedOffsets: group => own.committedOffsets(group),
+    markOffsetAsCommitted: commit => own.markOffsetAsCommitted(commit),
     removeBroker: () => own.expireMetadata(),
     getNodeIds: () => own.getNodeIds() as never,
     findBroker: async node => (await connected()).findBroker(node),

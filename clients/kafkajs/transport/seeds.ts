@@ -29,6 +29,6 @@ async function call(brokers: () => string[] | Promise<string[]>): Promise<string
     return await brokers()
   } catch (error) {
     const cause = new kafkajs.KafkaJSConnectionError(`Failed to connect: "config.brokers" threw: ${messageOf(error)}`)
-    throw new MoldauError('ERR_DISCONNECTED', cause.message, { cause })
+    throw new MoldauError('ERR_DISCONNECTED', cause.message, { cause: Object.assign(cause, { cause: error }) })
   }
 }
