@@ -152,7 +152,8 @@ export class Lifecycle {
   async #mayRestart(error: Failure): Promise<boolean> {
     const { retry, groupId } = this.#settings
     const causes = new Set([error])
-    for (const each of causes) if (each.cause) causes.add(each.cause as Failure)
+    // A connection is retried whatever the application's callback has thrown.
+    for (const each of causes) if (each.cause && each.name !== 'KafkaJSConnectionError') causes.add(each.cause as Failure)
     // The error of a handler is always wrapped, and follows the rule of kafkajs.
     const hasTransientCause = error.name === 'KafkaJSNumberOfRetriesExceeded' || [...causes].at(-1)!.retriable === true
     if (!hasTransientCause && !isRetriable(error)) return false
