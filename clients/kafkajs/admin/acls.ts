@@ -14,7 +14,15 @@ export async function createAcls(requests: Requests, { acl }: OptionsOf<'createA
   await storeAcls(
     requests,
     acl.map(({ resourceType, resourceName, resourcePatternType, principal, host, operation, permissionType }) => {
-      return { resourceType, resourceName, patternType: resourcePatternType, principal, host, operation, permissionType }
+      return {
+        resourceType,
+        resourceName,
+        patternType: resourcePatternType,
+        principal,
+        host,
+        operation,
+        permissionType
+      }
     })
   )
   return true

@@ -62,7 +62,9 @@ export function createAdmin(options: AdminOptions): ExtendedAdmin {
     fetchOffsets: method(fetchOffsets, stock.fetchOffsets),
     setOffsets: method(setOffsets, stock.setOffsets),
     resetOffsets: method(resetOffsets, stock.resetOffsets),
-    deleteOffsets: method(deleteOffsets, given => stock.resetOffsets({ groupId: given?.groupId, topic: given?.topic, earliest: false })),
+    deleteOffsets: method(deleteOffsets, given =>
+      stock.resetOffsets({ groupId: given?.groupId, topic: given?.topic, earliest: false })
+    ),
     describeConfigs: method(describeConfigs, stock.describeConfigs),
     alterConfigs: method(alterConfigs, stock.alterConfigs),
     incrementalAlterConfigs: method(incrementalAlterConfigs),

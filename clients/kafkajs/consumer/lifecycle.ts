@@ -153,7 +153,8 @@ export class Lifecycle {
     const { retry, groupId } = this.#settings
     const causes = new Set([error])
     // A connection is retried whatever the application's callback has thrown.
-    for (const each of causes) if (each.cause && each.name !== 'KafkaJSConnectionError') causes.add(each.cause as Failure)
+    for (const each of causes)
+      if (each.cause && each.name !== 'KafkaJSConnectionError') causes.add(each.cause as Failure)
     // The error of a handler is always wrapped, and follows the rule of kafkajs.
     const hasTransientCause = error.name === 'KafkaJSNumberOfRetriesExceeded' || [...causes].at(-1)!.retriable === true
     if (!hasTransientCause && !isRetriable(error)) return false

@@ -12,7 +12,7 @@ import { apiNameOf, type Failure, kafkajsErrorOf, timesOf, titleOf } from '../er
 import type { Emitter } from '../hooks/internals.ts'
 
 /** A broker closes the connection of a client with the wrong security protocol, and gives no reason. */
-const SECURITY_ADVICE = "If the broker is running, check that the options ssl and sasl match its listener"
+const SECURITY_ADVICE = 'If the broker is running, check that the options ssl and sasl match its listener'
 
 export function observerOf(clientId: string | null, logger: Logger, emitter: Emitter | undefined): Observer {
   const emit = (eventName: `network.${string}`, payload: object): void => {

@@ -38,7 +38,10 @@ export function assignRoundRobin(members: readonly Subscriber[], sizes: Sizes): 
   let last = -1
   return assign(members, sizes, (subscribers, size) => {
     const first = subscribers.filter(each => members.indexOf(each) <= last).length
-    const owners = Array.from({ length: size }, (_, partition) => subscribers[(first + partition) % subscribers.length]!)
+    const owners = Array.from(
+      { length: size },
+      (_, partition) => subscribers[(first + partition) % subscribers.length]!
+    )
     if (size > 0) last = members.indexOf(owners.at(-1)!)
     return owners
   })
