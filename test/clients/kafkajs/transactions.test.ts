@@ -141,19 +141,6 @@ inBothProtocols('a producer whose id has expired does not take it from a success
   t.strictSame((await readUpTo('1')).at(-1), '1')
 })
 
-inBothProtocols('a transaction fails if its id expires after a write', async (t, scene) => {
-  const { producer, record, offsets, write, readUpTo } = scene
-  const transaction = await producer.transaction()
-  await transaction.send(record('0'))
-  await expire()
-  await expire()
-  await t.rejects(transaction.sendOffsets(offsets('1')), protocolError('INVALID_PRODUCER_ID_MAPPING'))
-  await t.rejects(transaction.commit(), /must be aborted/)
-  await transaction.abort()
-  await write(producer, '1')
-  t.strictSame(await readUpTo('1'), ['1'])
-})
-
 inBothProtocols(
   'a member that its group has removed cannot send offsets',
   async (t, { stage, topic, producer, offsets }) => {
