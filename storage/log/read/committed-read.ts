@@ -8,7 +8,10 @@ import { positionsIn } from '../segments/scan.ts'
 import type { ReadResult } from '../state/read-result.ts'
 import type { LogState } from '../state/state.ts'
 
-/** The last stable offset: every transaction with a record below it has its marker below the high watermark. */
+/** The last stable offset: every transaction with a record below it has its marker in this log. It also waits until the
+ *  marker is below the high watermark, except for a marker that a producer snapshot covers: as in Kafka, a snapshot has only
+ *  the open transactions. That is safe, because a coordinator stores its decision before it writes a marker, and writes
+ *  the same marker again if a later leader lacks it. */
 export function lastStableOffset(log: LogState, highWatermark: Offset): Offset {
   const stable = log.producers.stableOffset(highWatermark)
   // `stable` can be below the log start offset if DeleteRecords has removed the first records of an open transaction.

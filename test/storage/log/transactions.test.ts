@@ -169,6 +169,20 @@ test('a transaction limits the last stable offset until its marker is below the 
   t.strictSame(abortedBetween(log.state, 0, 5), [{ producerId: 1, firstOffset: 1, lastOffset: 3, lastStableOffset: 2 }])
 })
 
+test('after a restart, an uncommitted marker decides its transaction, until a truncation removes it', async t => {
+  const before = await filled(1, 0)
+  append(before.log, { producerId: 1, key: 'a' }, { producerId: 2, key: 'b' }, { producerId: 3, key: 'c' })
+  append(before.log, { producerId: 1, commits: false }, { producerId: 2, commits: true })
+  roll(before.log.state, START)
+  await settle(before.log)
+  await before.log.flush()
+  const { log } = await crash(before.log, before.files, seededRandom(1))
+  t.equal(lastStableOffset(log.state, 3), 2)
+  t.strictSame(await readCommitted(log), [1])
+  await log.truncateTo(3)
+  t.equal(lastStableOffset(log.state, 3), 0)
+})
+
 test('retention keeps the segments of an open transaction', async t => {
   const { log } = await filled(1, 0)
   log.config = { ...compacted, compacts: false, deletes: true, retentionMs: 1 }
