@@ -178,7 +178,7 @@ export class Watch {
       const committed = ledger.rows.length
       commitUpTo(ledger, mirror, highWatermark, this.#o.history)
       for (const row of ledger.rows.slice(committed)) voters?.checkCommitted(nodeId, row)
-      ledger.stable.check(mirror.name, highWatermark, lastStableOffset)
+      ledger.stable.check({ name: mirror.name, epoch: leaderEpoch, rows: mirror.rows }, highWatermark, lastStableOffset)
     }
     checkPrefix(ledger, mirror, highWatermark)
     voters?.checkLog(nodeId, mirror)

@@ -67,14 +67,24 @@ test('the transaction checkers report the expected invariant for each incorrect 
 
 test('the checker reports a last stable offset that passes a transaction before its marker is committed', async t => {
   const stable = new StableOffset('a-0')
+  const leader = { name: 'leader', epoch: 1, rows: [] }
   stable.add(row(2))
   stable.add(row(3))
-  t.doesNotThrow(() => stable.check('leader', 4, 2))
-  t.throws(() => stable.check('leader', 4, 3), /^stable-offset:/)
+  t.doesNotThrow(() => stable.check(leader, 4, 2))
+  t.throws(() => stable.check(leader, 4, 3), /^stable-offset:/)
   stable.add(row(4, { marker: 'abort', producerEpoch: 2 }))
-  t.doesNotThrow(() => stable.check('leader', 4, 2))
-  t.throws(() => stable.check('leader', 5, 2), /^transactions-end:/)
+  t.doesNotThrow(() => stable.check(leader, 4, 2))
+  t.throws(() => stable.check(leader, 5, 2), /^transactions-end:/)
   t.throws(() => stable.add(row(5)), /^fencing:/)
+})
+
+test("a last stable offset may pass an uncommitted marker only if that is older than the leader's epoch", async t => {
+  const stable = new StableOffset('a-0')
+  const check = (marker: Row) => () => stable.check({ name: 'leader', epoch: 1, rows: [marker] }, 3, 3)
+  stable.add(row(2))
+  t.doesNotThrow(check(row(3, { marker: 'commit', epoch: 0 })))
+  for (const other of [{ epoch: 1 }, { base: 1 }, { producerId: 99 }, { isControl: false }])
+    t.throws(check(row(3, { marker: 'commit', epoch: 0, ...other })), /^stable-offset:/)
 })
 
 test('the exactly-once checker reports an output with a missing, duplicate or reordered input', async t => {

@@ -1,8 +1,19 @@
 // Computes the last stable offset of a partition from its committed batches, and compares the result with the leader's
 // last stable offset.
-import type { Offset } from '../../../../protocol/types.ts'
+import type { LeaderEpoch, Offset } from '../../../../protocol/types.ts'
 import { demand } from '../../world/violation.ts'
 import { type Row, shown } from './rows.ts'
+
+interface Leader {
+  readonly name: string
+  readonly epoch: LeaderEpoch
+  /** Its log, including the batches that are not committed. */
+  readonly rows: readonly Row[]
+}
+
+function hasInheritedMarker({ epoch, rows }: Leader, { base, producerId }: Row): boolean {
+  return rows.some(each => each.isControl && each.producerId === producerId && each.base > base && each.epoch < epoch)
+}
 
 export class StableOffset {
   /** For each transaction that has no committed marker yet, its first batch. The key is the producer id. */
@@ -35,15 +46,16 @@ export class StableOffset {
   }
 
   /** Checks a leader's last stable offset. A transaction counts as ended only if its marker is below the leader's high
-   *  watermark, because the high watermark of a new or former leader may be stale. */
-  check(leader: string, highWatermark: Offset, lastStableOffset: Offset): void {
+   *  watermark, because the high watermark of a new or former leader may be stale. The offset may also pass a marker that the
+   *  leader has from an earlier epoch: see `lastStableOffset` in storage/log/read/committed-read.ts. */
+  check(leader: Leader, highWatermark: Offset, lastStableOffset: Offset): void {
     let least = highWatermark
     for (const first of this.open.values()) {
       least = Math.min(least, first.base)
       demand(
-        lastStableOffset <= first.base,
+        lastStableOffset <= first.base || hasInheritedMarker(leader, first),
         'stable-offset',
-        () => `${leader}: last stable offset ${lastStableOffset}, but no marker follows ${shown(first)}`
+        () => `${leader.name}: last stable offset ${lastStableOffset}, but no marker follows ${shown(first)}`
       )
     }
     const below = this.#ended.findLastIndex(({ marker }) => marker < highWatermark)
@@ -51,7 +63,7 @@ export class StableOffset {
     demand(
       lastStableOffset >= least,
       'transactions-end',
-      () => `${leader}: last stable offset ${lastStableOffset}, but every transaction below ${least} has ended`
+      () => `${leader.name}: last stable offset ${lastStableOffset}, but every transaction below ${least} has ended`
     )
   }
 }
