@@ -5,8 +5,11 @@ import type { Producer } from 'kafkajs'
 import tap, { type Test, test } from 'tap'
 import { Latch } from '../../../clients/cluster/waiting.ts'
 import { connect } from '../../../clients/connection.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
+import { describeTransactions } from '../../../protocol/messages/describe-transactions.ts'
 import { leaveGroup } from '../../../protocol/messages/leave-group.ts'
 import { startBroker } from '../../harness/brokers.ts'
+import { eventually } from '../../harness/waiting.ts'
 import { nextEvent, numbers, protocolError, Stage, spread } from './stage.ts'
 
 const broker = await startBroker()
@@ -110,16 +113,24 @@ inBothProtocols('a producer that must renew its epoch stays fenced, and spares i
   t.strictSame(await readUpTo('1'), ['1'])
 })
 
-const expire = () => broker.advance(8 * 24 * 3_600_000)
+/** An id does not expire while its markers are being written. */
+async function expire(transactionalId: string): Promise<void> {
+  const errorCode = async () => {
+    await broker.advance(8 * 24 * 3_600_000)
+    return (await raw.send(describeTransactions, 0, { transactionalIds: [transactionalId] })).transactionStates[0]!
+      .errorCode
+  }
+  await eventually(errorCode, code => code === ErrorCode.TRANSACTIONAL_ID_NOT_FOUND)
+}
 
 inBothProtocols('each transaction commits, although its id has expired before it', async (t, scene) => {
   const { stage, producer, record, offsets, write, readUpTo } = scene
   await write(producer, '0')
-  await expire()
+  await expire(scene.topic)
   stage.loseResponse('Produce')
   await write(producer, '1')
   const transaction = await producer.transaction()
-  await expire()
+  await expire(scene.topic)
   await Promise.all([
     transaction.sendOffsets(offsets('1')),
     transaction.send(record('2')),
@@ -133,7 +144,7 @@ inBothProtocols('each transaction commits, although its id has expired before it
 inBothProtocols('a producer whose id has expired does not take it from a successor', async (t, scene) => {
   const { producer, instance, record, write, readUpTo } = scene
   await write(producer, '0')
-  await expire()
+  await expire(scene.topic)
   const successor = await (await instance()).transaction()
   await successor.send(record('1'))
   await t.rejects(write(producer, '2'), FENCED)
