@@ -24,6 +24,7 @@ interface Run {
   /** What the members before the current one have left. */
   assignment: TopicPartitions[]
   progressAt: number | null
+  lag?: number
   /** Set when no restart is promised. */
   crash?: Failure | undefined
 }
@@ -94,9 +95,9 @@ export class Lifecycle {
     const {
       state = this.isRunning ? whileAbsent : 'stopped',
       partitions = [],
+      lag = this.isRunning ? (this.#run!.lag ?? 0) : 0,
       lastProgressAt
     } = this.member?.status() ?? {}
-    const lag = partitions.reduce((sum, each) => sum + (each.lag ?? 0), 0)
     return { state, partitions, lag, lastProgressAt: lastProgressAt ?? this.#run?.progressAt ?? null }
   }
 
@@ -134,6 +135,7 @@ export class Lifecycle {
     }
     run.assignment = member.assignment ?? run.assignment
     run.progressAt = this.status().lastProgressAt
+    run.lag = this.status().lag
     this.member = undefined
     emitter.emit('consumer.stop')
     this.#logger.info('Stopped', { groupId })
@@ -150,7 +152,9 @@ export class Lifecycle {
   async #mayRestart(error: Failure): Promise<boolean> {
     const { retry, groupId } = this.#settings
     const causes = new Set([error])
-    for (const each of causes) if (each.cause) causes.add(each.cause as Failure)
+    // A connection is retried whatever the application's callback has thrown.
+    for (const each of causes)
+      if (each.cause && each.name !== 'KafkaJSConnectionError') causes.add(each.cause as Failure)
     // The error of a handler is always wrapped, and follows the rule of kafkajs.
     const hasTransientCause = error.name === 'KafkaJSNumberOfRetriesExceeded' || [...causes].at(-1)!.retriable === true
     if (!hasTransientCause && !isRetriable(error)) return false

@@ -66,7 +66,7 @@ export class Member implements GenerationOwner {
     this.positions = positions
     this.#subscription = subscription
     this.#logger = settings.logger.namespace('ConsumerGroup')
-    this.#patience = new Patience(settings.retry)
+    this.#patience = new Patience(settings.retry, this.#logger)
     this.coordinator = new Coordinator(settings.cluster, 'group', settings.groupId, this.#patience.repeat)
     this.#fetcher = new Fetcher({
       ...settings,
@@ -118,12 +118,13 @@ export class Member implements GenerationOwner {
     )
   }
 
-  status(): Omit<ConsumerStatus, 'lag'> {
+  status(): Omit<ConsumerStatus, 'lag'> & { lag: number | undefined } {
     const generation = this.#generation
     const held = generation?.heartbeats.isStopped === false ? generation.partitions : []
     return {
       state: this.#state(),
       partitions: held.map(each => this.#lags.statusOf(each)),
+      lag: generation && this.#lags.sumOf(generation.partitions),
       lastProgressAt: this.#runner.progressAt
     }
   }

@@ -17,6 +17,7 @@ import type { Failure } from '../errors.ts'
 import { errorOf, isRetriable, kafkajsErrorOf, means } from '../errors.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import type { Patience } from '../patience.ts'
+import { logRetry } from '../quiet-logger.ts'
 import type { Batch } from './batch.ts'
 import { Dispatcher, type Entry, type Request } from './dispatcher.ts'
 import type { Identities } from './identity.ts'
@@ -166,10 +167,16 @@ export class Delivery {
       const result = results.get(entry.queue)
       const code = result?.errorCode ?? (response === undefined ? ErrorCode.NONE : ErrorCode.NETWORK_EXCEPTION)
       hasStored ||= STORED.includes(code)
-      if (STORED.includes(code)) entry.queue.confirm(entry.batch, result)
+      if (STORED.includes(code)) this.#confirm(entry, result)
       else this.#fail(entry, errorOf(code), entry.batch.parts.length > 1)
     }
     if (hasStored) this.#sends.noteProgress(response?.throttleTimeMs ?? 0)
+  }
+
+  #confirm({ queue, batch }: Entry, result: PartitionResponse | undefined): void {
+    // An abandoned batch may belong to an earlier transaction.
+    if (batch.stamp !== undefined && !batch.isAbandoned) this.#identities?.noteStored?.(batch.stamp.identity)
+    queue.confirm(batch, result)
   }
 
   async #write({ leader, entries, markWritten }: Request): Promise<ResponseOf<typeof produce> | undefined> {
@@ -230,7 +237,11 @@ export class Delivery {
     batch.isInDoubt ||= batch.stamp !== undefined && mayRetry && !means(error, 'busy')
     if (batch.stamp !== undefined && means(error, 'sequence-gap')) this.#afterGap(queue, batch, error)
     else if (batch.isAbandoned) this.#giveUp(queue, batch, error)
-    else if (mayRetry) this.#retry(queue, batch, error)
+    else if (batch.stamp && !batch.whole && this.#identities?.replaceIfExpired?.(batch.stamp.identity, error)) {
+      batch.stamp = undefined
+      batch.isInDoubt = false
+      queue.putBack(batch)
+    } else if (mayRetry) this.#retry(queue, batch, error)
     else if (isShared && !batch.isIsolated) queue.isolate(batch, means(error, 'too-large'))
     else this.#giveUp(queue, batch, error)
   }
@@ -260,6 +271,7 @@ export class Delivery {
     const { topic, partition } = queue
     if (!queue.isFailing && !means(error, 'busy'))
       logger.warn(`A partition has not acknowledged its records: ${error.message}`, { topic, partition })
+    if (means(error, 'busy')) logRetry(logger, batch.failures.count, error, { topic, partition })
     queue.noteFailure(batch)
     this.#sends.noteFailure(error)
     const hasRetriesLeft = (each: Batch): boolean => {

@@ -13,7 +13,7 @@ import { type Claim, oldestFirst } from '../siblings.ts'
 import type { Identities, Identity } from './identity.ts'
 import { Sender, type SenderOptions } from './sender.ts'
 import { type RequestOptions, TransactionRequests } from './transaction-requests.ts'
-import { type Event, INITIAL, isNothingToAbort, mayWrite, type State, step } from './transaction-state.ts'
+import { type Event, INITIAL, isNothingToAbort, mayReplace, mayWrite, type State, step } from './transaction-state.ts'
 
 /** A transaction under this producer's id that keeps a consumer waiting for this long is taken for that of a killed
  *  predecessor. */
@@ -26,6 +26,9 @@ export class Transactions implements Identities {
   readonly #sender: Sender
   readonly #cluster: Cluster
   readonly #requests: TransactionRequests
+  readonly #afterCall: () => Promise<void>
+  /** The calls that need a coordinator. */
+  readonly #calls = new Set<Promise<unknown>>()
   readonly #preparing = new Shared<'epoch' | 'predecessor', void>()
   /** Without KIP-890, the partitions of the current transaction. */
   readonly #added = new Set<string>()
@@ -33,12 +36,15 @@ export class Transactions implements Identities {
   /** The end of the last request to a coordinator. They are sent one at a time, in the order of their calls. */
   #last: Promise<unknown> = Promise.resolve()
   #closing: Promise<unknown> | undefined
+  /** Set if the current transaction has found its identity expired. */
+  #replacing: Promise<void> | undefined
   #current: Transaction | undefined
   /** The open transaction of another instance, and when it was first seen. */
   #foreign: { startedAt: number; seenMs: number } | undefined
   #state: State = INITIAL
 
-  constructor(options: SenderOptions & RequestOptions) {
+  constructor(options: SenderOptions & RequestOptions, afterCall: () => Promise<void>) {
+    this.#afterCall = afterCall
     this.transactionalId = options.transactionalId
     this.#cluster = options.cluster
     this.#sender = new Sender(options, this)
@@ -51,7 +57,22 @@ export class Transactions implements Identities {
 
   /** Resolves when the calls have ended. */
   async idle(): Promise<void> {
-    await Promise.all([this.#sender.idle(), this.#last, this.#closing])
+    await this.#sender.idle()
+    while (this.hasCalls) await Promise.allSettled(this.#calls)
+  }
+
+  get hasCalls(): boolean {
+    return this.#calls.size > 0
+  }
+
+  async #track<T>(call: Promise<T>): Promise<T> {
+    this.#calls.add(call)
+    try {
+      return await call
+    } finally {
+      this.#calls.delete(call)
+      await this.#afterCall()
+    }
   }
 
   /** Ends the retries for sends that have missed their deadlines. */
@@ -85,7 +106,11 @@ export class Transactions implements Identities {
     this.#step({ kind: 'initialized', identity })
   }
 
-  async begin(): Promise<Transaction> {
+  begin(): Promise<Transaction> {
+    return this.#track(this.#begin())
+  }
+
+  async #begin(): Promise<Transaction> {
     await this.#closing
     await this.#initialize()
     // Applications compare the texts of these refusals, so they are kafkajs's.
@@ -96,6 +121,7 @@ export class Transactions implements Identities {
     }
     this.#step({ kind: 'begun' })
     this.#added.clear()
+    this.#replacing = undefined
     const isActive = (): boolean => this.#current === transaction && this.#state.phase === 'open'
     const whileOpen =
       <A extends unknown[], R>(action: (...values: A) => Promise<R>) =>
@@ -104,13 +130,13 @@ export class Transactions implements Identities {
     const closing = (committed: boolean) => async (): Promise<void> => {
       const closed = this.#close(committed)
       this.#closing = closed.catch(ignore)
-      await closed
+      await this.#track(closed)
     }
     const transaction: Transaction = {
       isActive,
       send: whileOpen(this.#sender.send),
       sendBatch: whileOpen(this.#sender.sendBatch),
-      sendOffsets: whileOpen(this.#sendOffsets),
+      sendOffsets: whileOpen(offsets => this.#track(this.#sendOffsets(offsets))),
       commit: whileOpen(closing(true)),
       abort: whileOpen(closing(false))
     }
@@ -120,19 +146,52 @@ export class Transactions implements Identities {
 
   /** The partitions of all leaders are added in one request, because a coordinator refuses a second one meanwhile. */
   async writingTo(places: Place[]): Promise<Identity> {
+    if (this.#replacing !== undefined) await this.#replacing
     const identity = this.#write()
     const missing = identity.transactionVersion === 2 ? [] : places.filter(each => !this.#added.has(keyOf(each)))
     if (missing.length === 0) return identity
     const add = async (): Promise<void> => {
       const all = this.#adding!.places
       this.#adding = undefined
-      await this.#requests.addPartitions(this.#write(), all).catch(this.#noteFencing)
+      await this.#store(async current => {
+        if (current.transactionVersion === 1) await this.#requests.addPartitions(current, all).catch(this.#noteFencing)
+      })
       for (const each of all) this.#added.add(keyOf(each))
     }
     this.#adding ??= { places: [], done: this.#inOrder(add) }
     this.#adding.places.push(...missing)
     await this.#adding.done
-    return identity
+    return this.#state.identity!
+  }
+
+  /** For the writes to coordinators. */
+  async #store(request: (identity: Identity) => Promise<void>): Promise<void> {
+    if (this.#replacing !== undefined) await this.#replacing
+    const identity = this.#write()
+    try {
+      await request(identity)
+    } catch (error) {
+      if (!this.replaceIfExpired(identity, error as Failure)) throw error
+      return await this.#store(request)
+    }
+    this.noteStored(identity)
+  }
+
+  noteStored(identity: Identity): void {
+    this.#step({ kind: 'stored', identity })
+  }
+
+  replaceIfExpired(identity: Identity, { code }: Failure): boolean {
+    if (code !== ErrorCode.INVALID_PRODUCER_ID_MAPPING || !mayReplace(this.#state, identity)) return false
+    this.#step({ kind: 'expired', identity })
+    this.#replacing ??= this.#replace(identity)
+    this.#replacing.catch(ignore)
+    return true
+  }
+
+  async #replace(expired: Identity): Promise<void> {
+    await this.#requestEnd(false)
+    this.#step({ kind: 'replaced', identity: await this.#requests.init(expired).catch(this.#noteFencing) })
   }
 
   retire(identity: Identity, cause: Error): void {
@@ -168,9 +227,7 @@ export class Transactions implements Identities {
         return { ...each, claim, leaderEpoch: claim?.epochBefore(Number(each.offset)) ?? -1 }
       })
       const claims = oldestFirst(offsets.flatMap(each => each.claim ?? []))
-      return async () => {
-        if (offsets.length === 0) return
-        const identity = this.#write()
+      const send = async (identity: Identity): Promise<void> => {
         if (identity.transactionVersion === 1) await this.#requests.addGroup(identity, groupId).catch(this.#noteFencing)
         const commit = async (): Promise<void> => {
           failIfReleased(claims)
@@ -182,6 +239,7 @@ export class Transactions implements Identities {
         for (const { topic, partition, offset } of offsets)
           this.#cluster.markOffsetAsCommitted({ groupId, topic, partition, offset })
       }
+      return offsets.length === 0 ? async () => {} : () => this.#store(send)
     } catch (error) {
       return () => Promise.reject(error)
     }
@@ -191,6 +249,7 @@ export class Transactions implements Identities {
     this.#step({ kind: 'closing' })
     await this.#sender.idle()
     await this.#last
+    await this.#replacing?.catch(ignore)
     if (committed && this.#state.failure !== undefined) {
       this.#step({ kind: 'commit-refused' })
       throw this.#whyNotWritable()
@@ -206,11 +265,14 @@ export class Transactions implements Identities {
   }
 
   async #end(committed: boolean): Promise<void> {
-    const next = await this.#requests.end(this.#state.identity!, committed).catch((error: Failure) => {
+    this.#step({ kind: 'ended', next: await this.#requestEnd(committed) })
+  }
+
+  #requestEnd(committed: boolean): Promise<Identity | undefined> {
+    return this.#requests.end(this.#state.identity!, committed).catch((error: Failure) => {
       this.#step({ kind: 'doubted' })
       return !committed && isNothingToAbort(error.code) ? undefined : this.#noteFencing(error)
     })
-    this.#step({ kind: 'ended', next })
   }
 
   #inOrder(work: () => Promise<void>): Promise<void> {

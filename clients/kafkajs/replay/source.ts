@@ -13,6 +13,7 @@ import { EMPTY_BATCH_OFFSETS, type PartitionBuffer } from '../fetch/partition-bu
 import { LONGEST_WAIT_MS } from '../fetch/plan.ts'
 import { leaderEpochOf } from '../fetch/truncation.ts'
 import type { Emitter } from '../hooks/internals.ts'
+import { withoutRepeats } from '../quiet-logger.ts'
 import type { MissingRange } from '../replay-types.ts'
 import { ArrivalOrder } from './arrival-order.ts'
 import { beyondEndError, listOf, missingError, missingOf, nameOf, replayError, truncatedError } from './errors.ts'
@@ -70,7 +71,7 @@ export class Source implements OrderOwner {
     this.#fail = fail
     this.topicIds = new Map(settings.resumed?.topicIds)
     this.partitionCounts = new Map(settings.resumed?.partitionCounts)
-    this.#lookups = new Lookups(parts.cluster, parts.retry)
+    this.#lookups = new Lookups(parts.cluster, parts.retry, parts.logger.namespace('Replay'))
     this.#order =
       settings.order === 'timestamp' ? new TimestampOrder(this, settings.maxBufferedBytes) : new ArrivalOrder(this)
     this.#prepared = this.#prepare().catch(fail)
@@ -111,7 +112,7 @@ export class Source implements OrderOwner {
     const order = this.#order
     this.#fetcher = new Fetcher({
       cluster,
-      logger: logger.namespace('Replay'),
+      logger: withoutRepeats(logger.namespace('Replay')),
       emitter,
       isolationLevel: READ_COMMITTED,
       topicIds: topics.every(each => cluster.topics.get(each)?.topicId !== ZERO_UUID) ? this.topicIds : undefined,
