@@ -10,6 +10,7 @@ import { RETRY_DEFAULTS } from '../patience.ts'
 import { Controls } from './controls.ts'
 import { Positions } from './group/positions.ts'
 import type { Subscription } from './group/subscription.ts'
+import { Identity } from './identity.ts'
 import { Member } from './member.ts'
 import { type RunSettings, runSettingsOf, type Settings } from './settings.ts'
 
@@ -34,12 +35,14 @@ export class Lifecycle {
   readonly #settings: Settings
   readonly #subscription: Subscription
   readonly #logger: Logger
+  readonly #identity: Identity
   #run: Run | undefined
 
   constructor(settings: Settings, subscription: Subscription, logger: Logger) {
     this.#settings = settings
     this.#subscription = subscription
     this.#logger = logger
+    this.#identity = new Identity(settings.isIncremental)
   }
 
   /** As in kafkajs, this also resolves if the start fails. The event CRASH reports that. Only a cluster without
@@ -119,7 +122,7 @@ export class Lifecycle {
 
   #start(run: Run): Promise<void> {
     this.#logger.info('Starting', { groupId: this.#settings.groupId })
-    const member = new Member(run.settings, this.#subscription, run.positions, run.controls)
+    const member = new Member(run.settings, this.#identity, this.#subscription, run.positions, run.controls)
     run.crash = undefined
     this.member = member
     return Promise.race([member.joined.opened, this.#supervise(run, member)])

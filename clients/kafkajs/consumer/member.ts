@@ -23,6 +23,7 @@ import type { Subscription } from './group/subscription.ts'
 import { Runner } from './handlers/runner.ts'
 import { checkHandlers, type Wait } from './handlers/watchdog.ts'
 import { Handover } from './handover.ts'
+import type { Identity } from './identity.ts'
 import { ClassicMembership } from './protocols/classic.ts'
 import { IncrementalMembership } from './protocols/incremental.ts'
 import type { RunSettings } from './settings.ts'
@@ -49,8 +50,7 @@ export class Member implements GenerationOwner {
   readonly #logger: Logger
   readonly #controls: Controls
   readonly #lags: Lags
-  /** The keys of the partitions that the member has had. */
-  readonly #everAssigned = new Set<string>()
+  readonly #identity: Identity
   /** The latest generation, which may have ended. */
   #generation: Generation | undefined
   #handover: Handover | undefined
@@ -58,7 +58,8 @@ export class Member implements GenerationOwner {
   #failure: Failure | undefined
   readonly #ending = new Latch()
 
-  constructor(settings: RunSettings, subscription: Subscription, positions: Positions, controls: Controls) {
+  constructor(settings: RunSettings, identity: Identity, subscription: Subscription, positions: Positions, controls: Controls) {
+    this.#identity = identity
     this.#controls = controls
     controls.onPausesChanged = () => this.#applyPauses()
     this.#lags = new Lags(settings)
@@ -84,6 +85,14 @@ export class Member implements GenerationOwner {
     return this.#ending.isOpen
   }
 
+  get groupId(): string {
+    return this.settings.groupId
+  }
+
+  get isStopped(): boolean {
+    return !this.#runner.isRunning && this.#failure === undefined
+  }
+
   get isIdle(): boolean {
     return this.joined.isOpen && !this.#handover?.isChanging && this.#fetcher.isIdle && this.#runner.running.size === 0
   }
@@ -92,18 +101,19 @@ export class Member implements GenerationOwner {
     const key = keyOf(place)
     const task = this.#runner.running.get(key)?.task
     const generation = task?.generation ?? this.#generation
-    if (generation === undefined || !this.#everAssigned.has(key)) return undefined
-    const partition = task?.partition ?? generation.byKey.get(key)
+    const partition = task?.partition ?? generation?.byKey.get(key)
+    if (generation === undefined || partition === undefined) return undefined
+    if (task === undefined && generation.heartbeats.isStopped) return undefined
     return {
       get member() {
         return generation.member
       },
       get isReleased() {
-        return partition === undefined || !generation.owns(partition) || generation.heartbeats.isStopped
+        return !generation.owns(partition) || generation.heartbeats.isStopped
       },
       isHandling: task !== undefined,
       withCurrentEpoch: generation.withCurrentEpoch,
-      epochBefore: offset => partition?.buffer.epochs.before(offset) ?? -1
+      epochBefore: offset => partition.buffer.epochs.before(offset)
     }
   }
 
@@ -206,7 +216,7 @@ export class Member implements GenerationOwner {
     const mayRewind = (key: string): boolean => this.#runner.running.has(key) && !byKey.has(key)
     // A handler that has outlasted its generation must not rewind the partition's new owner.
     if (flatten(topics).map(keyOf).some(mayRewind)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
-    const hasMoved = (place: Place): boolean => this.#everAssigned.has(keyOf(place)) && !byKey.has(keyOf(place))
+    const hasMoved = (place: Place): boolean => this.#identity.everAssigned.has(keyOf(place)) && !byKey.has(keyOf(place))
     const moved = this.settings.isIncremental ? flatten(topics).filter(hasMoved).map(keyOf) : []
     if (moved.length === 0) return await this.#generation.commit(topics)
     // The coordinator would accept these too.
@@ -226,8 +236,8 @@ export class Member implements GenerationOwner {
   async #run(): Promise<Failure | undefined> {
     const { settings, coordinator } = this
     const membership: Membership = settings.isIncremental
-      ? new IncrementalMembership(settings, coordinator, this.#subscription)
-      : new ClassicMembership(settings, coordinator, this.#subscription, this.#patience)
+      ? new IncrementalMembership(settings, coordinator, this.#subscription, this.#identity)
+      : new ClassicMembership(settings, coordinator, this.#subscription, this.#identity, this.#patience)
     const timer = setInterval(() => this.#check(), CHECK_MS)
     const { consumers } = this.settings.cluster.siblings
     consumers.add(this)
@@ -261,7 +271,7 @@ export class Member implements GenerationOwner {
     let isReported = false
     const onChanged = (): void => {
       isReported = true
-      for (const { key } of generation.partitions) this.#everAssigned.add(key)
+      for (const { key } of generation.partitions) this.#identity.everAssigned.add(key)
       this.#reportJoin(session, startMs)
     }
     const onChanging = (): void => {
@@ -285,7 +295,7 @@ export class Member implements GenerationOwner {
       generation.end()
       this.#wait ??= { sinceMs: performance.now(), reason: 'rebalance' }
       await handover.finish()
-      await generation.close(!this.#runner.isRunning && this.#failure === undefined)
+      await generation.close()
       this.#keepSeeks(generation)
     }
     if (this.#isEnding) return

@@ -5,13 +5,14 @@ import { ErrorCode } from '../../../../protocol/errors.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
 import { ignore, Latch, pauseMsAfter } from '../../../cluster/waiting.ts'
 import { pause } from '../../../pause.ts'
-import { flatten, keyOf } from '../../by-topic.ts'
+import { flatten, keyOf, type Place } from '../../by-topic.ts'
 import type { Failure } from '../../errors.ts'
 import { errorOf, means } from '../../errors.ts'
 import type { MemberIdentity } from '../../siblings.ts'
 import type { RunSettings } from '../settings.ts'
 import type { AssignedPartition } from './assigned-partition.ts'
 import { Commits } from './commits.ts'
+import { releasedClaim, stoppedClaim } from './former-claims.ts'
 import { Heartbeats } from './heartbeats.ts'
 import { requiresRejoin, type Session } from './membership.ts'
 import type { Positions } from './positions.ts'
@@ -27,6 +28,8 @@ export interface GenerationOwner {
   readonly coordinator: Coordinator
   readonly positions: Positions
   readonly isIdle: boolean
+  /** True if the application has stopped the member, and nothing has failed. */
+  readonly isStopped: boolean
   onLocated(partition: AssignedPartition): void
   onHeartbeat(): void
   /** Ends the member. */
@@ -50,6 +53,7 @@ export class Generation {
   /** The error that says that the member's partitions may have another owner. */
   #lossCause: Failure | undefined
   #isClosed = false
+  readonly #heldToStop: Place[] = []
   /** True if the coordinator has removed the member during its session, as it does to reset the group's offsets. */
   #wasRemoved = false
   #autoCommitMs = Number.NEGATIVE_INFINITY
@@ -97,8 +101,21 @@ export class Generation {
         if (each.buffer.isInUse) positions.noteOverdue(each, this.commits.baseOf(each))
       }
       this.partitions = [...this.byKey.values()]
+      this.#leaveClaims(partitions)
     })
     this.heartbeats.sendNow().catch(ignore)
+  }
+
+  #leaveClaims(partitions: readonly AssignedPartition[]): void {
+    const { settings, isStopped } = this.#owner
+    const isKept = ({ isRevoked }: AssignedPartition): boolean => isStopped && !this.isLost && !isRevoked
+    for (const each of partitions) if (isKept(each)) this.#heldToStop.push(each.at(-1))
+    const stopped = stoppedClaim(settings, this.member.memberId, this.#heldToStop)
+    const released = releasedClaim(this.member)
+    for (const each of partitions) {
+      const hasUncommitted = each.buffer.isInUse || (each.progressAt !== null && each.position > this.commits.baseOf(each))
+      settings.cluster.siblings.noteRelease(each, isKept(each) ? stopped : released, hasUncommitted)
+    }
   }
 
   /** With KIP-848, a heartbeat can raise the epoch while a commit is on its way. */
@@ -252,8 +269,8 @@ export class Generation {
   }
 
   /** Commits what has been handled. Handlers that are still running cannot add to that. */
-  async close(isStopped: boolean): Promise<void> {
-    const { positions } = this.#owner
+  async close(): Promise<void> {
+    const { positions, isStopped } = this.#owner
     const { commits, heartbeats } = this
     const overdue = this.partitions.filter(each => heartbeats.mayHaveExpired || each.buffer.isInUse)
     this.#isClosed = true
@@ -261,6 +278,7 @@ export class Generation {
     this.withdrawIfDue(isStopped)
     await commits.idle()
     heartbeats.stop()
+    this.#leaveClaims(this.partitions)
     positions.afterGeneration(this.partitions, this.session.sizes)
     if (!this.#wasRemoved) for (const each of overdue) positions.noteOverdue(each, commits.baseOf(each))
   }

@@ -13,6 +13,7 @@ import { kafkajs } from '../../hooks/stock.ts'
 import type { Patience } from '../../patience.ts'
 import { type Membership, requiresRejoin, type Session } from '../group/membership.ts'
 import type { Subscription } from '../group/subscription.ts'
+import type { Identity } from '../identity.ts'
 import type { Settings } from '../settings.ts'
 import { defaultAssigners, type Previous } from './assigners.ts'
 
@@ -40,14 +41,15 @@ export class ClassicMembership implements Membership {
   readonly #subscription: Subscription
   readonly #logger: Logger
   readonly #assigners: Assigner[]
-  #memberId = ''
+  readonly #identity: Identity
   #previous = NOTHING
 
-  constructor(settings: Settings, coordinator: Coordinator, subscription: Subscription, patience: Patience) {
+  constructor(settings: Settings, coordinator: Coordinator, subscription: Subscription, identity: Identity, patience: Patience) {
     const defaults = defaultAssigners(settings.cluster, patience, () => this.#previous)
     const isFree = ({ name }: Assigner): boolean => !settings.assigners.some(each => each?.name === name)
     this.#assigners = settings.assigners.flatMap(each => each ?? defaults.filter(isFree))
     this.#settings = settings
+    this.#identity = identity
     this.#coordinator = coordinator
     this.#subscription = subscription
     this.#logger = settings.logger.namespace('ConsumerGroup')
@@ -56,13 +58,13 @@ export class ClassicMembership implements Membership {
   async join(): Promise<Session | undefined> {
     try {
       await this.#subscription.search()
-      const isReturning = this.#settings.groupInstanceId !== null && this.#previous === NOTHING
+      const isReturning = this.#settings.groupInstanceId !== null && this.#identity.memberId === ''
       const session = await this.#sync(await this.#join())
       return isReturning && (await this.#isOutdated(session.member.memberId)) ? undefined : session
     } catch (error) {
       if (!requiresRejoin(error)) throw error
       if ((error as Failure).type === 'UNKNOWN_MEMBER_ID') {
-        this.#memberId = ''
+        this.#identity.memberId = ''
         this.#previous = NOTHING
       }
       return undefined
@@ -87,13 +89,15 @@ export class ClassicMembership implements Membership {
   }
 
   async leave(keepsPartitions: boolean): Promise<void> {
-    const memberId = this.#memberId
+    const memberId = this.#identity.memberId
     if (memberId === '' || keepsPartitions) return
     const request = { groupId: this.#settings.groupId, memberId, members: [{ memberId }] }
     await this.#coordinator
-      .ask(async connection =>
+      .ask(async connection => {
         this.#coordinator.check((await connection.send(leaveGroup, request, { upTo: 4 })).errorCode)
-      )
+        // The error of a fenced member is in another field, and it must stay fenced.
+        if (this.#settings.groupInstanceId === null) this.#identity.memberId = ''
+      })
       .catch(ignore)
   }
 
@@ -124,18 +128,18 @@ export class ClassicMembership implements Membership {
     const { generationId, leader, memberId, protocolName, members, skipAssignment } = await this.#coordinator.ask(
       async connection => {
         const send = () =>
-          connection.send(joinGroup, { ...request, memberId: this.#memberId }, { ...versions, timeoutMs })
+          connection.send(joinGroup, { ...request, memberId: this.#identity.memberId }, { ...versions, timeoutMs })
         let response = await send()
         if (response.errorCode === ErrorCode.MEMBER_ID_REQUIRED) {
           // A retry keeps this id. Otherwise the group waits for a member that does not exist.
-          this.#memberId = response.memberId
+          this.#identity.memberId = response.memberId
           response = await send()
         }
         this.#coordinator.check(response.errorCode)
         return response
       }
     )
-    this.#memberId = memberId
+    this.#identity.memberId = memberId
     return {
       generationId,
       leaderId: leader,

@@ -1,7 +1,6 @@
 // The consumer group protocol (KIP-848). The coordinator computes the assignment, and each heartbeat exchanges what the
 // member has for what it is to have. Every request is complete, so a lost response needs no special case.
 
-import { createHash } from 'node:crypto'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { groupedBy } from '../../../../protocol/grouped.ts'
 import { consumerGroupHeartbeat } from '../../../../protocol/messages/consumer-group-heartbeat.ts'
@@ -16,6 +15,7 @@ import { kafkajs } from '../../hooks/stock.ts'
 import type { MemberIdentity } from '../../siblings.ts'
 import { type Membership, type Report, requiresRejoin, type Session, type Timing } from '../group/membership.ts'
 import type { Subscription } from '../group/subscription.ts'
+import type { Identity } from '../identity.ts'
 import type { Settings } from '../settings.ts'
 
 type Request = RequestDraft<typeof consumerGroupHeartbeat>
@@ -34,10 +34,10 @@ export class IncrementalMembership implements Membership {
   readonly #coordinator: Coordinator
   #mayBeMember = false
 
-  constructor(settings: Settings, coordinator: Coordinator, subscription: Subscription) {
+  constructor(settings: Settings, coordinator: Coordinator, subscription: Subscription, { memberId }: Identity) {
     this.settings = settings
     this.subscription = subscription
-    this.memberId = newMemberId()
+    this.memberId = memberId
     this.#coordinator = coordinator
   }
 
@@ -140,15 +140,6 @@ class IncrementalSession implements Session {
     }
     return metadataVersion
   }
-}
-
-let members = 0
-
-/** In the form of Kafka's UUIDs (KIP-1082). Its sources are those that the simulator controls, and a mock of one of them
- *  does not make two ids equal. */
-function newMemberId(): string {
-  const sources = [Math.random(), Math.random(), Date.now(), performance.now(), members++]
-  return createHash('sha256').update(sources.join()).digest().toString('base64url', 0, 16)
 }
 
 function unsupported(): Error {

@@ -1,0 +1,59 @@
+// Whether a transaction may still send offsets for partitions that a member has given up. It may not, unless the
+// application has stopped the consumer and nobody has taken over: a job can read, disconnect, and then write its results.
+import { ErrorCode } from '../../../../protocol/errors.ts'
+import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
+import { describeGroups } from '../../admin/groups.ts'
+import { byTopic, type Place } from '../../by-topic.ts'
+import { errorOf } from '../../errors.ts'
+import type { Claim, MemberIdentity } from '../../siblings.ts'
+import type { Settings } from '../settings.ts'
+
+const UNUSED = { isHandling: false, epochBefore: () => -1 }
+
+export function releasedClaim(member: MemberIdentity): Claim {
+  return { ...UNUSED, member, isReleased: true, withCurrentEpoch: request => request() }
+}
+
+/** The offsets are sent without a member, and checked afterwards: a later member waits for the transaction. */
+export function stoppedClaim(settings: Settings, memberId: string, places: readonly Place[]): Claim {
+  const { cluster, groupId } = settings
+  return {
+    ...UNUSED,
+    member: { groupId, memberId: '', groupGenerationId: -1 },
+    get isReleased() {
+      return cluster.siblings.consumersOf(groupId).length > 0
+    },
+    async withCurrentEpoch(request) {
+      const known = structuredClone(cluster.committedOffsets(settings))
+      await request()
+      if (await hasSuccessor(settings, memberId, places, known)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
+    }
+  }
+}
+
+/** True if the group has another member, or one has committed in the meantime. */
+async function hasSuccessor(
+  { cluster: closed, groupId, retry }: Settings,
+  memberId: string,
+  places: readonly Place[],
+  known: Record<string, Record<number, string>>
+): Promise<boolean> {
+  const cluster = closed.duplicate()
+  try {
+    const requests = cluster.requests(retry)
+    const { groups } = await describeGroups(requests, [groupId])
+    if (groups[0]!.members.some(each => each.memberId !== memberId)) return true
+    const topics = byTopic([...places]).map(({ topic, partitions }) => ({
+      name: topic,
+      partitionIndexes: partitions.map(each => each.partition)
+    }))
+    const request = { groupId, topics }
+    const stored = await requests.toCoordinator(groupId, offsetFetch, request, each => each.errorCode, { upTo: 7 })
+    if (stored.errorCode !== ErrorCode.NONE) throw errorOf(stored.errorCode)
+    return stored.topics.some(({ name, partitions }) =>
+      partitions.some(each => each.committedOffset > Number(known[name]?.[each.partitionIndex]))
+    )
+  } finally {
+    await cluster.disconnect(false)
+  }
+}
