@@ -86,6 +86,7 @@ export class Transactions implements Identities {
   }
 
   async begin(): Promise<Transaction> {
+    const { releases } = this.#cluster.siblings
     await this.#closing
     await this.#initialize()
     // Applications compare the texts of these refusals, so they are kafkajs's.
@@ -110,7 +111,7 @@ export class Transactions implements Identities {
       isActive,
       send: whileOpen(this.#sender.send),
       sendBatch: whileOpen(this.#sender.sendBatch),
-      sendOffsets: whileOpen(this.#sendOffsets),
+      sendOffsets: whileOpen(given => this.#sendOffsets(given, releases)),
       commit: whileOpen(closing(true)),
       abort: whileOpen(closing(false))
     }
@@ -148,8 +149,8 @@ export class Transactions implements Identities {
     this.#step({ kind: 'failed', error })
   }
 
-  readonly #sendOffsets: Transaction['sendOffsets'] = async given => {
-    const send = this.#offsetSenderOf(given)
+  async #sendOffsets(given: Parameters<Transaction['sendOffsets']>[0], begunAt: number): Promise<void> {
+    const send = this.#offsetSenderOf(given, begunAt)
     await this.#inOrder(() =>
       send().catch(error => {
         this.noteRejected(error)
@@ -159,12 +160,12 @@ export class Transactions implements Identities {
   }
 
   /** The arguments and the member are taken at the call, because both can change while the request waits. */
-  #offsetSenderOf(given: Parameters<Transaction['sendOffsets']>[0]): () => Promise<void> {
+  #offsetSenderOf(given: Parameters<Transaction['sendOffsets']>[0], begunAt: number): () => Promise<void> {
     try {
       const { consumerGroupId: groupId, topics } = given
       assert(groupId && topics, 'sendOffsets() needs consumerGroupId and topics')
       const offsets = flatten(topics).map(each => {
-        const claim = this.#cluster.siblings.claimOf(groupId, each)
+        const claim = this.#cluster.siblings.claimOf(groupId, each, begunAt)
         return { ...each, claim, leaderEpoch: claim?.epochBefore(Number(each.offset)) ?? -1 }
       })
       const claims = oldestFirst(offsets.flatMap(each => each.claim ?? []))
