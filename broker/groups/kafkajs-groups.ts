@@ -111,10 +111,11 @@ export class KafkajsGroups {
     for (const groupId of this.#consumerGroupsWith(softDeletedName(deletedId))) this.#store(groupId, starts)
   }
 
-  /** The stopped groups of KIP-848 that have offsets under this name. Running members find new partitions themselves. */
+  /** The groups of KIP-848 that have offsets under this name. Also those with members, whose successors could not tell
+   *  that a partition is new. */
   #consumerGroupsWith(topic: string): string[] {
-    const stopped = [...this.#owner.assigned().values()].filter(each => each.type === 'consumer' && each.size === 0)
-    return stopped.map(each => each.groupId).filter(each => this.#owner.state.offsets.get(each)?.has(topic))
+    const groups = [...this.#owner.assigned().values()].filter(each => each.type === 'consumer')
+    return groups.map(each => each.groupId).filter(each => this.#owner.state.offsets.get(each)?.has(topic))
   }
 
   /** Whether a transaction has an offset for the partition that OffsetFetch does not show yet. */

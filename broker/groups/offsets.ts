@@ -242,48 +242,51 @@ export function offsetsOfDeleted(state: GroupsState, topics: readonly DeletedTop
 }
 
 /**
- * Returns tombstones for the expired offsets of one group (KIP-211). In an empty group, the retention time begins when
- * the group became empty. The retention time begins at the offset's commit instead if the group never had members, or
- * if the group is active and no longer subscribes to the topic. In consumer and streams groups, the retention time
- * always begins at the commit.
+ * Returns tombstones for the expired offsets of one group (KIP-211). The retention time begins at the latest of three
+ * times: the offset's commit, when the group became empty, and when it was last seen to read the topic (`readMs`).
+ * Apache Kafka knows only the first for consumer and streams groups, and so a short stop deletes the offsets of quiet
+ * partitions.
  */
 export function expiredOffsets(
   state: GroupsState,
   group: AnyGroup | undefined,
   groupId: string,
   nowMs: TimestampMs,
-  retentionMs: number
+  retentionMs: number,
+  readMs: ReadonlyMap<string, TimestampMs>
 ): { records: GroupRecord[]; allExpired: boolean } {
   const records: GroupRecord[] = []
   let remain = 0
-  const classic = group instanceof CommittingGroup ? undefined : group
-  const since = expiryBasis(classic)
+  const emptyMs = emptySinceMs(group)
   for (const { topic, partition, value } of state.offsetsOf(groupId)) {
-    const isSoftDeleted = since === null || isRead(group, topic) || isSoftDeletedName(topic)
-    const isExpired =
-      value.expireTimestamp !== -1
-        ? nowMs >= value.expireTimestamp
-        : nowMs - (since === 'state' ? emptySince(classic, value) : value.commitTimestamp) >= retentionMs
-    if (!isSoftDeleted && isExpired && !state.isUnstable(groupId, topic, partition)) {
+    const isKept = !mayExpire(group) || isRead(group, topic) || isSoftDeletedName(topic)
+    const sinceMs = Math.max(value.commitTimestamp, emptyMs, readMs.get(topic) ?? -1)
+    const isExpired = nowMs >= (value.expireTimestamp === -1 ? sinceMs + retentionMs : value.expireTimestamp)
+    if (!isKept && isExpired && !state.isUnstable(groupId, topic, partition)) {
       records.push(offsetTombstone(groupId, topic, partition))
     } else remain++
   }
   return { records, allExpired: remain === 0 && !state.pending.hasGroup(groupId) }
 }
 
-/** Returns when the retention time begins: at the commit of an offset, or at the last change of the group's state.
- *  Returns null if no offset can expire now (ClassicGroup.offsetExpirationCondition). */
-function expiryBasis(group: ClassicGroup | undefined): 'commit' | 'state' | null {
-  if (!group || group.protocolType === null) return 'commit'
-  if (group.state === 'Empty') return 'state'
-  return group.protocolType === 'consumer' && group.subscribedTopics !== null && group.state === 'Stable'
-    ? 'commit'
-    : null
+/** The next `readMs` of `expiredOffsets`. It has only topics for which the group has offsets. */
+export function lastReads(
+  state: GroupsState,
+  group: AnyGroup,
+  nowMs: TimestampMs,
+  before: ReadonlyMap<string, TimestampMs> | undefined
+): Map<string, TimestampMs> {
+  const topics = state.offsets.get(group.groupId)?.keys() ?? []
+  return new Map(Array.from(topics, topic => [topic, isRead(group, topic) ? nowMs : (before?.get(topic) ?? -1)]))
 }
 
-function emptySince(group: ClassicGroup | undefined, value: CommittedOffset): TimestampMs {
-  const since = group?.stateTimestampMs ?? -1
-  // A client that is not a member may commit offsets after the group has become empty. The retention time of these
-  // offsets begins at their commit.
-  return since === -1 ? value.commitTimestamp : Math.max(since, value.commitTimestamp)
+/** False while the subscriptions of a classic group are unknown (ClassicGroup.offsetExpirationCondition). */
+function mayExpire(group: AnyGroup | undefined): boolean {
+  if (!group || group instanceof CommittingGroup || group.protocolType === null || group.state === 'Empty') return true
+  return group.protocolType === 'consumer' && group.subscribedTopics !== null && group.state === 'Stable'
+}
+
+function emptySinceMs(group: AnyGroup | undefined): TimestampMs {
+  if (group instanceof CommittingGroup) return group.emptySinceMs
+  return group?.state === 'Empty' && group.protocolType !== null ? group.stateTimestampMs : -1
 }

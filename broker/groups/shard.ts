@@ -35,6 +35,7 @@ import {
   fetchOffsets,
   isRead,
   isSeek,
+  lastReads,
   offsetsOfDeleted,
   offsetTombstone,
   type TopicCodes
@@ -86,6 +87,8 @@ export class GroupShard extends Shard<GroupChange> {
   #movedUpto: Offset = 0
   readonly #movedGroups = new Set<string>()
   #movesAfterMarker = false
+  /** When a check for expired offsets last found that a group reads a topic. Its only reader may be restarting. */
+  readonly #readMs = new WeakMap<object, ReadonlyMap<string, number>>()
 
   constructor(parts: GroupShardParts) {
     const state = new GroupsState(new GroupMemory(parts.limit))
@@ -349,7 +352,9 @@ export class GroupShard extends Shard<GroupChange> {
       // A share group has no offsets here, and stays until it is deleted.
       if (this.assigned.all.get(groupId)?.type === 'share') continue
       const group = this.#committing(groupId)
-      const { records, allExpired } = expiredOffsets(this.#state, group, groupId, expiryMs(clock), retentionMs)
+      const readMs = group ? lastReads(this.#state, group, latestMs(clock), this.#readMs.get(group)) : new Map()
+      if (group) this.#readMs.set(group, readMs)
+      const { records, allExpired } = expiredOffsets(this.#state, group, groupId, expiryMs(clock), retentionMs, readMs)
       const isOver = allExpired && (!group || (group.state === 'Empty' && !this.#live.get(groupId)?.pendingJoins.size))
       if (isOver) await this.#bury(records, groupId)
       else await this.#appendAll(records)

@@ -115,6 +115,11 @@ export abstract class AssignedGroup {
     return this.members.all.size
   }
 
+  /** The time of the empty assignment, on the wall clock. 0 if the group has members, or the time was not stored. */
+  get emptySinceMs(): number {
+    return this.size === 0 ? (this.targetHead.get('')?.assignmentTimestamp ?? 0) : 0
+  }
+
   /** False before the first record of a new group, and after `erase`. */
   get exists(): boolean {
     return this.head.all.size > 0

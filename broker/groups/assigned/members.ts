@@ -60,7 +60,7 @@ function fenced(why: string): Refusal {
 
 function join(group: AssignedGroup, context: Context, memberId: string, instanceId: string | null): void {
   const holder = group.instances.get(instanceId ?? '')
-  if (holder === undefined) checkRoom(group, context, memberId)
+  if (holder === undefined) makeRoom(group, context, memberId)
   else if (holder !== memberId) {
     // The instance id can be taken over if its holder has left, or if the holder uses the classic protocol. Classic
     // static members shut down without sending a leave request, and so does a process that is killed.
@@ -73,7 +73,9 @@ function join(group: AssignedGroup, context: Context, memberId: string, instance
   }
 }
 
-export function checkRoom(group: AssignedGroup, { broker }: Context, memberId: string): void {
+/** Throws if the group is full. The first member of an empty group does not wait for the assignment interval. */
+export function makeRoom(group: AssignedGroup, { broker }: Context, memberId: string): void {
+  if (group.emptySinceMs > 0) group.targetHead.set('', { assignmentEpoch: group.assignmentEpoch, assignmentTimestamp: 0 })
   const key = `group.${group.type}.max.size` as const
   if (group.size < broker.get(key) || group.members.get(memberId)) return
   throw new Refusal(ErrorCode.GROUP_MAX_SIZE_REACHED, `the group is full: ${key}=${broker.get(key)}`)
@@ -156,8 +158,7 @@ export function removeMembers(group: AssignedGroup, context: Context, reasons: R
   }
   followTopics(group, context)
   group.lastRemovalMs = group.size === 0 ? -Infinity : context.now.monotonicMs
-  // Reset the assignment timestamp, so that the next member to join does not wait for the assignment interval.
-  if (group.size === 0) group.targetHead.set('', { assignmentEpoch: group.epoch, assignmentTimestamp: 0 })
+  if (group.size === 0) group.targetHead.set('', { assignmentEpoch: group.epoch, assignmentTimestamp: context.now.wallMs })
   group.membersRemoved(context)
 }
 

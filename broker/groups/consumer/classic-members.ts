@@ -3,7 +3,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { type Context, Refusal } from '../assigned/context.ts'
 import { JOIN_EPOCH, MemberState } from '../assigned/group.ts'
-import { checkRoom, memberOf, takeOver } from '../assigned/members.ts'
+import { makeRoom, memberOf, takeOver } from '../assigned/members.ts'
 import { entriesOf } from '../assigned/ownership.ts'
 import { expect, renewSession } from '../assigned/sessions.ts'
 import { isSame } from '../assigned/table.ts'
@@ -39,7 +39,7 @@ export function classicJoin(
   if (!read || protocolType !== 'consumer' || !isCompatible || !isAllowed)
     throw new Refusal(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
   const holder = group.instances.get(instanceId ?? '')
-  if (holder === undefined) checkRoom(group, context, memberId)
+  if (holder === undefined) makeRoom(group, context, memberId)
   if (request.memberId !== '') {
     // An unknown member id was usually handed out with MEMBER_ID_REQUIRED, and its sender may join. But if the sender
     // claims partitions, it is a removed member. `memberOf` refuses the request, so that the client learns that it has
