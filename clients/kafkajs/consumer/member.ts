@@ -2,7 +2,7 @@
 import type { Consumer, Logger, TopicOffsets, TopicPartitions } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { Coordinator } from '../../cluster/coordinator.ts'
-import { Latch, pauseMsAfter, within } from '../../cluster/waiting.ts'
+import { ignore, Latch, pauseMsAfter, SILENCE_MS, within } from '../../cluster/waiting.ts'
 import { pause } from '../../pause.ts'
 import { byTopic, flatten, keyOf, type Place } from '../by-topic.ts'
 import type { Failure } from '../errors.ts'
@@ -286,8 +286,10 @@ export class Member implements GenerationOwner {
       handover.reconcile()
       // Before run() resolves, so that the group gets every record that is sent afterwards.
       const started = Promise.race([handover.started.opened, generation.ending])
-      if (this.settings.isIncremental && session.sizes.size > 0) await within(FIRST_PARTITIONS_MS, started)
+      if (this.settings.isIncremental && session.shapes.size > 0) await within(FIRST_PARTITIONS_MS, started)
       if (handover.isChanging) await started
+      if (this.settings.isIncremental && !this.joined.isOpen && !generation.isEnding)
+        await within(SILENCE_MS, this.positions.awaitPartitions(generation.partitions).catch(ignore))
       if (!generation.isEnding && !isReported) onChanged()
       if (isReported && this.#failure === undefined) this.joined.open()
       await generation.ending
@@ -296,18 +298,11 @@ export class Member implements GenerationOwner {
       this.#wait ??= { sinceMs: performance.now(), reason: 'rebalance' }
       await handover.finish()
       await generation.close()
-      this.#keepSeeks(generation)
+      for (const { key, seek } of generation.heldToEnd) if (seek) this.#controls.seeks.set(key, seek)
     }
     if (this.#isEnding) return
     this.#wait = undefined
     this.#reportRebalance(generation)
-  }
-
-  #keepSeeks({ partitions }: Generation): void {
-    for (const { key, seek, uncommittedSeek } of partitions) {
-      const kept = seek ?? (this.#failure && uncommittedSeek)
-      if (kept) this.#controls.seeks.set(key, kept)
-    }
   }
 
   #reportJoin({ member: { memberId }, leaderId, groupProtocol }: Session, startMs: number): void {
@@ -339,6 +334,7 @@ export class Member implements GenerationOwner {
     const { cluster } = this.settings
     generation.commitDeferred()
     generation.withdrawIfDue(false)
+    generation.renewIfDue()
     if (this.joined.isOpen && this.#runner.running.size === 0) this.#fetcher.reportIfIdle()
     this.#subscription.poll(this.isIdle)
     for (const topic of this.#subscription.topics.keys()) {
@@ -346,10 +342,7 @@ export class Member implements GenerationOwner {
       if (error !== undefined && !isRetriable(error)) this.fail(error)
     }
     void this.#lags.poll(generation.partitions)
-    if (this.settings.isIncremental) return
-    const before = generation.session.sizes
-    const sizes = this.#subscription.sizes()
-    if (sizes.size !== before.size || [...sizes].some(([topic, size]) => before.get(topic) !== size))
+    if (!this.settings.isIncremental && this.#subscription.differsFrom(generation.session.shapes))
       generation.fail(errorOf(ErrorCode.REBALANCE_IN_PROGRESS))
   }
 }

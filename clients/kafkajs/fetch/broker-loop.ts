@@ -24,7 +24,7 @@ import {
   type Target
 } from './plan.ts'
 import type { ReadReplicas } from './read-replicas.ts'
-import { FetchSession } from './session.ts'
+import { FetchSession, hasIds } from './session.ts'
 import { checkTruncation, leaderEpochOf } from './truncation.ts'
 
 type Response = ResponseOf<typeof fetch>
@@ -42,8 +42,6 @@ export interface FetchOptions extends FetchSizes {
   readonly logger: Logger
   readonly emitter: Emitter
   readonly isolationLevel: number
-  /** By name. With these, no records of a later topic with the same name are fetched. */
-  readonly topicIds?: ReadonlyMap<string, string> | undefined
   /** The buffer has got records or a failure. */
   onFetched(buffer: PartitionBuffer): void
   /** A whole request has failed, and a retry cannot help. */
@@ -65,8 +63,6 @@ export class BrokerLoop {
   readonly #options: FetchOptions
   readonly #owner: LoopOwner
   readonly #targets = new Map<string, Target>()
-  /** By topic id. */
-  readonly #names: ReadonlyMap<string, string>
   readonly #session = new FetchSession()
   #open: { plan?: Plan; connection: Connection } | undefined
   /** When the broker should have responded. */
@@ -80,7 +76,6 @@ export class BrokerLoop {
     this.#nodeId = nodeId
     this.#options = options
     this.#owner = owner
-    this.#names = new Map(Array.from(options.topicIds ?? [], ([name, topicId]) => [topicId, name]))
   }
 
   add(buffer: PartitionBuffer): void {
@@ -164,7 +159,7 @@ export class BrokerLoop {
   }
 
   async #fetch(): Promise<void> {
-    const { cluster, emitter, isolationLevel, topicIds } = this.#options
+    const { cluster, emitter, isolationLevel } = this.#options
     const nodeId = String(this.#nodeId)
     const startMs = Date.now()
     this.#dueMs = performance.now()
@@ -179,14 +174,11 @@ export class BrokerLoop {
       isolationLevel,
       rackId: this.#owner.replicas.rackId
     }
-    if (topicIds !== undefined)
-      for (const each of [...request.topics, ...request.forgottenTopicsData])
-        Object.assign(each, { topicId: topicIds.get(each.topic) })
     this.#open = { plan, connection }
     this.#dueMs = performance.now() + plan.maxWaitMs
     emitter.emit('consumer.fetch_start', { nodeId })
     const timeoutMs = plan.maxWaitMs + cluster.transport.requestTimeoutMs
-    const response = await connection.send(fetch, request, { upTo: topicIds ? FETCH_BY_ID : FETCH_BY_NAME, timeoutMs })
+    const response = await connection.send(fetch, request, { upTo: hasIds(wanted) ? FETCH_BY_ID : FETCH_BY_NAME, timeoutMs })
     this.#open = undefined
     // kafkajs always reports 0 batches.
     emitter.emit('consumer.fetch', { numberOfBatches: 0, duration: Date.now() - startMs, nodeId })
@@ -225,14 +217,17 @@ export class BrokerLoop {
       this.#fencedResponses++
     const failed: Target[] = []
     let isRedirected = false
+    const names = new Map<string | undefined, string>()
+    for (const each of wanted.values()) names.set(each.topicId, each.topic)
     for (const { topic: name, topicId, partitions } of responses) {
-      const topic = this.#names.get(topicId) ?? name
+      const topic = names.get(topicId) ?? name
       for (const fetched of partitions) {
         const key = keyOf({ topic, partition: fetched.partitionIndex })
         const target = this.#targets.get(key)
-        // The partition has moved to another broker or offset since the request.
-        if (target === undefined || !wanted.has(key) || target.buffer.fetchOffset !== wanted.get(key)!.fetchOffset)
-          continue
+        const asked = wanted.get(key)
+        // The partition has moved to another broker, offset or topic since the request.
+        if (target === undefined || asked === undefined) continue
+        if (target.buffer.fetchOffset !== asked.fetchOffset || target.buffer.topicId !== asked.topicId) continue
         if (fetched.errorCode !== ErrorCode.NONE) {
           if (this.#isTransient(target, fetched.errorCode)) failed.push(target)
         } else if (fetched.preferredReadReplica >= 0 && fetched.preferredReadReplica !== this.#nodeId) {

@@ -10,6 +10,8 @@ const IDLE_AFTER_MS = 2000
 export interface FetcherOptions extends FetchOptions {
   readonly maxBufferedBytes: number
   readonly rackId: string
+  /** By name, for buffers without an id. */
+  readonly topicIds?: ReadonlyMap<string, string> | undefined
 }
 
 export class Fetcher implements LoopOwner {
@@ -33,6 +35,7 @@ export class Fetcher implements LoopOwner {
 
   /** Replaces the set of partitions. */
   assign(buffers: PartitionBuffer[]): void {
+    for (const each of buffers) each.topicId ??= this.#options.topicIds?.get(each.topic)
     const routes = new Map(buffers.map(each => [each, this.#routes.get(each)]))
     for (const [buffer, loop] of this.#routes) if (!routes.has(buffer)) loop?.remove(buffer)
     this.#routes = routes

@@ -37,6 +37,8 @@ export class PartitionBuffer implements Place {
   readonly topic: string
   readonly partition: number
   readonly key: string
+  /** With it, no records of a later topic with the same name are fetched. */
+  topicId: string | undefined
   /** Without gaps, up to `fetchOffset`. */
   readonly chunks: Chunk[] = []
   bytes = 0
@@ -62,7 +64,8 @@ export class PartitionBuffer implements Place {
   readonly fetchSize = new FetchSize()
   #position: number | undefined
 
-  constructor(place: Place) {
+  constructor(place: Place & { readonly topicId?: string | undefined }) {
+    this.topicId = place.topicId
     this.topic = place.topic
     this.partition = place.partition
     this.key = keyOf(place)

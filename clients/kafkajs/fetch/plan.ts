@@ -53,13 +53,14 @@ export function planFetch(
   // With a larger `minBytes`, the application relies on the wait to get larger batches.
   let maxWaitMs = sizes.minBytes > 1 ? sizes.maxWaitMs : Math.min(sizes.maxWaitMs, longestWaitMs)
   for (const target of targets.values()) {
-    const { key, topic, partition, fetchOffset, checkedEpoch: currentLeaderEpoch } = target.buffer
+    const { key, topic, topicId, partition, fetchOffset, checkedEpoch: currentLeaderEpoch } = target.buffer
     if (isFetchable(target, sizes)) {
       target.omittedSinceMs = undefined
       // The first response tells the lag.
       if (target.buffer.highWatermark < 0 && sizes.minBytes <= 1) maxWaitMs = Math.min(maxWaitMs, LONGEST_WAIT_MS)
       wanted.set(key, {
         topic,
+        topicId,
         partition,
         fetchOffset: fetchOffset!,
         partitionMaxBytes: target.buffer.wantedBytes(sizes.maxBytesPerPartition),

@@ -1,18 +1,17 @@
 // The state of a partition from its assignment until the member gives it up.
 import { keyOf, type Place } from '../../by-topic.ts'
 import { PartitionBuffer } from '../../fetch/partition-buffer.ts'
+import type { Sought } from './start.ts'
 
 export interface Seek {
   /** -1 and -2 stand for the end and the beginning. */
   readonly offset: number
-  /** For a seek that was applied before a restart: it is repeated only if the partition still starts here. */
-  readonly ifStartsAt?: number
 }
 
 export class AssignedPartition implements Place {
   readonly topic: string
   readonly partition: number
-  /** Only with KIP-848. */
+  /** Brokers before Apache Kafka 2.8 have none. */
   readonly topicId: string | undefined
   readonly key: string
   readonly buffer: PartitionBuffer
@@ -22,8 +21,8 @@ export class AssignedPartition implements Place {
   uncommittedStart: number | undefined
   /** A seek that has not been applied. */
   seek: Seek | undefined
-  /** The last seek that was applied without a commit. */
-  uncommittedSeek: Seek | undefined
+  /** The last seek that was applied, until the next commit. */
+  sought: Sought | undefined
   /** Counts the seeks, so that a handler can tell that its batch is stale. */
   seeks = 0
   /** True from a commit by the application until the handler next makes progress. Automatic commits leave it alone. */
@@ -33,6 +32,10 @@ export class AssignedPartition implements Place {
   isBackingOff = false
   /** True once `onPartitionsAssigned` has returned. */
   isReady = false
+  /** The offset after the last record that a handler has got. */
+  deliveredTo = 0
+  /** True while its committed offset is committed again. */
+  isRenewing = false
   /** When the coordinator asked for the partition (KIP-848). */
   revokedMs: number | undefined
   /** When a handler last advanced the position, in milliseconds since 1970. */

@@ -47,6 +47,8 @@ export class Commits {
   #queued: Promise<void> | undefined
   /** The latest offsets of the partitions for which a commit got no response. It may still arrive, and replace them. */
   readonly #endangered = new Map<string, CommittedOffset>()
+  /** The partitions whose offsets are committed by the member, and so not in transactions. */
+  readonly #committedHere = new Set<string>()
   #committedMs = Date.now()
 
   constructor(settings: RunSettings, coordinator: Coordinator, owner: Committer) {
@@ -121,6 +123,7 @@ export class Commits {
       return Object.assign(each, { leaderEpoch })
     })
     await this.#send(offsets, isWanted)
+    for (const each of offsets) this.#committedHere.add(keyOf(each))
     this.#committedMs = Date.now()
     if (topics.length > 0) this.#settings.emitter.emit('consumer.commit_offsets', { ...this.#owner.member, topics })
   }
@@ -130,15 +133,33 @@ export class Commits {
     return this.#send(positions.map(each => ({ leaderEpoch: -1, ...each })))
   }
 
+  /** Only within `inOrder`. Commits the stored offsets again, except where a transaction may be about to commit later ones. */
+  async renew(): Promise<void> {
+    const { cluster } = this.#settings
+    const located = this.#owner.partitions.filter(each => each.position >= 0 && cluster.leaderOf(each) !== undefined)
+    const stored = await this.fetch(located, true)
+    const renewed = located.filter(({ key, buffer, deliveredTo }) => {
+      const offset = stored.get(key)?.offset ?? -1
+      if (offset < 0 || !Number.isSafeInteger(offset)) return false
+      return this.#committedHere.has(key) || (offset >= deliveredTo && !buffer.isInUse)
+    })
+    for (const each of renewed) each.isRenewing = !this.#committedHere.has(each.key)
+    try {
+      await this.store(renewed.map(each => stored.get(each.key)!))
+    } finally {
+      for (const each of renewed) each.isRenewing = false
+    }
+  }
+
   async #send(offsets: CommittedOffset[], isWanted = (_topic: string) => true): Promise<void> {
     if (offsets.length === 0) return
-    const { groupInstanceId, isIncremental } = this.#settings
+    const { groupInstanceId } = this.#settings
     const attempt = async (connection: Connection): Promise<void> => {
       const { groupId, memberId, groupGenerationId: generationIdOrMemberEpoch } = this.#owner.member
       const topics = committedTopics(offsets.filter(each => isWanted(each.topic) && !this.#isDeleted(each.topic))).map(
         each => ({ ...each, topicId: this.#topicIdOf(each.name) })
       )
-      const upTo = isIncremental && topics.every(each => each.topicId !== undefined) ? BY_ID : BY_NAME
+      const upTo = topics.every(each => each.topicId !== undefined) ? BY_ID : BY_NAME
       const request = { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch, topics }
       const response = await connection.send(COMMIT, request, { upTo }).catch(error => {
         if (isLost(error)) for (const each of offsets) this.#endangered.set(keyOf(each), each)
@@ -178,7 +199,7 @@ export class Commits {
   }
 
   /** The result omits the partitions for which an open transaction has an offset (KIP-447). */
-  async fetch(places: Place[]): Promise<ByKey<Position>> {
+  async fetch(places: Place[], requireStable = this.#settings.isolationLevel === READ_COMMITTED): Promise<ByKey<Position>> {
     if (places.length === 0) return new Map()
     const request = {
       groupId: this.#owner.member.groupId,
@@ -186,7 +207,7 @@ export class Commits {
         name: topic,
         partitionIndexes: partitions.map(each => each.partition)
       })),
-      requireStable: this.#settings.isolationLevel === READ_COMMITTED
+      requireStable
     }
     return await this.#coordinator.ask(async connection => {
       const response = await connection.send(FETCH, request, { upTo: 7 })

@@ -3,7 +3,6 @@
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
 import { describeGroups } from '../../admin/groups.ts'
-import { byTopic, type Place } from '../../by-topic.ts'
 import { errorOf } from '../../errors.ts'
 import type { Claim, MemberIdentity } from '../../siblings.ts'
 import type { Settings } from '../settings.ts'
@@ -15,7 +14,7 @@ export function releasedClaim(member: MemberIdentity): Claim {
 }
 
 /** The offsets are sent without a member, and checked afterwards: a later member waits for the transaction. */
-export function stoppedClaim(settings: Settings, memberId: string, places: readonly Place[]): Claim {
+export function stoppedClaim(settings: Settings, memberId: string): Claim {
   const { cluster, groupId } = settings
   return {
     ...UNUSED,
@@ -26,16 +25,15 @@ export function stoppedClaim(settings: Settings, memberId: string, places: reado
     async withCurrentEpoch(request) {
       const known = structuredClone(cluster.committedOffsets(settings))
       await request()
-      if (await hasSuccessor(settings, memberId, places, known)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
+      if (await hasSuccessor(settings, memberId, known)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
     }
   }
 }
 
-/** True if the group has another member, or one has committed in the meantime. */
+/** True if the group has another member, or one has committed beyond the offsets that this client knows. */
 async function hasSuccessor(
   { cluster: closed, groupId, retry }: Settings,
   memberId: string,
-  places: readonly Place[],
   known: Record<string, Record<number, string>>
 ): Promise<boolean> {
   const cluster = closed.duplicate()
@@ -43,9 +41,9 @@ async function hasSuccessor(
     const requests = cluster.requests(retry)
     const { groups } = await describeGroups(requests, [groupId])
     if (groups[0]!.members.some(each => each.memberId !== memberId)) return true
-    const topics = byTopic([...places]).map(({ topic, partitions }) => ({
-      name: topic,
-      partitionIndexes: partitions.map(each => each.partition)
+    const topics = Object.entries(known).map(([name, offsets]) => ({
+      name,
+      partitionIndexes: Object.keys(offsets).map(Number)
     }))
     const request = { groupId, topics }
     const stored = await requests.toCoordinator(groupId, offsetFetch, request, each => each.errorCode, { upTo: 7 })

@@ -5,7 +5,7 @@ import { ErrorCode } from '../../../../protocol/errors.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
 import { ignore, Latch, pauseMsAfter } from '../../../cluster/waiting.ts'
 import { pause } from '../../../pause.ts'
-import { flatten, keyOf, type Place } from '../../by-topic.ts'
+import { flatten, keyOf } from '../../by-topic.ts'
 import type { Failure } from '../../errors.ts'
 import { errorOf, means } from '../../errors.ts'
 import type { MemberIdentity } from '../../siblings.ts'
@@ -22,6 +22,8 @@ const START_ATTEMPTS = 9
 /** In a backlog, a commit after each batch would cost more CPU time than the batch itself. */
 const BACKLOG_COMMIT_MS = 100
 const BACKLOG_OFFSETS = 1000
+/** A third of the shortest `offsets.retention.minutes`. */
+const RENEWAL_MS = 20_000
 
 export interface GenerationOwner {
   readonly settings: RunSettings
@@ -42,6 +44,8 @@ export class Generation {
   readonly byKey = new Map<string, AssignedPartition>()
   /** With KIP-848, a member that stops gives up each partition as soon as it can. */
   isLeaving = false
+  /** The partitions that were given up because the generation ended, and not because the coordinator asked for them. */
+  readonly heldToEnd: AssignedPartition[] = []
   readonly commits: Commits
   readonly heartbeats: Heartbeats
   /** The error that requires the member to join again. */
@@ -53,11 +57,11 @@ export class Generation {
   /** The error that says that the member's partitions may have another owner. */
   #lossCause: Failure | undefined
   #isClosed = false
-  readonly #heldToStop: Place[] = []
   /** True if the coordinator has removed the member during its session, as it does to reset the group's offsets. */
   #wasRemoved = false
   #autoCommitMs = Number.NEGATIVE_INFINITY
   #isCommitDeferred = false
+  #renewalDueMs = 0
 
   constructor(owner: GenerationOwner, session: Session) {
     this.#owner = owner
@@ -88,6 +92,7 @@ export class Generation {
   add(partitions: readonly AssignedPartition[]): void {
     for (const each of partitions) this.byKey.set(each.key, each)
     this.partitions = [...this.byKey.values()]
+    this.#renewalDueMs = 0
   }
 
   /** Commits what has been handled, and tells the coordinator that the partitions are free. */
@@ -97,20 +102,19 @@ export class Generation {
     await this.commits.inOrder(async () => {
       for (const each of partitions) {
         this.byKey.delete(each.key)
-        positions.forget(each)
         if (each.buffer.isInUse) positions.noteOverdue(each, this.commits.baseOf(each))
       }
       this.partitions = [...this.byKey.values()]
-      this.#leaveClaims(partitions)
+      this.#noteReleased(partitions)
     })
     this.heartbeats.sendNow().catch(ignore)
   }
 
-  #leaveClaims(partitions: readonly AssignedPartition[]): void {
+  #noteReleased(partitions: readonly AssignedPartition[]): void {
     const { settings, isStopped } = this.#owner
     const isKept = ({ isRevoked }: AssignedPartition): boolean => isStopped && !this.isLost && !isRevoked
-    for (const each of partitions) if (isKept(each)) this.#heldToStop.push(each.at(-1))
-    const stopped = stoppedClaim(settings, this.member.memberId, this.#heldToStop)
+    for (const each of partitions) if (!each.isRevoked) this.heldToEnd.push(each)
+    const stopped = stoppedClaim(settings, this.member.memberId)
     const released = releasedClaim(this.member)
     for (const each of partitions) {
       const hasUncommitted = each.buffer.isInUse || (each.progressAt !== null && each.position > this.commits.baseOf(each))
@@ -200,10 +204,18 @@ export class Generation {
       commits.inOrder(() => initial.withdraw(this.partitions, commits)).catch(ignore)
   }
 
+  /** With KIP-848, Apache Kafka deletes the offset of a quiet partition as soon as the group is empty. */
+  renewIfDue(): void {
+    if (this.session.keepsOffsets || performance.now() < this.#renewalDueMs) return
+    this.#renewalDueMs = performance.now() + RENEWAL_MS
+    this.commits.inOrder(async () => (this.isEnding ? undefined : this.commits.renew())).catch(ignore)
+  }
+
   /** Called when a handler has returned. Its transaction may have made the application's first commit. */
   afterTask(partition: AssignedPartition): void {
     const { commits } = this
     partition.hasManualCommit = false
+    if (partition.sought?.base !== commits.baseOf(partition)) partition.sought = undefined
     this.#isCommitDeferred = true
     if (partition.buffer.highWatermark - partition.position > BACKLOG_OFFSETS) this.commitDeferred()
     else this.autoCommit()
@@ -222,12 +234,16 @@ export class Generation {
     const ownedOf = (topics: TopicOffsets[]) => flatten(topics).flatMap(each => this.byKey.get(keyOf(each)) ?? [])
     const named = ownedOf(given ?? [])
     for (const each of named) each.hasManualCommit = true
+    this.#owner.positions.initial.noteAttempt()
     try {
       await commits.inOrder(async () => {
         if (named.some(each => !this.owns(each))) throw errorOf(ErrorCode.REBALANCE_IN_PROGRESS)
         const topics = given ?? commits.uncommitted().topics
         await commits.commit(topics)
-        for (const each of ownedOf(topics)) each.uncommittedStart = undefined
+        for (const each of ownedOf(topics)) {
+          each.uncommittedStart = undefined
+          each.sought = undefined
+        }
         if (topics.length > 0) await this.#owner.positions.initial.confirm(this.partitions, commits).catch(this.fail)
       })
     } catch (error) {
@@ -278,8 +294,8 @@ export class Generation {
     this.withdrawIfDue(isStopped)
     await commits.idle()
     heartbeats.stop()
-    this.#leaveClaims(this.partitions)
-    positions.afterGeneration(this.partitions, this.session.sizes)
+    this.#noteReleased(this.partitions)
+    positions.afterGeneration(this.heldToEnd, this.session.shapes, this.#wasRemoved)
     if (!this.#wasRemoved) for (const each of overdue) positions.noteOverdue(each, commits.baseOf(each))
   }
 }

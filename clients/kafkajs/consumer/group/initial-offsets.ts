@@ -2,19 +2,24 @@
 // With `autoCommit: false`, the application may never commit, and would return to those positions at every restart. They
 // are therefore marked, and withdrawn when handlers have returned without a commit. In doubt, they stay.
 
-import { INFERRED_START, INITIAL_COMMIT, LATEST } from '../../../../protocol/constants.ts'
+import { INITIAL_COMMIT, LATEST } from '../../../../protocol/constants.ts'
 import type { RunSettings } from '../settings.ts'
 import type { AssignedPartition } from './assigned-partition.ts'
 import type { Commits, Position } from './commits.ts'
+import { isProvisional } from './start.ts'
 
 /** How long an application has for its first commit, after its first handler has returned. */
 const FIRST_COMMIT_MS = 60_000
+
+/** moldau itself may report 0 for a partition that was added. */
+const isProgress = (stored: Position): boolean => stored.offset > 0 && !isProvisional(stored)
 
 export class InitialOffsets {
   readonly #settings: RunSettings
   #application: 'unknown' | 'commits' | 'never-commits'
   /** True if a partition of the member may have a marked offset. */
   #hasMarked = false
+  #hasTried = false
   #firstHandledMs = Number.POSITIVE_INFINITY
   /** The partitions whose last handler has failed. It may have been about to commit. */
   readonly #failing = new Set<string>()
@@ -30,8 +35,20 @@ export class InitialOffsets {
     return this.#settings.commitInitialOffsets ?? this.#application !== 'never-commits'
   }
 
+  /** True if the application commits, or shows signs that it will. */
+  get expectsCommit(): boolean {
+    const hasTransactions = this.#settings.cluster.siblings.producers.size > 0
+    return this.#application === 'commits' || (this.#application === 'unknown' && (this.#hasTried || hasTransactions))
+  }
+
+  /** Called before a commit of the application, which may fail. */
+  noteAttempt(): void {
+    this.#hasTried = true
+  }
+
   noteFetched(positions: readonly Position[]): void {
     this.#hasMarked ||= positions.some(each => each.metadata === INITIAL_COMMIT)
+    if (this.#application === 'unknown' && positions.some(isProgress)) this.#application = 'commits'
   }
 
   noteHandler({ key }: AssignedPartition, hasFailed: boolean): void {
@@ -48,7 +65,7 @@ export class InitialOffsets {
   async store(positions: Position[], commits: Commits): Promise<void> {
     const marked =
       this.#application === 'commits' ? positions : positions.map(each => ({ ...each, metadata: INITIAL_COMMIT }))
-    this.noteFetched(marked)
+    this.#hasMarked ||= marked.some(each => each.metadata === INITIAL_COMMIT)
     await commits.store(marked)
   }
 
@@ -77,12 +94,11 @@ export class InitialOffsets {
     const existing = partitions.filter(each => cluster.leaderOf(each) !== undefined)
     const stored = await commits.fetch(existing)
     const marked = existing.filter(each => stored.get(each.key)?.metadata === INITIAL_COMMIT)
-    // The base also shows an aborted transaction. moldau itself reports 0 for a partition that was added.
+    // The base also shows an aborted transaction.
     const hasCommit = (each: AssignedPartition): boolean => {
       const found = stored.get(each.key)
       if (found === undefined) return true
-      const isStart = found.metadata === INITIAL_COMMIT || found.metadata === INFERRED_START
-      return isStart ? commits.baseOf(each) > found.offset : found.offset > 0
+      return isProvisional(found) ? commits.baseOf(each) > found.offset : isProgress(found)
     }
     if (existing.some(hasCommit)) this.#application = 'commits'
     if (this.#application === 'commits') return

@@ -5,6 +5,7 @@ import type { Failure } from '../../errors.ts'
 import { means } from '../../errors.ts'
 import type { MemberIdentity } from '../../siblings.ts'
 import type { AssignedPartition } from './assigned-partition.ts'
+import type { Shapes } from './subscription.ts'
 
 export interface Membership {
   /** Undefined if the member has to try again. */
@@ -34,9 +35,11 @@ export interface Session {
   readonly leaderId: string
   readonly groupProtocol: string
   /** The partitions that the member is to have. */
-  readonly assignment: readonly (TopicPartitions & { readonly topicId?: string })[]
-  /** The partition counts that the assignment is based on. */
-  readonly sizes: ReadonlyMap<string, number>
+  readonly assignment: readonly (TopicPartitions & { readonly topicId?: string | undefined })[]
+  /** The topics that the assignment is based on. */
+  readonly shapes: Shapes
+  /** False if the retention of an offset counts from its commit, even while the group reads its partition. */
+  readonly keepsOffsets: boolean
   readonly timing: Timing
   /** One attempt. Returns moldau's version of the metadata, or -1. */
   heartbeat(connection: Connection, report: Report): Promise<number>

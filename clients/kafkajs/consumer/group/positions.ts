@@ -1,26 +1,32 @@
-// Finds where a partition is read: at the start of a generation, after a seek, and when its position is out of range.
-// Without a commit, kafkajs asks for the end again after every rebalance, and so skips what was written in between.
-// One object lasts from run() to stop(), through rebalances and restarts.
-import { EARLIEST, INFERRED_START, LATEST, READ_UNCOMMITTED } from '../../../../protocol/constants.ts'
+// Finds where a partition is read: at the start of a generation (by the rule of start.ts), after a seek, and when its
+// position is out of range. One object lasts from run() to stop(), through rebalances and restarts.
+import { EARLIEST, LATEST, READ_UNCOMMITTED } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { ignore } from '../../../cluster/waiting.ts'
-import { keyOf } from '../../by-topic.ts'
+import type { Place } from '../../by-topic.ts'
 import { listOffsets } from '../../fetch/list-offsets.ts'
 import type { RunSettings } from '../settings.ts'
 import type { AssignedPartition } from './assigned-partition.ts'
-import type { Commits, Position } from './commits.ts'
+import type { Commits } from './commits.ts'
 import { InitialOffsets } from './initial-offsets.ts'
-import type { Subscription } from './subscription.ts'
+import { isCommit, isProvisional, type Own, ownOf, type Sought, type Start, type Stored, startOf } from './start.ts'
+import type { Shapes, Subscription } from './subscription.ts'
+
+interface Remembered {
+  readonly topicId: string | undefined
+  readonly own: Own
+  readonly sought: Sought | undefined
+}
 
 export class Positions {
   readonly initial: InitialOffsets
   readonly #settings: RunSettings
   readonly #subscription: Subscription
-  /** The partition counts when the consumer started. All records of a later partition are newer than the subscription. */
-  #originalSizes: Map<string, number> | undefined
-  /** The previous generation's positions in partitions without a commit. */
-  #remembered = new Map<string, number>()
-  readonly #topicIds = new Map<string, string | undefined>()
+  /** The topics when the consumer started. All records of a later topic or partition are newer than the subscription. */
+  #original: Shapes | undefined
+  /** From the previous generation. Another member may get further in a later one. */
+  #remembered = new Map<string, Remembered>()
+  readonly #earlierEnds = new Map<string, { offset: number; untilMs: number }>()
   /** Progress that could not be committed because a handler outlasted the generation. */
   readonly #overdue = new Map<string, { fromOffset: number; partition: AssignedPartition }>()
 
@@ -30,32 +36,51 @@ export class Positions {
     this.initial = new InitialOffsets(settings)
   }
 
-  /** Called repeatedly. All records of a topic that is deleted and created again are newer than the subscription. */
+  /** Called repeatedly. Without topic ids, only its absence shows that a topic is created again. */
   noteTopics(): void {
-    this.#originalSizes ??= this.#subscription.sizes()
-    for (const topic of this.#originalSizes.keys()) {
-      const { errorCode, topicId } = this.#settings.cluster.topics.get(topic) ?? {}
-      const isReplaced = errorCode === ErrorCode.NONE && (this.#topicIds.get(topic) ?? topicId) !== topicId
-      if (errorCode === ErrorCode.NONE) this.#topicIds.set(topic, topicId)
-      if (isReplaced || errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) this.#originalSizes.delete(topic)
-    }
+    const { topics } = this.#settings.cluster
+    const known = [...(this.#original ?? this.#subscription.shapes())]
+    this.#original = new Map(known.filter(([name]) => topics.get(name)?.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
   }
 
-  /** Another member may get further meanwhile. */
-  forget({ key }: AssignedPartition): void {
-    this.#remembered.delete(key)
+  /** With KIP-848, the partitions of a topic can arrive after run() has resolved, and must not start later than that. */
+  async awaitPartitions(owned: readonly Place[]): Promise<void> {
+    const { cluster, isolationLevel, rebalanceTimeout } = this.#settings
+    const places = [...this.#subscription.shapes()]
+      .filter(([topic]) => !this.#isFromBeginning(topic) && !owned.some(each => each.topic === topic))
+      .flatMap(([topic, { size }]) => Array.from({ length: size }, (_, partition) => ({ topic, partition })))
+    const untilMs = performance.now() + rebalanceTimeout
+    for (const [key, offset] of await listOffsets(cluster, places, LATEST, isolationLevel))
+      if (this.#earlierEndOf(key) === undefined) this.#earlierEnds.set(key, { offset, untilMs })
   }
 
-  afterGeneration(partitions: readonly AssignedPartition[], sizes: ReadonlyMap<string, number>): void {
-    const remembered = new Map<string, number>()
-    for (const { key, position, uncommittedStart } of partitions) {
-      const offset = position < 0 ? (uncommittedStart ?? this.#remembered.get(key)) : position
-      if (offset !== undefined && (position < 0 || uncommittedStart !== undefined)) remembered.set(key, offset)
+  #earlierEndOf(key: string): number | undefined {
+    const end = this.#earlierEnds.get(key)
+    return end !== undefined && performance.now() < end.untilMs ? end.offset : undefined
+  }
+
+  /** `wasRemoved` is true if the group's offsets may have been reset, which overrides a seek. */
+  afterGeneration(partitions: readonly AssignedPartition[], shapes: Shapes, wasRemoved: boolean): void {
+    const remembered = new Map<string, Remembered>()
+    for (const each of partitions) {
+      const kept = each.position < 0 ? this.#remembered.get(each.key) : this.#toRemember(each)
+      if (kept !== undefined) remembered.set(each.key, wasRemoved ? { ...kept, own: { offset: kept.own.offset } } : kept)
     }
     this.#remembered = remembered
     this.#overdue.clear()
     // Without commits, each later owner of an added partition would read it from its beginning again.
-    if (!this.initial.areCommitted && partitions.every(each => each.position >= 0)) this.#originalSizes = new Map(sizes)
+    if (!this.initial.areCommitted && partitions.every(each => each.position >= 0)) this.#original = shapes
+  }
+
+  #toRemember({ topic, topicId, position, sought, uncommittedStart }: AssignedPartition): Remembered | undefined {
+    const own = ownOf({
+      position,
+      sought,
+      fromBeginning: this.#isFromBeginning(topic),
+      isStartStored: uncommittedStart === undefined,
+      expectsCommit: this.initial.expectsCommit
+    })
+    return own && { topicId, own, sought }
   }
 
   noteOverdue(partition: AssignedPartition, committedOffset: number): void {
@@ -67,6 +92,7 @@ export class Positions {
     const overdue = this.#overdue.get(partition.key)
     if (overdue === undefined) return false
     this.#overdue.delete(partition.key)
+    if (overdue.partition.topicId !== partition.topicId) return false
     if (overdue.fromOffset !== partition.position || partition.seeks > 0) return false
     partition.position = Math.max(partition.position, overdue.partition.position)
     return true
@@ -94,12 +120,12 @@ export class Positions {
     this.noteTopics()
     const stable = existing.filter(each => stored.has(each.key))
     if (stable.length < existing.length) await this.#noteUnstable(existing.filter(each => !stored.has(each.key)))
-    const committed = [...stored.values()].filter(each => this.#resumesAt(each))
-    this.initial.noteFetched(committed)
-    const targets = new Map(committed.map(each => [keyOf(each), each.offset]))
-    const offsets = await this.#resolve(stable, each => targets.get(each.key) ?? this.#defaultOf(each))
+    this.initial.noteFetched([...stored.values()])
+    const starts = new Map(stable.map(each => [each, this.#startOf(each, stored.get(each.key)!)]))
+    const offsets = await this.#resolve(stable, each => starts.get(each)!.offset)
+    const isStored = ({ key }: AssignedPartition) => isCommit(stored.get(key)!) || isProvisional(stored.get(key)!)
     // With `fromBeginning`, the next owner skips nothing without a commit.
-    const uncommitted = [...offsets].filter(([{ key, topic }]) => !targets.has(key) && !this.#isFromBeginning(topic))
+    const uncommitted = [...offsets].filter(([each]) => !isStored(each) && !this.#isFromBeginning(each.topic))
     for (const [each, offset] of uncommitted) each.uncommittedStart = offset
     if (this.initial.areCommitted) {
       await this.initial.store(
@@ -110,11 +136,29 @@ export class Positions {
     }
     for (const [each, offset] of offsets) {
       const { offset: storedOffset, leaderEpoch = -1 } = stored.get(each.key)!
-      commits.setBase(each.at(offset))
+      const isOwn = starts.get(each)!.source === 'own'
+      const base = isOwn && storedOffset >= 0 ? storedOffset : offset
+      const sought = isOwn ? this.#remembered.get(each.key)!.sought : undefined
+      each.sought = sought && { offset: sought.offset, base }
+      commits.setBase(each.at(base))
       moveTo(each, offset)
-      if ((each.seek?.ifStartsAt ?? offset) !== offset) each.seek = undefined
       if (offset === storedOffset) each.buffer.epochs.note(leaderEpoch, offset - 1, offset)
+      this.#remembered.delete(each.key)
+      this.#earlierEnds.delete(each.key)
     }
+  }
+
+  #startOf({ key, topic, topicId, partition }: AssignedPartition, stored: Stored): Start {
+    const remembered = this.#remembered.get(key)
+    const original = this.#original!.get(topic)
+    const isReplaced = topicId !== undefined && (original?.topicId ?? topicId) !== topicId
+    return startOf({
+      stored,
+      own: remembered?.topicId === topicId ? remembered?.own : undefined,
+      fromBeginning: this.#isFromBeginning(topic),
+      isNew: original === undefined || isReplaced || partition >= original.size,
+      earlierEnd: this.#earlierEndOf(key)
+    })
   }
 
   /** For partitions whose offsets are part of an open transaction. */
@@ -122,23 +166,15 @@ export class Positions {
     // It may be that of a killed predecessor, and would otherwise last until its timeout.
     for (const each of this.#settings.cluster.siblings.producers) each.replacePredecessor().catch(ignore)
     // If it is aborted, the group may have no offset, and must not skip what is written during the wait.
-    const atEnd = partitions.filter(each => this.#defaultOf(each) === LATEST)
-    for (const [{ key }, offset] of await this.#resolve(atEnd, () => LATEST)) this.#remembered.set(key, offset)
-  }
-
-  /** A broker infers a start from all ListOffsets with the member's client id, also those of a replay or another group. */
-  #resumesAt({ topic, offset, metadata }: Position): boolean {
-    if (metadata === INFERRED_START) return !this.#isFromBeginning(topic)
-    return offset >= 0 || offset === EARLIEST
+    const starts = new Map(partitions.map(each => [each, this.#startOf(each, { offset: LATEST })]))
+    const atEnd = partitions.filter(each => starts.get(each)!.source === 'end')
+    const untilMs = performance.now() + this.#settings.rebalanceTimeout
+    for (const [{ key }, offset] of await this.#resolve(atEnd, each => starts.get(each)!.offset))
+      this.#earlierEnds.set(key, { offset, untilMs })
   }
 
   #isFromBeginning(topic: string): boolean {
     return this.#subscription.topics.get(topic) === true
-  }
-
-  #defaultOf({ key, topic, partition }: AssignedPartition): number {
-    if (this.#isFromBeginning(topic)) return EARLIEST
-    return this.#remembered.get(key) ?? (partition < (this.#originalSizes?.get(topic) ?? 0) ? LATEST : EARLIEST)
   }
 
   async #seek(partitions: AssignedPartition[], commits: Commits): Promise<void> {
@@ -149,7 +185,7 @@ export class Positions {
     for (const [each, offset] of offsets) {
       moveTo(each, offset)
       if (each.buffer.chunks.length === 0) each.buffer.epochs.clear()
-      if (!this.#settings.autoCommit) each.uncommittedSeek = { offset, ifStartsAt: commits.baseOf(each) }
+      if (!this.#settings.autoCommit) each.sought = { offset, base: commits.baseOf(each) }
       if (each.seek === seeks.get(each)) each.seek = undefined
     }
   }
@@ -196,7 +232,7 @@ export class Positions {
     const [firsts, ends] = await Promise.all([list(EARLIEST), list(LATEST)])
     const offsets = new Map<AssignedPartition, number>()
     for (const each of partitions) {
-      // The coordinator assigns the partitions of a new topic with this name.
+      // The partitions of a new topic with this name are assigned anew.
       if (each.topicId !== undefined && each.topicId !== cluster.topics.get(each.topic)?.topicId) continue
       const first = firsts.get(each.key)
       const end = ends.get(each.key)
@@ -208,7 +244,10 @@ export class Positions {
         moved.map(([each, offset]) => each.at(offset)),
         commits
       )
-    for (const [each] of moved) each.buffer.epochs.clear()
+    for (const [each] of moved) {
+      each.buffer.epochs.clear()
+      each.sought = undefined
+    }
     for (const [each, offset] of offsets) {
       moveTo(each, offset)
       each.buffer.clear()

@@ -1,5 +1,6 @@
 // The topics of a consumer. Brokers do not announce new topics or partitions, so their metadata is polled.
 import { INTERNAL_TOPICS } from '../../../../protocol/constants.ts'
+import { ZERO_UUID } from '../../../../protocol/types.ts'
 import { ignore } from '../../../cluster/waiting.ts'
 import { kafkajs } from '../../hooks/stock.ts'
 import type { Settings } from '../settings.ts'
@@ -12,6 +13,15 @@ const SHORTEST_POLL_MS = 750
 const IDLE_POLL_MS = 15_000
 
 const pollMsFor = (partitions: number): number => Math.max(SHORTEST_POLL_MS, partitions * POLL_MS_PER_PARTITION)
+
+interface Shape {
+  /** Brokers before Apache Kafka 2.8 have none. */
+  readonly topicId: string | undefined
+  readonly size: number
+}
+
+/** By topic. */
+export type Shapes = ReadonlyMap<string, Shape>
 
 export class Subscription {
   /** Each with its `fromBeginning`. */
@@ -74,22 +84,31 @@ export class Subscription {
     }
   }
 
-  /** The number of partitions of each topic that exists. */
-  sizes(): Map<string, number> {
-    const sizes = new Map<string, number>()
+  /** Of the topics that exist. */
+  shapes(): Shapes {
+    const shapes = new Map<string, Shape>()
     for (const topic of this.topics.keys()) {
-      const { length } = this.#settings.cluster.partitionsOf(topic)
-      if (length > 0) sizes.set(topic, length)
+      const { topicId, partitions = [] } = this.#settings.cluster.topics.get(topic) ?? {}
+      if (partitions.length > 0)
+        shapes.set(topic, { topicId: topicId === ZERO_UUID ? undefined : topicId, size: partitions.length })
     }
-    return sizes
+    return shapes
+  }
+
+  /** True if a topic was created, deleted or replaced, or has got more partitions. */
+  differsFrom(before: Shapes): boolean {
+    const shapes = this.shapes()
+    const isSame = ([topic, { topicId, size }]: [string, Shape]): boolean =>
+      before.get(topic)?.size === size && before.get(topic)!.topicId === topicId
+    return shapes.size !== before.size || ![...shapes].every(isSame)
   }
 
   /** Starts the requests that are due. */
   poll(isIdle: boolean): void {
     const { cluster } = this.#settings
-    const sizes = this.sizes()
-    const partitions = [...sizes.values()].reduce((sum, each) => sum + each, 0)
-    const shortestMs = isIdle && sizes.size === this.topics.size ? IDLE_POLL_MS : 0
+    const shapes = this.shapes()
+    const partitions = [...shapes.values()].reduce((sum, each) => sum + each.size, 0)
+    const shortestMs = isIdle && shapes.size === this.topics.size ? IDLE_POLL_MS : 0
     const isDue = cluster.isOlder() || cluster.isOlder(this.#jitter * Math.max(shortestMs, pollMsFor(partitions)))
     if (isDue && this.topics.size > 0) cluster.refresh().catch(ignore)
     if (performance.now() >= this.#searchDueMs) void this.search()

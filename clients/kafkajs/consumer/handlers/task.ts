@@ -86,8 +86,8 @@ export class Task {
     const maxBytes = Math.min(maxBytesPerPartition, this.#owner.settings.maxBytes)
     const maxMessages = eachMessage ? MESSAGES_PER_TASK : limit
     if (this.generation.heartbeats.mayHaveExpired) await this.#yield()
-    // A commit of the starting position must not follow an offset that the handler commits in a transaction.
-    if (partition.uncommittedStart === partition.position) await this.generation.commits.idle()
+    // A commit of the starting position, or a renewed one, must not follow an offset that the handler commits in a transaction.
+    if (partition.uncommittedStart === partition.position || partition.isRenewing) await this.generation.commits.idle()
     const rest = rests.get(partition)
     rests.delete(partition)
     const isRestNext = rest?.position === partition.position && rest.seeks === partition.seeks
@@ -109,6 +109,7 @@ export class Task {
     emitter.emit('consumer.start_batch_process', summary)
     let failure: HandlerFailure | undefined
     this.hasCalledHandler = !batch.isEmpty()
+    if (this.hasCalledHandler) partition.deliveredTo = lastOffset + 1
     if (batch.isEmpty()) partition.position = decoded.endOffset
     else if (eachMessage) failure = await this.#eachMessage(eachMessage, batch.messages)
     else if (eachBatch) failure = await this.#eachBatch(eachBatch, batch)

@@ -85,7 +85,7 @@ export class ClassicMembership implements Membership {
     const countOf = (topic: string) => assigned.reduce((sum, each) => sum + (each.topics[topic]?.length ?? 0), 0)
     const own = Object.keys(assigned.find(each => each.isOwn)?.topics ?? {})
     if (own.some(each => !this.#subscription.topics.has(each))) return true
-    return [...this.#subscription.sizes()].some(([topic, size]) => countOf(topic) < size)
+    return [...this.#subscription.shapes()].some(([topic, { size }]) => countOf(topic) < size)
   }
 
   async leave(keepsPartitions: boolean): Promise<void> {
@@ -155,7 +155,7 @@ export class ClassicMembership implements Membership {
     const { generationId, memberId, leaderId, groupProtocol, skipAssignment } = response
     const identity = { groupId, generationId, memberId, groupInstanceId }
     await cluster.refresh().catch(ignore)
-    const sizes = this.#subscription.sizes()
+    const shapes = this.#subscription.shapes()
     const groupAssignment = memberId === leaderId && !skipAssignment ? await this.#assign(response) : []
     const assignments = groupAssignment.map(each => ({
       memberId: each.memberId,
@@ -168,14 +168,16 @@ export class ClassicMembership implements Membership {
     })
     const assigned = assignedIn(memberAssignment)
     const topics = this.#subscribedOf(Object.keys(assigned), response)
-    const assignment = topics.map(topic => ({ topic, partitions: assigned[topic]! }))
+    // A topic that this member does not know yet changes the shapes when it appears, and so causes another join.
+    const assignment = topics.map(topic => ({ topic, topicId: shapes.get(topic)?.topicId, partitions: assigned[topic]! }))
     this.#previous = { generationId, assignment }
     return {
       member: { groupId, memberId, groupGenerationId: generationId },
       leaderId,
       groupProtocol,
       assignment,
-      sizes,
+      shapes,
+      keepsOffsets: true,
       timing: this.#settings,
       heartbeat: async (connection, { maxWaitMs }) => {
         const timeoutMs = maxWaitMs + cluster.transport.requestTimeoutMs

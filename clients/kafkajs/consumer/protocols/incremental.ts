@@ -14,7 +14,7 @@ import { errorOf } from '../../errors.ts'
 import { kafkajs } from '../../hooks/stock.ts'
 import type { MemberIdentity } from '../../siblings.ts'
 import { type Membership, type Report, requiresRejoin, type Session, type Timing } from '../group/membership.ts'
-import type { Subscription } from '../group/subscription.ts'
+import type { Shapes, Subscription } from '../group/subscription.ts'
 import type { Identity } from '../identity.ts'
 import type { Settings } from '../settings.ts'
 
@@ -86,6 +86,7 @@ class IncrementalSession implements Session {
   #target: NonNullable<Response['assignment']>['topicPartitions'] = []
   /** Kept while a topic is assigned, so that a gap in the metadata revokes nothing. */
   #names = new Map<string, string>()
+  #isMoldau = false
 
   constructor(membership: IncrementalMembership) {
     const { settings, memberId } = membership
@@ -94,8 +95,12 @@ class IncrementalSession implements Session {
     this.timing = settings
   }
 
-  get sizes(): ReadonlyMap<string, number> {
-    return this.#membership.subscription.sizes()
+  get shapes(): Shapes {
+    return this.#membership.subscription.shapes()
+  }
+
+  get keepsOffsets(): boolean {
+    return this.#isMoldau
   }
 
   /** Omits a topic until the metadata has its id. */
@@ -132,6 +137,7 @@ class IncrementalSession implements Session {
     })
     const { memberEpoch, heartbeatIntervalMs, assignment, metadataVersion } = response
     this.member = { ...this.member, groupGenerationId: memberEpoch }
+    this.#isMoldau = response.sessionTimeoutMs > 0
     this.#target = assignment?.topicPartitions ?? this.#target
     this.timing = {
       heartbeatInterval: Math.min(settings.heartbeatInterval, heartbeatIntervalMs),
