@@ -23,6 +23,11 @@ export function createMarker(): Marker {
 export async function findAwaiters(): Promise<(marker: Marker) => boolean> {
   // The callers start to await only after this function has returned its promise.
   await new Promise<void>(afterIo)
+  return findCallers()
+}
+
+/** Finds the markers that call the current function, or await a function that does. */
+export function findCallers(): (marker: Marker) => boolean {
   const { stackTraceLimit, prepareStackTrace } = Error
   // Reflect.set does not throw if the intrinsics are frozen. Source map tools would replace the names.
   Reflect.set(Error, 'stackTraceLimit', Number.POSITIVE_INFINITY)
