@@ -4,6 +4,12 @@ import { ignore } from '../../cluster/waiting.ts'
 import type { Place } from '../by-topic.ts'
 import type { AssignedPartition, Seek } from './group/assigned-partition.ts'
 
+/** Without `partitions`, the whole topic. */
+export interface Selection {
+  readonly topic: string
+  readonly partitions?: number[]
+}
+
 export class Controls {
   /** Seeks wait here until their partition is assigned. */
   readonly seeks = new Map<string, Seek>()
@@ -12,13 +18,20 @@ export class Controls {
   /** A topic can be paused as a whole, including later partitions, while single ones are resumed. */
   readonly #topics = new Map<string, { isPaused: boolean; partitions: Map<number, boolean> }>()
 
-  applyTo(partition: AssignedPartition): void {
+  applyTo(partition: AssignedPartition, epoch: number): void {
+    const seek = this.seeks.get(partition.key)
+    this.seeks.delete(partition.key)
     partition.isPaused = this.isPaused(partition)
-    partition.seek = this.seeks.get(partition.key)
-    if (this.seeks.delete(partition.key)) partition.seeks++
+    if (seek === undefined || (seek.epoch ?? epoch) !== epoch) return
+    partition.seek = { offset: seek.offset }
+    partition.seeks++
   }
 
-  setPaused(selections: readonly { topic: string; partitions?: number[] }[], isPaused: boolean): void {
+  limitSeeks(epoch: number): void {
+    for (const [key, seek] of this.seeks) if (seek.epoch === undefined) this.seeks.set(key, { ...seek, epoch })
+  }
+
+  setPaused(selections: readonly Selection[], isPaused: boolean): void {
     for (const { topic, partitions } of selections) {
       if (partitions === undefined || !this.#topics.has(topic))
         this.#topics.set(topic, { isPaused: isPaused && partitions === undefined, partitions: new Map() })

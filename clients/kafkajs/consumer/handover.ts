@@ -29,6 +29,9 @@ export class Handover {
   /** The partitions that are being taken up. */
   readonly #preparing = new Map<AssignedPartition, Promise<void>>()
   #releasing: Promise<void> | undefined
+  #awaitedCallbacks = 0
+  /** Resolves when the callbacks have returned that were not waited for. */
+  lateCallbacks: Promise<unknown> | undefined
 
   constructor(generation: Generation, runner: Runner, controls: Controls, listener: Listener) {
     this.#generation = generation
@@ -39,6 +42,10 @@ export class Handover {
 
   get isChanging(): boolean {
     return this.#preparing.size > 0 || this.#releasing !== undefined
+  }
+
+  get isCalling(): boolean {
+    return this.#awaitedCallbacks > 0
   }
 
   /** Moves towards the assignment of the session. A partition that is being given up is taken up again afterwards. */
@@ -59,7 +66,7 @@ export class Handover {
     for (const each of revoked) each.revokedMs = performance.now()
     if (revoked.length > 0) this.#release()
     if (added.length === 0) return
-    for (const each of added) this.#controls.applyTo(each)
+    for (const each of added) this.#controls.applyTo(each, generation.member.groupGenerationId)
     generation.add(added)
     const prepared = this.#prepare(added)
     for (const each of added) this.#preparing.set(each, prepared)
@@ -125,18 +132,25 @@ export class Handover {
     assigned: readonly AssignedPartition[],
     details: { lost?: boolean }
   ): Promise<boolean> {
-    const { [name]: callback, rebalanceTimeout } = this.#runner.settings
+    const { [name]: callback, rebalanceTimeout, handlerTimeout } = this.#runner.settings
     if (callback === undefined || assigned.length === 0) return true
     const partitions = assigned.map(({ topic, partition }) => ({ topic, partition }))
+    this.#awaitedCallbacks++
     try {
       const returned = Promise.resolve(callback({ partitions, ...details } as never)).then(() => true)
+      // Loading state holds up nobody until the generation ends.
+      if (name === 'onPartitionsAssigned')
+        await within(handlerTimeout, Promise.race([returned, this.#generation.ending]))
       if (await within(rebalanceTimeout, returned)) return true
-      throw new Error(`it has not returned within the rebalanceTimeout of ${rebalanceTimeout} ms`)
+      this.lateCallbacks = Promise.allSettled([this.lateCallbacks, returned])
+      throw new Error('it has not returned in time')
     } catch (cause) {
       this.#generation.fail(
         Object.assign(new kafkajs.KafkaJSError(`${name} has failed: ${messageOf(cause)}`), { cause })
       )
       return false
+    } finally {
+      this.#awaitedCallbacks--
     }
   }
 }

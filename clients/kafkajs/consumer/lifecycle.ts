@@ -6,7 +6,7 @@ import { keyOf } from '../by-topic.ts'
 import type { Failure } from '../errors.ts'
 import { isRetriable } from '../errors.ts'
 import type { ConsumerStatus } from '../options.ts'
-import { RETRY_DEFAULTS } from '../patience.ts'
+import { ENDING_MS, RETRY_DEFAULTS } from '../patience.ts'
 import { Controls } from './controls.ts'
 import { Positions } from './group/positions.ts'
 import type { Subscription } from './group/subscription.ts'
@@ -15,6 +15,8 @@ import { Member } from './member.ts'
 import { type RunSettings, runSettingsOf, type Settings } from './settings.ts'
 
 const HUNG_REMINDER_MS = 60_000
+/** A member that has lasted this long did not fail at its start. */
+const WORKING_MS = 30_000
 
 /** One call of run(), with its restarts. */
 interface Run {
@@ -25,6 +27,8 @@ interface Run {
   /** What the members before the current one have left. */
   assignment: TopicPartitions[]
   progressAt: number | null
+  /** The members in a row that have crashed soon after their start, without progress. */
+  failedStarts: number
   /** Set when no restart is promised. */
   crash?: Failure | undefined
 }
@@ -62,7 +66,8 @@ export class Lifecycle {
       controls: new Controls(),
       cancelled: new Latch(),
       assignment: [],
-      progressAt: null
+      progressAt: null,
+      failedStarts: 0
     }
     const run = this.#run
     await this.#start(run)
@@ -116,7 +121,9 @@ export class Lifecycle {
   }
 
   async #closeConnections(): Promise<void> {
-    await this.#settings.cluster.disconnect()
+    const { cluster } = this.#settings
+    await within(ENDING_MS, cluster.brokers.idle())
+    await cluster.disconnect(false)
     this.#settings.emitter.emit('consumer.disconnect')
   }
 
@@ -130,7 +137,10 @@ export class Lifecycle {
 
   async #supervise(run: Run, member: Member): Promise<void> {
     const { groupId, emitter } = this.#settings
+    const startMs = performance.now()
     const error = await member.ended
+    const hasWorked = member.status().lastProgressAt !== null || performance.now() > startMs + WORKING_MS
+    run.failedStarts = hasWorked ? 0 : run.failedStarts + 1
     if (error !== undefined) {
       const { name, message, retryCount, stack } = error
       this.#logger.error(`Crash: ${name}: ${message}`, { groupId, retryCount, stack })
@@ -145,7 +155,7 @@ export class Lifecycle {
     const restart = !run.cancelled.isOpen && (await this.#mayRestart(error)) && !run.cancelled.isOpen
     const { hungHandlers } = member
     if (!restart || hungHandlers !== undefined) run.crash = error
-    if (restart) void this.#restart(run, hungHandlers, error)
+    if (restart) void this.#restart(run, member, error)
     // A handler may never return, and applications exit or raise an alarm only if no restart is promised.
     emitter.emit('consumer.crash', { error, groupId, restart: restart && hungHandlers === undefined })
   }
@@ -168,11 +178,14 @@ export class Lifecycle {
 
   async #restart(
     run: Run,
-    hungHandlers: Promise<unknown> | undefined,
+    { hungHandlers, lateCallbacks }: Member,
     { retryCount, retryTime: errorMs }: Failure
   ): Promise<void> {
-    const { retry, groupId } = this.#settings
-    const retryTime = errorMs || retry.initialRetryTime || RETRY_DEFAULTS.initialRetryTime
+    const { retry, groupId, handlerTimeout } = this.#settings
+    const firstMs = retry.initialRetryTime || RETRY_DEFAULTS.initialRetryTime
+    const longestMs = Math.max(firstMs, retry.maxRetryTime || RETRY_DEFAULTS.maxRetryTime)
+    const retryTime = errorMs || Math.min(firstMs * 2 ** Math.max(0, run.failedStarts - 1), longestMs)
+    if (lateCallbacks !== undefined) await within(handlerTimeout, Promise.race([lateCallbacks, run.cancelled.opened]))
     if (hungHandlers !== undefined) {
       const remind = () => this.#logger.error('The consumer cannot restart until its handler returns', { groupId })
       const timer = setInterval(remind, HUNG_REMINDER_MS)

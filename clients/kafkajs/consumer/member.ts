@@ -1,5 +1,5 @@
 // A running consumer, from its first join until it stops or crashes: one generation of the group after another.
-import type { Consumer, Logger, TopicOffsets, TopicPartitions } from 'kafkajs'
+import type { Logger, TopicOffsets, TopicPartitions } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { Coordinator } from '../../cluster/coordinator.ts'
 import { ignore, Latch, pauseMsAfter, SILENCE_MS, within } from '../../cluster/waiting.ts'
@@ -11,10 +11,10 @@ import { Fetcher } from '../fetch/fetcher.ts'
 import { findAwaiters } from '../hooks/awaiters.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import type { ConsumerStatus } from '../options.ts'
-import { Patience } from '../patience.ts'
+import { ENDING_MS, Patience } from '../patience.ts'
 import { withoutRepeats } from '../quiet-logger.ts'
 import type { Claim } from '../siblings.ts'
-import type { Controls } from './controls.ts'
+import type { Controls, Selection } from './controls.ts'
 import type { AssignedPartition } from './group/assigned-partition.ts'
 import { Generation, type GenerationOwner } from './group/generation.ts'
 import type { Membership, Session } from './group/membership.ts'
@@ -26,6 +26,7 @@ import { Handover } from './handover.ts'
 import type { Identity } from './identity.ts'
 import { ClassicMembership } from './protocols/classic.ts'
 import { IncrementalMembership } from './protocols/incremental.ts'
+import { realTimers } from './real-timers.ts'
 import type { RunSettings } from './settings.ts'
 import { Lags } from './status.ts'
 
@@ -57,8 +58,19 @@ export class Member implements GenerationOwner {
   #wait: Wait | undefined
   #failure: Failure | undefined
   readonly #ending = new Latch()
+  /** Opens when the end has waited too long for the brokers. */
+  readonly #deadline = new Latch()
+  /** Counted, not timed, so that a handler that blocks the process does not use up the wait. */
+  #checksWaited = 0
+  #lastRequest: object | undefined
 
-  constructor(settings: RunSettings, identity: Identity, subscription: Subscription, positions: Positions, controls: Controls) {
+  constructor(
+    settings: RunSettings,
+    identity: Identity,
+    subscription: Subscription,
+    positions: Positions,
+    controls: Controls
+  ) {
     this.#identity = identity
     this.#controls = controls
     controls.onPausesChanged = () => this.#applyPauses()
@@ -75,8 +87,8 @@ export class Member implements GenerationOwner {
       onFetched: buffer => this.#runner.update(buffer),
       onFailure: error => this.fail(error)
     })
-    this.#runner = new Runner(settings, this.#fetcher, positions, ({ topic, partition }, isPaused) =>
-      this.setPaused([{ topic, partitions: [partition] }], isPaused)
+    this.#runner = new Runner(settings, this.#fetcher, positions, (topics, isPaused) =>
+      this.#setPaused(topics, isPaused)
     )
     this.ended = this.#run()
   }
@@ -154,7 +166,7 @@ export class Member implements GenerationOwner {
   }
 
   fail(error: Failure): void {
-    this.#failure ??= explained(kafkajsErrorOf(error), this.settings)
+    if (!this.#deadline.isOpen) this.#failure ??= explained(kafkajsErrorOf(error), this.settings)
     this.#end()
   }
 
@@ -173,6 +185,11 @@ export class Member implements GenerationOwner {
     return running.size === 0 ? undefined : Promise.all(Array.from(running.values(), each => each.ended.opened))
   }
 
+  /** After the end: resolves when the callbacks have returned that the member did not wait for. */
+  get lateCallbacks(): Promise<unknown> | undefined {
+    return this.#handover?.lateCallbacks
+  }
+
   #end(): void {
     if (this.#isEnding) return
     this.#ending.open()
@@ -187,6 +204,7 @@ export class Member implements GenerationOwner {
     const partition = this.#generation?.byKey.get(keyOf(place))
     if (partition === undefined || this.#generation!.heartbeats.isStopped) {
       this.#controls.seeks.set(keyOf(place), { offset })
+      this.#limitSeeks()
       return
     }
     partition.seek = { offset }
@@ -194,7 +212,18 @@ export class Member implements GenerationOwner {
     this.#runner.update(partition)
   }
 
-  setPaused(topicPartitions: Parameters<Consumer['pause']>[0], isPaused: boolean): void {
+  /** A seek waits only for the assignment that is under way. In a later one, it would undo another member's progress. */
+  #limitSeeks(): void {
+    const generation = this.#generation
+    if (generation?.hasStarted && !generation.isEnding) this.#controls.limitSeeks(generation.member.groupGenerationId)
+  }
+
+  setPaused(topicPartitions: Selection[], isPaused: boolean): void {
+    if (isPaused) this.#runner.notePause(topicPartitions)
+    this.#setPaused(topicPartitions, isPaused)
+  }
+
+  #setPaused(topicPartitions: Selection[], isPaused: boolean): void {
     const message = `${isPaused ? 'Pausing' : 'Resuming'} fetching from ${topicPartitions.length} topics`
     this.#logger.info(message, { topicPartitions })
     this.#controls.setPaused(topicPartitions, isPaused)
@@ -216,7 +245,8 @@ export class Member implements GenerationOwner {
     const mayRewind = (key: string): boolean => this.#runner.running.has(key) && !byKey.has(key)
     // A handler that has outlasted its generation must not rewind the partition's new owner.
     if (flatten(topics).map(keyOf).some(mayRewind)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
-    const hasMoved = (place: Place): boolean => this.#identity.everAssigned.has(keyOf(place)) && !byKey.has(keyOf(place))
+    const hasMoved = (place: Place): boolean =>
+      this.#identity.everAssigned.has(keyOf(place)) && !byKey.has(keyOf(place))
     const moved = this.settings.isIncremental ? flatten(topics).filter(hasMoved).map(keyOf) : []
     if (moved.length === 0) return await this.#generation.commit(topics)
     // The coordinator would accept these too.
@@ -238,26 +268,34 @@ export class Member implements GenerationOwner {
     const membership: Membership = settings.isIncremental
       ? new IncrementalMembership(settings, coordinator, this.#subscription, this.#identity)
       : new ClassicMembership(settings, coordinator, this.#subscription, this.#identity, this.#patience)
-    const timer = setInterval(() => this.#check(), CHECK_MS)
+    const timer = realTimers.setInterval(() => this.#check(), CHECK_MS)
     const { consumers } = this.settings.cluster.siblings
     consumers.add(this)
+    let joining: Promise<Session | undefined> | undefined
     try {
       await Promise.race([this.#connect(), this.#ending.opened])
       for (let failures = 0; !this.#isEnding; ) {
         const startMs = Date.now()
         this.positions.noteTopics()
-        const joined = await membership.join()
+        joining = membership.join()
+        await Promise.race([joining, this.#ending.opened])
+        // A join can wait for the whole rebalance. A quick one is awaited, so that the member knows its id and can leave.
+        const joined = await (this.#isEnding ? within(SILENCE_MS, joining) : joining)
         failures = joined === undefined ? failures + 1 : 0
         await (joined === undefined ? pause(pauseMsAfter(failures)) : this.#consume(joined, startMs))
       }
     } catch (error) {
       if (!this.#isEnding) this.fail(error as Failure)
     }
-    clearInterval(timer)
     this.#fetcher.close()
     // After `handlerTimeout`, other members are to take over.
     const isHung = this.#failure !== undefined && this.#runner.running.size > 0
-    await Promise.all([membership.leave(settings.groupInstanceId !== null && !isHung), this.#runner.close()])
+    await Promise.all([
+      membership.leave(settings.groupInstanceId !== null && !isHung),
+      Promise.race([Promise.all([joining?.catch(ignore), this.#runner.close()]), this.#deadline.opened])
+    ])
+    realTimers.clearInterval(timer)
+    if (this.#deadline.isOpen) await settings.cluster.disconnect(false)
     this.coordinator.close()
     // A handler that is still running must stay fenced.
     void Promise.resolve(this.hungHandlers).then(() => consumers.delete(this))
@@ -292,6 +330,8 @@ export class Member implements GenerationOwner {
         await within(SILENCE_MS, this.positions.awaitPartitions(generation.partitions).catch(ignore))
       if (!generation.isEnding && !isReported) onChanged()
       if (isReported && this.#failure === undefined) this.joined.open()
+      generation.hasStarted = true
+      this.#limitSeeks()
       await generation.ending
     } finally {
       generation.end()
@@ -329,6 +369,7 @@ export class Member implements GenerationOwner {
   #check(): void {
     const timeout = checkHandlers(this.#runner, this.#wait)
     if (timeout !== undefined) this.fail(timeout)
+    if (this.#isEnding) this.#checkDeadline()
     const generation = this.#generation
     if (generation === undefined || generation.isEnding) return
     const { cluster } = this.settings
@@ -344,6 +385,26 @@ export class Member implements GenerationOwner {
     void this.#lags.poll(generation.partitions)
     if (!this.settings.isIncremental && this.#subscription.differsFrom(generation.session.shapes))
       generation.fail(errorOf(ErrorCode.REBALANCE_IN_PROGRESS))
+  }
+
+  /** The wait begins when the application's code has returned, or itself waits for the coordinator. */
+  #checkDeadline(): void {
+    const isHandling = [...this.#runner.running.values()].some(each => !each.released.isOpen)
+    const request = this.#generation?.applicationRequest
+    const isWorking =
+      (isHandling || this.#handover?.isCalling) && (request === undefined || request !== this.#lastRequest)
+    this.#lastRequest = request
+    this.#checksWaited = isWorking ? 0 : this.#checksWaited + 1
+    if (this.#checksWaited * CHECK_MS < ENDING_MS && !this.#deadline.isOpen) return
+    const { cluster, groupId } = this.settings
+    if (!this.#deadline.isOpen)
+      this.#logger.warn(`The brokers have not responded for ${ENDING_MS} ms, so the consumer stops without them`, {
+        groupId
+      })
+    this.#deadline.open()
+    this.coordinator.close()
+    // At each check, because a later step of the stop may have connected again.
+    void cluster.disconnect(false)
   }
 }
 

@@ -178,7 +178,10 @@ export class BrokerLoop {
     this.#dueMs = performance.now() + plan.maxWaitMs
     emitter.emit('consumer.fetch_start', { nodeId })
     const timeoutMs = plan.maxWaitMs + cluster.transport.requestTimeoutMs
-    const response = await connection.send(fetch, request, { upTo: hasIds(wanted) ? FETCH_BY_ID : FETCH_BY_NAME, timeoutMs })
+    const response = await connection.send(fetch, request, {
+      upTo: hasIds(wanted) ? FETCH_BY_ID : FETCH_BY_NAME,
+      timeoutMs
+    })
     this.#open = undefined
     // kafkajs always reports 0 batches.
     emitter.emit('consumer.fetch', { numberOfBatches: 0, duration: Date.now() - startMs, nodeId })

@@ -56,7 +56,8 @@ export class FetchSession {
 
   /** A session cannot change between names and ids, or to another topic of the same name. */
   #isOutdatedBy(wanted: ByKey<Wanted>): boolean {
-    for (const [key, { topicId }] of this.#known) if (wanted.has(key) && wanted.get(key)!.topicId !== topicId) return true
+    for (const [key, { topicId }] of this.#known)
+      if (wanted.has(key) && wanted.get(key)!.topicId !== topicId) return true
     return this.#known.size > 0 && hasIds(wanted) !== hasIds(this.#known)
   }
 

@@ -6,6 +6,8 @@ import type { Sought } from './start.ts'
 export interface Seek {
   /** -1 and -2 stand for the end and the beginning. */
   readonly offset: number
+  /** For a partition that the member does not have: the only generation or epoch in which the seek applies. */
+  readonly epoch?: number
 }
 
 export class AssignedPartition implements Place {

@@ -199,7 +199,10 @@ export class Commits {
   }
 
   /** The result omits the partitions for which an open transaction has an offset (KIP-447). */
-  async fetch(places: Place[], requireStable = this.#settings.isolationLevel === READ_COMMITTED): Promise<ByKey<Position>> {
+  async fetch(
+    places: Place[],
+    requireStable = this.#settings.isolationLevel === READ_COMMITTED
+  ): Promise<ByKey<Position>> {
     if (places.length === 0) return new Map()
     const request = {
       groupId: this.#owner.member.groupId,

@@ -44,6 +44,10 @@ export class Generation {
   readonly byKey = new Map<string, AssignedPartition>()
   /** With KIP-848, a member that stops gives up each partition as soon as it can. */
   isLeaving = false
+  /** True once the member has its first partitions, or has stopped waiting for them. */
+  hasStarted = false
+  /** Stands for the commit or heartbeat that the application awaits. Another object after each response. */
+  applicationRequest: object | undefined
   /** The partitions that were given up because the generation ended, and not because the coordinator asked for them. */
   readonly heldToEnd: AssignedPartition[] = []
   readonly commits: Commits
@@ -117,7 +121,8 @@ export class Generation {
     const stopped = stoppedClaim(settings, this.member.memberId)
     const released = releasedClaim(this.member)
     for (const each of partitions) {
-      const hasUncommitted = each.buffer.isInUse || (each.progressAt !== null && each.position > this.commits.baseOf(each))
+      const hasUncommitted =
+        each.buffer.isInUse || (each.progressAt !== null && each.position > this.commits.baseOf(each))
       settings.cluster.siblings.noteRelease(each, isKept(each) ? stopped : released, hasUncommitted)
     }
   }
@@ -235,6 +240,7 @@ export class Generation {
     const named = ownedOf(given ?? [])
     for (const each of named) each.hasManualCommit = true
     this.#owner.positions.initial.noteAttempt()
+    this.applicationRequest ??= {}
     try {
       await commits.inOrder(async () => {
         if (named.some(each => !this.owns(each))) throw errorOf(ErrorCode.REBALANCE_IN_PROGRESS)
@@ -249,6 +255,8 @@ export class Generation {
     } catch (error) {
       this.noteRefusal(error)
       throw error
+    } finally {
+      this.applicationRequest = undefined
     }
   }
 
@@ -261,9 +269,14 @@ export class Generation {
    *  rebalance, as in kafkajs, which ends a long batch early. A single record is worth finishing, and with KIP-848 so
    *  is a batch that would be repeated as a whole. */
   async checkMembership(partition: AssignedPartition, isResumable: boolean): Promise<void> {
-    await this.heartbeats.sendIfDue().catch(error => {
+    this.applicationRequest ??= {}
+    try {
+      await this.heartbeats.sendIfDue()
+    } catch (error) {
       if (!requiresRejoin(error)) throw error
-    })
+    } finally {
+      this.applicationRequest = undefined
+    }
     if (this.#lossCause !== undefined) throw this.#lossCause
     if (this.#isClosed || !this.owns(partition)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
     if (!this.#owner.settings.eachMessage && ((partition.isRevoked && isResumable) || this.rejoinCause !== undefined))

@@ -1,10 +1,15 @@
 // The heartbeats of one generation. They run on a timer, so that membership does not depend on the handlers.
 // An idle member sends few. moldau holds each of them until it has news, so the member still hears of a rebalance at once.
+import type { Connection } from '../../../cluster/connection.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
 import { ignore } from '../../../cluster/waiting.ts'
 import type { Failure } from '../../errors.ts'
+import { realTimers } from '../real-timers.ts'
 import type { Settings } from '../settings.ts'
 import type { Report, Session } from './membership.ts'
+
+/** moldau replaces a member whose connection has been closed for this long, if another with its client id joins. */
+const RECONNECT_MS = 6000
 
 interface Owner {
   readonly settings: Settings
@@ -29,6 +34,8 @@ export class Heartbeats {
   #confirmedMs = performance.now()
   /** From the last heartbeat that could be held. -1 if the coordinator holds none. */
   #metadataVersion: number | undefined
+  /** That of the last heartbeat that has extended the session. */
+  #connection: Connection | undefined
   #isStopped = false
 
   constructor(owner: Owner, sender: Sender) {
@@ -43,7 +50,9 @@ export class Heartbeats {
 
   /** If true, the coordinator may have given the partitions to another member. */
   get mayHaveExpired(): boolean {
-    return performance.now() > this.#confirmedMs + this.#sender.session.timing.sessionTimeout
+    const { sessionTimeout } = this.#sender.session.timing
+    const isReplaceable = this.#connection?.hasEnded === true && (this.#metadataVersion ?? -1) >= 0
+    return performance.now() > this.#confirmedMs + Math.min(sessionTimeout, isReplaceable ? RECONNECT_MS : Infinity)
   }
 
   /** For code that may have kept the timer from running, or a response from being read. */
@@ -63,15 +72,15 @@ export class Heartbeats {
 
   stop(): void {
     this.#isStopped = true
-    clearTimeout(this.#timer)
+    realTimers.clearTimeout(this.#timer)
   }
 
   /** As in kafkajs, the interval starts at the response. Timers can fire up to a millisecond early. */
   #schedule(): void {
     const { heartbeatInterval } = this.#sender.session.timing
-    clearTimeout(this.#timer)
+    realTimers.clearTimeout(this.#timer)
     this.#dueMs = performance.now() + heartbeatInterval
-    if (!this.#isStopped) this.#timer = setTimeout(() => this.#onTimer(), heartbeatInterval + 1)
+    if (!this.#isStopped) this.#timer = realTimers.setTimeout(() => this.#onTimer(), heartbeatInterval + 1)
   }
 
   #onTimer(): void {
@@ -80,10 +89,10 @@ export class Heartbeats {
     // The next request ends the wait, so it must be allowed in flight. The first heartbeat only finds out whether the
     // coordinator can wait.
     const mayWait = this.#owner.settings.cluster.transport.maxInFlight !== 1
-    const waitMs = mayWait && this.#metadataVersion !== undefined ? spareMs : Math.min(spareMs, 1)
+    const waitMs = this.#metadataVersion === undefined ? 1 : Math.min(spareMs, mayWait ? Infinity : 1)
     const isHeld = mayWait && this.#metadataVersion !== -1
     if (!isHeld && spareMs > 0 && performance.now() < this.#dueMs + spareMs)
-      this.#timer = setTimeout(() => this.#onTimer(), heartbeatInterval)
+      this.#timer = realTimers.setTimeout(() => this.#onTimer(), heartbeatInterval)
     else this.#send(waitMs).catch(ignore)
   }
 
@@ -106,6 +115,11 @@ export class Heartbeats {
     // A connection that has gone silent is replaced while the session lasts.
     const reconnectMs = sender.session.timing.sessionTimeout / 3
     let sentMs = 0
+    let used: Connection | undefined
+    const confirm = (): void => {
+      this.#confirmedMs = sentMs
+      this.#connection = used
+    }
     try {
       await coordinator.ask(
         async connection => {
@@ -113,6 +127,7 @@ export class Heartbeats {
           if (this.#isStopped) return
           const { session, partitions, isLeaving } = sender
           sentMs = performance.now()
+          used = connection
           const version = await session.heartbeat(connection, { partitions, isLeaving, maxWaitMs })
           if (maxWaitMs > 0) this.#noteMetadata(version)
         },
@@ -120,11 +135,11 @@ export class Heartbeats {
         reconnectMs
       )
       if (this.#isStopped) return
-      this.#confirmedMs = sentMs
+      confirm()
       settings.emitter.emit('consumer.heartbeat', { ...sender.session.member })
       sender.onHeartbeat()
     } catch (error) {
-      if ((error as Failure).type === 'REBALANCE_IN_PROGRESS') this.#confirmedMs = sentMs
+      if ((error as Failure).type === 'REBALANCE_IN_PROGRESS') confirm()
       if (!this.#isStopped) sender.fail(error as Failure)
       throw error
     } finally {

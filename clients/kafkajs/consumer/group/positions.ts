@@ -40,7 +40,9 @@ export class Positions {
   noteTopics(): void {
     const { topics } = this.#settings.cluster
     const known = [...(this.#original ?? this.#subscription.shapes())]
-    this.#original = new Map(known.filter(([name]) => topics.get(name)?.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
+    this.#original = new Map(
+      known.filter(([name]) => topics.get(name)?.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+    )
   }
 
   /** With KIP-848, the partitions of a topic can arrive after run() has resolved, and must not start later than that. */
@@ -64,7 +66,8 @@ export class Positions {
     const remembered = new Map<string, Remembered>()
     for (const each of partitions) {
       const kept = each.position < 0 ? this.#remembered.get(each.key) : this.#toRemember(each)
-      if (kept !== undefined) remembered.set(each.key, wasRemoved ? { ...kept, own: { offset: kept.own.offset } } : kept)
+      if (kept !== undefined)
+        remembered.set(each.key, wasRemoved ? { ...kept, own: { offset: kept.own.offset } } : kept)
     }
     this.#remembered = remembered
     this.#overdue.clear()

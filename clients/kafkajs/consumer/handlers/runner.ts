@@ -7,7 +7,8 @@ import type { Failure } from '../../errors.ts'
 import type { Fetcher } from '../../fetch/fetcher.ts'
 import { read } from '../../fetch/read.ts'
 import type { Marker } from '../../hooks/awaiters.ts'
-import { createMarker, markerByHeartbeat } from '../../hooks/awaiters.ts'
+import { createMarker, findCallers, markerByHeartbeat } from '../../hooks/awaiters.ts'
+import type { Selection } from '../controls.ts'
 import type { AssignedPartition } from '../group/assigned-partition.ts'
 import type { Generation } from '../group/generation.ts'
 import { requiresRejoin } from '../group/membership.ts'
@@ -77,6 +78,13 @@ export class Runner implements TaskOwner {
     this.#generation = generation
     for (const each of generation.partitions) this.update(each)
     this.#fetcher.assign(generation.partitions.filter(each => each.isReady && !each.isRevoked).map(each => each.buffer))
+  }
+
+  /** Called when the application pauses, which a handler may be doing. */
+  notePause(selections: Selection[]): void {
+    if (this.running.size === 0) return
+    const isCaller = findCallers()
+    for (const { task, marker } of this.running.values()) if (isCaller(marker)) task.paused.push(...selections)
   }
 
   /** Starts no further task. */
@@ -179,7 +187,11 @@ export class Runner implements TaskOwner {
     this.#attempts.set(partition.key, { offset, count, halved })
     if (count === 0) return
     const decision = decideRetry(error, count, this.settings)
-    if (decision.action === 'crash') throw decision.error
+    if (decision.action === 'crash') {
+      // The restart takes the place of the handler's pause. An application may rely on that, and never resume.
+      if (task.paused.length > 0) this.setPaused(task.paused, false)
+      throw decision.error
+    }
     if (decision.action === 'retry') this.#backOff(task, decision.pauseMs)
     else this.#attempts.set(partition.key, { offset, count, finalError: error })
   }

@@ -7,6 +7,7 @@ import { errorOf } from '../../errors.ts'
 import { type Decoded, read } from '../../fetch/read.ts'
 import { PlainBatch } from '../../hooks/internals.ts'
 import { kafkajs } from '../../hooks/stock.ts'
+import type { Selection } from '../controls.ts'
 import type { AssignedPartition } from '../group/assigned-partition.ts'
 import type { Generation } from '../group/generation.ts'
 import type { RunSettings } from '../settings.ts'
@@ -28,7 +29,7 @@ export interface TaskOwner {
   /** When a task last let the event loop run. */
   yieldedMs: number
   progressAt: number | null
-  setPaused(partition: AssignedPartition, isPaused: boolean): void
+  setPaused(selections: Selection[], isPaused: boolean): void
   update(partition: AssignedPartition): void
 }
 
@@ -45,6 +46,8 @@ export class Task {
   readonly generation: Generation
   readonly partition: AssignedPartition
   hasCalledHandler = false
+  /** What the handler has paused. */
+  readonly paused: Selection[] = []
   readonly #owner: TaskOwner
   #hasEnded = false
   #hasResolved = false
@@ -140,8 +143,10 @@ export class Task {
   }
 
   readonly #pause = (): (() => void) => {
-    this.#owner.setPaused(this.partition, true)
-    return () => this.#owner.setPaused(this.partition, false)
+    const selection = { topic: this.partition.topic, partitions: [this.partition.partition] }
+    this.paused.push(selection)
+    this.#owner.setPaused([selection], true)
+    return () => this.#owner.setPaused([selection], false)
   }
 
   async #eachMessage(handler: EachMessageHandler, messages: KafkaMessage[]): Promise<HandlerFailure | undefined> {

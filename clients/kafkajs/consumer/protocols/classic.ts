@@ -6,6 +6,8 @@ import { heartbeat } from '../../../../protocol/messages/heartbeat.ts'
 import { joinGroup } from '../../../../protocol/messages/join-group.ts'
 import { leaveGroup } from '../../../../protocol/messages/leave-group.ts'
 import { syncGroup } from '../../../../protocol/messages/sync-group.ts'
+import { closedError } from '../../../cluster/brokers.ts'
+import type { Connection } from '../../../cluster/connection.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
 import { ignore } from '../../../cluster/waiting.ts'
 import type { Failure } from '../../errors.ts'
@@ -42,9 +44,18 @@ export class ClassicMembership implements Membership {
   readonly #logger: Logger
   readonly #assigners: Assigner[]
   readonly #identity: Identity
+  /** The connection of a request that waits for the other members. It can carry no other request meanwhile. */
+  #joining: Connection | undefined
+  #hasLeft = false
   #previous = NOTHING
 
-  constructor(settings: Settings, coordinator: Coordinator, subscription: Subscription, identity: Identity, patience: Patience) {
+  constructor(
+    settings: Settings,
+    coordinator: Coordinator,
+    subscription: Subscription,
+    identity: Identity,
+    patience: Patience
+  ) {
     const defaults = defaultAssigners(settings.cluster, patience, () => this.#previous)
     const isFree = ({ name }: Assigner): boolean => !settings.assigners.some(each => each?.name === name)
     this.#assigners = settings.assigners.flatMap(each => each ?? defaults.filter(isFree))
@@ -89,7 +100,9 @@ export class ClassicMembership implements Membership {
   }
 
   async leave(keepsPartitions: boolean): Promise<void> {
-    const memberId = this.#identity.memberId
+    const { memberId } = this.#identity
+    this.#hasLeft = true
+    this.#joining?.abandon()
     if (memberId === '' || keepsPartitions) return
     const request = { groupId: this.#settings.groupId, memberId, members: [{ memberId }] }
     await this.#coordinator
@@ -99,6 +112,18 @@ export class ClassicMembership implements Membership {
         if (this.#settings.groupInstanceId === null) this.#identity.memberId = ''
       })
       .catch(ignore)
+  }
+
+  #askInRebalance<T>(request: (connection: Connection) => Promise<T>): Promise<T> {
+    return this.#coordinator.ask(async connection => {
+      if (this.#hasLeft) throw closedError()
+      this.#joining = connection
+      try {
+        return await request(connection)
+      } finally {
+        this.#joining = undefined
+      }
+    })
   }
 
   async #join(): Promise<JoinResponse> {
@@ -125,7 +150,7 @@ export class ClassicMembership implements Membership {
       (rebalanceTimeoutMs || sessionTimeoutMs) + JOIN_MARGIN_MS
     )
     const versions = groupInstanceId === null ? { upTo: 6 } : { from: STATIC_FROM }
-    const { generationId, leader, memberId, protocolName, members, skipAssignment } = await this.#coordinator.ask(
+    const { generationId, leader, memberId, protocolName, members, skipAssignment } = await this.#askInRebalance(
       async connection => {
         const send = () =>
           connection.send(joinGroup, { ...request, memberId: this.#identity.memberId }, { ...versions, timeoutMs })
@@ -155,13 +180,14 @@ export class ClassicMembership implements Membership {
     const { generationId, memberId, leaderId, groupProtocol, skipAssignment } = response
     const identity = { groupId, generationId, memberId, groupInstanceId }
     await cluster.refresh().catch(ignore)
+    if (this.#hasLeft) throw closedError()
     const shapes = this.#subscription.shapes()
     const groupAssignment = memberId === leaderId && !skipAssignment ? await this.#assign(response) : []
     const assignments = groupAssignment.map(each => ({
       memberId: each.memberId,
       assignment: bytesOf(each.memberAssignment)
     }))
-    const memberAssignment = await this.#coordinator.ask(async connection => {
+    const memberAssignment = await this.#askInRebalance(async connection => {
       const synced = await connection.send(syncGroup, { ...identity, assignments }, { upTo: 4 })
       this.#coordinator.check(synced.errorCode)
       return synced.assignment
@@ -169,7 +195,11 @@ export class ClassicMembership implements Membership {
     const assigned = assignedIn(memberAssignment)
     const topics = this.#subscribedOf(Object.keys(assigned), response)
     // A topic that this member does not know yet changes the shapes when it appears, and so causes another join.
-    const assignment = topics.map(topic => ({ topic, topicId: shapes.get(topic)?.topicId, partitions: assigned[topic]! }))
+    const assignment = topics.map(topic => ({
+      topic,
+      topicId: shapes.get(topic)?.topicId,
+      partitions: assigned[topic]!
+    }))
     this.#previous = { generationId, assignment }
     return {
       member: { groupId, memberId, groupGenerationId: generationId },

@@ -6,6 +6,7 @@ import { groupedBy } from '../../../../protocol/grouped.ts'
 import { consumerGroupHeartbeat } from '../../../../protocol/messages/consumer-group-heartbeat.ts'
 import type { RequestDraft, ResponseOf } from '../../../../protocol/schema.ts'
 import type { Uuid } from '../../../../protocol/types.ts'
+import { closedError } from '../../../cluster/brokers.ts'
 import type { Connection } from '../../../cluster/connection.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
 import { meaningOf } from '../../../cluster/errors.ts'
@@ -33,6 +34,7 @@ export class IncrementalMembership implements Membership {
   readonly memberId: string
   readonly #coordinator: Coordinator
   #mayBeMember = false
+  #hasLeft = false
 
   constructor(settings: Settings, coordinator: Coordinator, subscription: Subscription, { memberId }: Identity) {
     this.settings = settings
@@ -54,6 +56,7 @@ export class IncrementalMembership implements Membership {
   }
 
   async leave(keepsPartitions: boolean): Promise<void> {
+    this.#hasLeft = true
     const memberEpoch = keepsPartitions ? EPOCHS.leaveStatic : EPOCHS.leave
     if (this.#mayBeMember) await this.#coordinator.ask(each => this.send(each, { memberEpoch })).catch(ignore)
   }
@@ -61,6 +64,7 @@ export class IncrementalMembership implements Membership {
   async send(connection: Connection, fields: Request): Promise<Response> {
     const { cluster, groupId, groupInstanceId: instanceId } = this.settings
     if ((connection.offers.get(consumerGroupHeartbeat.key)?.maxVersion ?? -1) < FIRST_VERSION) throw unsupported()
+    if (this.#hasLeft && fields.memberEpoch === EPOCHS.join) throw closedError()
     const request = { ...fields, groupId, instanceId, memberId: this.memberId }
     const timeoutMs = (fields.maxWaitMs ?? 0) + cluster.transport.requestTimeoutMs
     this.#mayBeMember = true
@@ -125,7 +129,8 @@ class IncrementalSession implements Session {
       memberEpoch: this.member.groupGenerationId,
       rackId: settings.rackId || null,
       rebalanceTimeoutMs: settings.rebalanceTimeout,
-      subscribedTopicNames: isLeaving ? [] : [...subscription.topics.keys()],
+      // Apache Kafka gains nothing from an empty subscription, and may then report a loss to a classic member.
+      subscribedTopicNames: isLeaving && this.#isMoldau ? [] : [...subscription.topics.keys()],
       topicPartitions: Array.from(
         groupedBy(owned, each => each.topicId as Uuid),
         ([topicId, list]) => ({
