@@ -75,7 +75,8 @@ function join(group: AssignedGroup, context: Context, memberId: string, instance
 
 /** Throws if the group is full. The first member of an empty group does not wait for the assignment interval. */
 export function makeRoom(group: AssignedGroup, { broker }: Context, memberId: string): void {
-  if (group.emptySinceMs > 0) group.targetHead.set('', { assignmentEpoch: group.assignmentEpoch, assignmentTimestamp: 0 })
+  if (group.emptySinceMs > 0)
+    group.targetHead.set('', { assignmentEpoch: group.assignmentEpoch, assignmentTimestamp: 0 })
   const key = `group.${group.type}.max.size` as const
   if (group.size < broker.get(key) || group.members.get(memberId)) return
   throw new Refusal(ErrorCode.GROUP_MAX_SIZE_REACHED, `the group is full: ${key}=${broker.get(key)}`)
@@ -158,7 +159,8 @@ export function removeMembers(group: AssignedGroup, context: Context, reasons: R
   }
   followTopics(group, context)
   group.lastRemovalMs = group.size === 0 ? -Infinity : context.now.monotonicMs
-  if (group.size === 0) group.targetHead.set('', { assignmentEpoch: group.epoch, assignmentTimestamp: context.now.wallMs })
+  if (group.size === 0)
+    group.targetHead.set('', { assignmentEpoch: group.epoch, assignmentTimestamp: context.now.wallMs })
   group.membersRemoved(context)
 }
 

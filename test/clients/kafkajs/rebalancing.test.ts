@@ -317,6 +317,57 @@ test('pauses and seeks outlast a restart, and can be changed during it', async t
   t.strictSame(consumer.status(), { ...status, state: 'stopped', partitions: [], lag: 0 })
 })
 
+for (const caller of ['handler', 'consumer'] as const) {
+  test(`a restart ends the pause that the failing handler has set through its ${caller}`, async t => {
+    const stage = await new Stage(t, broker).create()
+    const consumer = await start(
+      stage,
+      { retry: { retries: 0 } },
+      {
+        async eachMessage(payload) {
+          if (stage.joins > 1) return await stage.eachMessage(payload)
+          await stage.memberCount()
+          if (caller === 'handler') payload.pause()
+          else consumer.pause([{ topic: stage.topic }])
+          throw new Error('down')
+        }
+      }
+    )
+    await broker.produce(stage.topic, ['0'])
+    await stage.until(() => stage.joins === 2)
+    t.strictSame(consumer.paused(), [])
+  })
+}
+
+test('a member that stops keeps its subscription, unless its broker is moldau', async t => {
+  const standard = await startBroker({ settings: { 'moldau.kafkajs.workarounds.enable': false } })
+  const stage = await new Stage(t, standard).create()
+  t.teardown(() => standard.stop())
+  const returned = new Latch()
+  const consumer = await start(stage, INCREMENTAL, {
+    eachMessage: each => stage.eachMessage(each).then(() => returned.opened)
+  })
+  await standard.produce(stage.topic, ['0'])
+  await stage.handledWith(['0'])
+  const stopped = consumer.disconnect()
+  await nextEvent(consumer, 'consumer.heartbeat', 2)
+  const { members } = await consumer.describeGroup()
+  returned.open()
+  await stopped
+  t.strictSame(plain.AssignerProtocol.MemberMetadata.decode(members[0]!.memberMetadata)?.topics, [stage.topic])
+})
+
+test('heartbeats continue after fake timers that never fire', async t => {
+  const stage = await new Stage(t, broker).create()
+  const consumer = await start(stage, {})
+  const real = globalThis.setTimeout
+  globalThis.setTimeout = (() => real(() => {}, 0)) as never
+  await nextEvent(consumer, 'consumer.heartbeat')
+  await new Promise(setImmediate)
+  globalThis.setTimeout = real
+  await t.resolves(nextEvent(consumer, 'consumer.heartbeat', 2))
+})
+
 test("the function that a handler's pause() returns also works after a restart", async t => {
   const stage = await new Stage(t, broker).create()
   let resume: (() => void) | undefined
