@@ -78,7 +78,7 @@ export class FetchSession {
 
 export function hasIds(wanted: ByKey<Wanted>): boolean {
   for (const each of wanted.values()) if (each.topicId === undefined) return false
-  return true
+  return wanted.size > 0
 }
 
 const idOf = ({ topicId }: Wanted): Uuid => (topicId as Uuid | undefined) ?? ZERO_UUID
