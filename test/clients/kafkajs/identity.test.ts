@@ -1,6 +1,6 @@
 // A consumer of `moldau/kafkajs` stays the same member through outages and restarts, and ends within its deadline.
 import { test } from 'tap'
-import { GROUP, PROTOCOLS, type Process, Scene, TOPIC } from './simulated.ts'
+import { GROUP, PROTOCOLS, type Process, Scene, TOPIC } from './simulated-group.ts'
 import { numbers } from './stage.ts'
 
 /** Longer than the retries of a member, which therefore restarts. */

@@ -2,7 +2,7 @@
 import { test } from 'tap'
 import { type Facts, ownOf, type Progress, startOf } from '../../../clients/kafkajs/consumer/group/start.ts'
 import { EARLIEST, INFERRED_START, INITIAL_COMMIT, LATEST } from '../../../protocol/constants.ts'
-import { PROTOCOLS, Scene, STANDARD, TOPIC } from './simulated.ts'
+import { PROTOCOLS, Scene, STANDARD, TOPIC } from './simulated-group.ts'
 import { numbers } from './stage.ts'
 
 test('the start of a partition', async t => {
