@@ -6,14 +6,17 @@ import { keyOf } from '../by-topic.ts'
 import type { Failure } from '../errors.ts'
 import { isRetriable } from '../errors.ts'
 import type { ConsumerStatus } from '../options.ts'
-import { RETRY_DEFAULTS } from '../patience.ts'
+import { ENDING_MS, RETRY_DEFAULTS } from '../patience.ts'
 import { Controls } from './controls.ts'
 import { Positions } from './group/positions.ts'
 import type { Subscription } from './group/subscription.ts'
+import { Identity } from './identity.ts'
 import { Member } from './member.ts'
 import { type RunSettings, runSettingsOf, type Settings } from './settings.ts'
 
 const HUNG_REMINDER_MS = 60_000
+/** A member that has lasted this long did not fail at its start. */
+const WORKING_MS = 30_000
 
 /** One call of run(), with its restarts. */
 interface Run {
@@ -25,6 +28,8 @@ interface Run {
   assignment: TopicPartitions[]
   progressAt: number | null
   lag?: number
+  /** The members in a row that have crashed soon after their start, without progress. */
+  failedStarts: number
   /** Set when no restart is promised. */
   crash?: Failure | undefined
 }
@@ -35,12 +40,14 @@ export class Lifecycle {
   readonly #settings: Settings
   readonly #subscription: Subscription
   readonly #logger: Logger
+  readonly #identity: Identity
   #run: Run | undefined
 
   constructor(settings: Settings, subscription: Subscription, logger: Logger) {
     this.#settings = settings
     this.#subscription = subscription
     this.#logger = logger
+    this.#identity = new Identity(settings.isIncremental)
   }
 
   /** As in kafkajs, this also resolves if the start fails. The event CRASH reports that. Only a cluster without
@@ -60,7 +67,8 @@ export class Lifecycle {
       controls: new Controls(),
       cancelled: new Latch(),
       assignment: [],
-      progressAt: null
+      progressAt: null,
+      failedStarts: 0
     }
     const run = this.#run
     await this.#start(run)
@@ -114,13 +122,15 @@ export class Lifecycle {
   }
 
   async #closeConnections(): Promise<void> {
-    await this.#settings.cluster.disconnect()
+    const { cluster } = this.#settings
+    await within(ENDING_MS, cluster.brokers.idle())
+    await cluster.disconnect(false)
     this.#settings.emitter.emit('consumer.disconnect')
   }
 
   #start(run: Run): Promise<void> {
     this.#logger.info('Starting', { groupId: this.#settings.groupId })
-    const member = new Member(run.settings, this.#subscription, run.positions, run.controls)
+    const member = new Member(run.settings, this.#identity, this.#subscription, run.positions, run.controls)
     run.crash = undefined
     this.member = member
     return Promise.race([member.joined.opened, this.#supervise(run, member)])
@@ -128,7 +138,10 @@ export class Lifecycle {
 
   async #supervise(run: Run, member: Member): Promise<void> {
     const { groupId, emitter } = this.#settings
+    const startMs = performance.now()
     const error = await member.ended
+    const hasWorked = member.status().lastProgressAt !== null || performance.now() > startMs + WORKING_MS
+    run.failedStarts = hasWorked ? 0 : run.failedStarts + 1
     if (error !== undefined) {
       const { name, message, retryCount, stack } = error
       this.#logger.error(`Crash: ${name}: ${message}`, { groupId, retryCount, stack })
@@ -144,7 +157,7 @@ export class Lifecycle {
     const restart = !run.cancelled.isOpen && (await this.#mayRestart(error)) && !run.cancelled.isOpen
     const { hungHandlers } = member
     if (!restart || hungHandlers !== undefined) run.crash = error
-    if (restart) void this.#restart(run, hungHandlers, error)
+    if (restart) void this.#restart(run, member, error)
     // A handler may never return, and applications exit or raise an alarm only if no restart is promised.
     emitter.emit('consumer.crash', { error, groupId, restart: restart && hungHandlers === undefined })
   }
@@ -169,11 +182,14 @@ export class Lifecycle {
 
   async #restart(
     run: Run,
-    hungHandlers: Promise<unknown> | undefined,
+    { hungHandlers, lateCallbacks }: Member,
     { retryCount, retryTime: errorMs }: Failure
   ): Promise<void> {
-    const { retry, groupId } = this.#settings
-    const retryTime = errorMs || retry.initialRetryTime || RETRY_DEFAULTS.initialRetryTime
+    const { retry, groupId, handlerTimeout } = this.#settings
+    const firstMs = retry.initialRetryTime || RETRY_DEFAULTS.initialRetryTime
+    const longestMs = Math.max(firstMs, retry.maxRetryTime || RETRY_DEFAULTS.maxRetryTime)
+    const retryTime = errorMs || Math.min(firstMs * 2 ** Math.max(0, run.failedStarts - 1), longestMs)
+    if (lateCallbacks !== undefined) await within(handlerTimeout, Promise.race([lateCallbacks, run.cancelled.opened]))
     if (hungHandlers !== undefined) {
       const remind = () => this.#logger.error('The consumer cannot restart until its handler returns', { groupId })
       const timer = setInterval(remind, HUNG_REMINDER_MS)

@@ -1,8 +1,8 @@
 // A running consumer, from its first join until it stops or crashes: one generation of the group after another.
-import type { Consumer, Logger, TopicOffsets, TopicPartitions } from 'kafkajs'
+import type { Logger, TopicOffsets, TopicPartitions } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { Coordinator } from '../../cluster/coordinator.ts'
-import { Latch, pauseMsAfter, within } from '../../cluster/waiting.ts'
+import { ignore, Latch, pauseMsAfter, SILENCE_MS, within } from '../../cluster/waiting.ts'
 import { pause } from '../../pause.ts'
 import { byTopic, flatten, keyOf, type Place } from '../by-topic.ts'
 import type { Failure } from '../errors.ts'
@@ -11,10 +11,10 @@ import { Fetcher } from '../fetch/fetcher.ts'
 import { findAwaiters } from '../hooks/awaiters.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import type { ConsumerStatus } from '../options.ts'
-import { Patience } from '../patience.ts'
+import { ENDING_MS, Patience } from '../patience.ts'
 import { withoutRepeats } from '../quiet-logger.ts'
 import type { Claim } from '../siblings.ts'
-import type { Controls } from './controls.ts'
+import type { Controls, Selection } from './controls.ts'
 import type { AssignedPartition } from './group/assigned-partition.ts'
 import { Generation, type GenerationOwner } from './group/generation.ts'
 import type { Membership, Session } from './group/membership.ts'
@@ -23,8 +23,10 @@ import type { Subscription } from './group/subscription.ts'
 import { Runner } from './handlers/runner.ts'
 import { checkHandlers, type Wait } from './handlers/watchdog.ts'
 import { Handover } from './handover.ts'
+import type { Identity } from './identity.ts'
 import { ClassicMembership } from './protocols/classic.ts'
 import { IncrementalMembership } from './protocols/incremental.ts'
+import { realTimers } from './real-timers.ts'
 import type { RunSettings } from './settings.ts'
 import { Lags } from './status.ts'
 
@@ -49,16 +51,27 @@ export class Member implements GenerationOwner {
   readonly #logger: Logger
   readonly #controls: Controls
   readonly #lags: Lags
-  /** The keys of the partitions that the member has had. */
-  readonly #everAssigned = new Set<string>()
+  readonly #identity: Identity
   /** The latest generation, which may have ended. */
   #generation: Generation | undefined
   #handover: Handover | undefined
   #wait: Wait | undefined
   #failure: Failure | undefined
   readonly #ending = new Latch()
+  /** Opens when the end has waited too long for the brokers. */
+  readonly #deadline = new Latch()
+  /** Counted, not timed, so that a handler that blocks the process does not use up the wait. */
+  #checksWaited = 0
+  #lastRequest: object | undefined
 
-  constructor(settings: RunSettings, subscription: Subscription, positions: Positions, controls: Controls) {
+  constructor(
+    settings: RunSettings,
+    identity: Identity,
+    subscription: Subscription,
+    positions: Positions,
+    controls: Controls
+  ) {
+    this.#identity = identity
     this.#controls = controls
     controls.onPausesChanged = () => this.#applyPauses()
     this.#lags = new Lags(settings)
@@ -74,14 +87,22 @@ export class Member implements GenerationOwner {
       onFetched: buffer => this.#runner.update(buffer),
       onFailure: error => this.fail(error)
     })
-    this.#runner = new Runner(settings, this.#fetcher, positions, ({ topic, partition }, isPaused) =>
-      this.setPaused([{ topic, partitions: [partition] }], isPaused)
+    this.#runner = new Runner(settings, this.#fetcher, positions, (topics, isPaused) =>
+      this.#setPaused(topics, isPaused)
     )
     this.ended = this.#run()
   }
 
   get #isEnding(): boolean {
     return this.#ending.isOpen
+  }
+
+  get groupId(): string {
+    return this.settings.groupId
+  }
+
+  get isStopped(): boolean {
+    return !this.#runner.isRunning && this.#failure === undefined
   }
 
   get isIdle(): boolean {
@@ -92,18 +113,19 @@ export class Member implements GenerationOwner {
     const key = keyOf(place)
     const task = this.#runner.running.get(key)?.task
     const generation = task?.generation ?? this.#generation
-    if (generation === undefined || !this.#everAssigned.has(key)) return undefined
-    const partition = task?.partition ?? generation.byKey.get(key)
+    const partition = task?.partition ?? generation?.byKey.get(key)
+    if (generation === undefined || partition === undefined) return undefined
+    if (task === undefined && generation.heartbeats.isStopped) return undefined
     return {
       get member() {
         return generation.member
       },
       get isReleased() {
-        return partition === undefined || !generation.owns(partition) || generation.heartbeats.isStopped
+        return !generation.owns(partition) || generation.heartbeats.isStopped
       },
       isHandling: task !== undefined,
       withCurrentEpoch: generation.withCurrentEpoch,
-      epochBefore: offset => partition?.buffer.epochs.before(offset) ?? -1
+      epochBefore: offset => partition.buffer.epochs.before(offset)
     }
   }
 
@@ -145,7 +167,7 @@ export class Member implements GenerationOwner {
   }
 
   fail(error: Failure): void {
-    this.#failure ??= explained(kafkajsErrorOf(error), this.settings)
+    if (!this.#deadline.isOpen) this.#failure ??= explained(kafkajsErrorOf(error), this.settings)
     this.#end()
   }
 
@@ -164,6 +186,11 @@ export class Member implements GenerationOwner {
     return running.size === 0 ? undefined : Promise.all(Array.from(running.values(), each => each.ended.opened))
   }
 
+  /** After the end: resolves when the callbacks have returned that the member did not wait for. */
+  get lateCallbacks(): Promise<unknown> | undefined {
+    return this.#handover?.lateCallbacks
+  }
+
   #end(): void {
     if (this.#isEnding) return
     this.#ending.open()
@@ -178,6 +205,7 @@ export class Member implements GenerationOwner {
     const partition = this.#generation?.byKey.get(keyOf(place))
     if (partition === undefined || this.#generation!.heartbeats.isStopped) {
       this.#controls.seeks.set(keyOf(place), { offset })
+      this.#limitSeeks()
       return
     }
     partition.seek = { offset }
@@ -185,7 +213,18 @@ export class Member implements GenerationOwner {
     this.#runner.update(partition)
   }
 
-  setPaused(topicPartitions: Parameters<Consumer['pause']>[0], isPaused: boolean): void {
+  /** A seek waits only for the assignment that is under way. In a later one, it would undo another member's progress. */
+  #limitSeeks(): void {
+    const generation = this.#generation
+    if (generation?.hasStarted && !generation.isEnding) this.#controls.limitSeeks(generation.member.groupGenerationId)
+  }
+
+  setPaused(topicPartitions: Selection[], isPaused: boolean): void {
+    if (isPaused) this.#runner.notePause(topicPartitions)
+    this.#setPaused(topicPartitions, isPaused)
+  }
+
+  #setPaused(topicPartitions: Selection[], isPaused: boolean): void {
     const message = `${isPaused ? 'Pausing' : 'Resuming'} fetching from ${topicPartitions.length} topics`
     this.#logger.info(message, { topicPartitions })
     this.#controls.setPaused(topicPartitions, isPaused)
@@ -207,7 +246,8 @@ export class Member implements GenerationOwner {
     const mayRewind = (key: string): boolean => this.#runner.running.has(key) && !byKey.has(key)
     // A handler that has outlasted its generation must not rewind the partition's new owner.
     if (flatten(topics).map(keyOf).some(mayRewind)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
-    const hasMoved = (place: Place): boolean => this.#everAssigned.has(keyOf(place)) && !byKey.has(keyOf(place))
+    const hasMoved = (place: Place): boolean =>
+      this.#identity.everAssigned.has(keyOf(place)) && !byKey.has(keyOf(place))
     const moved = this.settings.isIncremental ? flatten(topics).filter(hasMoved).map(keyOf) : []
     if (moved.length === 0) return await this.#generation.commit(topics)
     // The coordinator would accept these too.
@@ -227,28 +267,36 @@ export class Member implements GenerationOwner {
   async #run(): Promise<Failure | undefined> {
     const { settings, coordinator } = this
     const membership: Membership = settings.isIncremental
-      ? new IncrementalMembership(settings, coordinator, this.#subscription)
-      : new ClassicMembership(settings, coordinator, this.#subscription, this.#patience)
-    const timer = setInterval(() => this.#check(), CHECK_MS)
+      ? new IncrementalMembership(settings, coordinator, this.#subscription, this.#identity)
+      : new ClassicMembership(settings, coordinator, this.#subscription, this.#identity, this.#patience)
+    const timer = realTimers.setInterval(() => this.#check(), CHECK_MS)
     const { consumers } = this.settings.cluster.siblings
     consumers.add(this)
+    let joining: Promise<Session | undefined> | undefined
     try {
       await Promise.race([this.#connect(), this.#ending.opened])
       for (let failures = 0; !this.#isEnding; ) {
         const startMs = Date.now()
         this.positions.noteTopics()
-        const joined = await membership.join()
+        joining = membership.join()
+        await Promise.race([joining, this.#ending.opened])
+        // A join can wait for the whole rebalance. A quick one is awaited, so that the member knows its id and can leave.
+        const joined = await (this.#isEnding ? within(SILENCE_MS, joining) : joining)
         failures = joined === undefined ? failures + 1 : 0
         await (joined === undefined ? pause(pauseMsAfter(failures)) : this.#consume(joined, startMs))
       }
     } catch (error) {
       if (!this.#isEnding) this.fail(error as Failure)
     }
-    clearInterval(timer)
     this.#fetcher.close()
     // After `handlerTimeout`, other members are to take over.
     const isHung = this.#failure !== undefined && this.#runner.running.size > 0
-    await Promise.all([membership.leave(settings.groupInstanceId !== null && !isHung), this.#runner.close()])
+    await Promise.all([
+      membership.leave(settings.groupInstanceId !== null && !isHung),
+      Promise.race([Promise.all([joining?.catch(ignore), this.#runner.close()]), this.#deadline.opened])
+    ])
+    realTimers.clearInterval(timer)
+    if (this.#deadline.isOpen) await settings.cluster.disconnect(false)
     this.coordinator.close()
     // A handler that is still running must stay fenced.
     void Promise.resolve(this.hungHandlers).then(() => consumers.delete(this))
@@ -262,7 +310,7 @@ export class Member implements GenerationOwner {
     let isReported = false
     const onChanged = (): void => {
       isReported = true
-      for (const { key } of generation.partitions) this.#everAssigned.add(key)
+      for (const { key } of generation.partitions) this.#identity.everAssigned.add(key)
       this.#reportJoin(session, startMs)
     }
     const onChanging = (): void => {
@@ -277,28 +325,25 @@ export class Member implements GenerationOwner {
       handover.reconcile()
       // Before run() resolves, so that the group gets every record that is sent afterwards.
       const started = Promise.race([handover.started.opened, generation.ending])
-      if (this.settings.isIncremental && session.sizes.size > 0) await within(FIRST_PARTITIONS_MS, started)
+      if (this.settings.isIncremental && session.shapes.size > 0) await within(FIRST_PARTITIONS_MS, started)
       if (handover.isChanging) await started
+      if (this.settings.isIncremental && !this.joined.isOpen && !generation.isEnding)
+        await within(SILENCE_MS, this.positions.awaitPartitions(generation.partitions).catch(ignore))
       if (!generation.isEnding && !isReported) onChanged()
       if (isReported && this.#failure === undefined) this.joined.open()
+      generation.hasStarted = true
+      this.#limitSeeks()
       await generation.ending
     } finally {
       generation.end()
       this.#wait ??= { sinceMs: performance.now(), reason: 'rebalance' }
       await handover.finish()
-      await generation.close(!this.#runner.isRunning && this.#failure === undefined)
-      this.#keepSeeks(generation)
+      await generation.close()
+      for (const { key, seek } of generation.heldToEnd) if (seek) this.#controls.seeks.set(key, seek)
     }
     if (this.#isEnding) return
     this.#wait = undefined
     this.#reportRebalance(generation)
-  }
-
-  #keepSeeks({ partitions }: Generation): void {
-    for (const { key, seek, uncommittedSeek } of partitions) {
-      const kept = seek ?? (this.#failure && uncommittedSeek)
-      if (kept) this.#controls.seeks.set(key, kept)
-    }
   }
 
   #reportJoin({ member: { memberId }, leaderId, groupProtocol }: Session, startMs: number): void {
@@ -325,11 +370,13 @@ export class Member implements GenerationOwner {
   #check(): void {
     const timeout = checkHandlers(this.#runner, this.#wait)
     if (timeout !== undefined) this.fail(timeout)
+    if (this.#isEnding) this.#checkDeadline()
     const generation = this.#generation
     if (generation === undefined || generation.isEnding) return
     const { cluster } = this.settings
     generation.commitDeferred()
     generation.withdrawIfDue(false)
+    generation.renewIfDue()
     if (this.joined.isOpen && this.#runner.running.size === 0) this.#fetcher.reportIfIdle()
     this.#subscription.poll(this.isIdle)
     for (const topic of this.#subscription.topics.keys()) {
@@ -337,11 +384,28 @@ export class Member implements GenerationOwner {
       if (error !== undefined && !isRetriable(error)) this.fail(error)
     }
     void this.#lags.poll(generation.partitions)
-    if (this.settings.isIncremental) return
-    const before = generation.session.sizes
-    const sizes = this.#subscription.sizes()
-    if (sizes.size !== before.size || [...sizes].some(([topic, size]) => before.get(topic) !== size))
+    if (!this.settings.isIncremental && this.#subscription.differsFrom(generation.session.shapes))
       generation.fail(errorOf(ErrorCode.REBALANCE_IN_PROGRESS))
+  }
+
+  /** The wait begins when the application's code has returned, or itself waits for the coordinator. */
+  #checkDeadline(): void {
+    const isHandling = [...this.#runner.running.values()].some(each => !each.released.isOpen)
+    const request = this.#generation?.applicationRequest
+    const isWorking =
+      (isHandling || this.#handover?.isCalling) && (request === undefined || request !== this.#lastRequest)
+    this.#lastRequest = request
+    this.#checksWaited = isWorking ? 0 : this.#checksWaited + 1
+    if (this.#checksWaited * CHECK_MS < ENDING_MS && !this.#deadline.isOpen) return
+    const { cluster, groupId } = this.settings
+    if (!this.#deadline.isOpen)
+      this.#logger.warn(`The brokers have not responded for ${ENDING_MS} ms, so the consumer stops without them`, {
+        groupId
+      })
+    this.#deadline.open()
+    this.coordinator.close()
+    // At each check, because a later step of the stop may have connected again.
+    void cluster.disconnect(false)
   }
 }
 

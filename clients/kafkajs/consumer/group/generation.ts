@@ -12,6 +12,7 @@ import type { MemberIdentity } from '../../siblings.ts'
 import type { RunSettings } from '../settings.ts'
 import type { AssignedPartition } from './assigned-partition.ts'
 import { Commits } from './commits.ts'
+import { releasedClaim, stoppedClaim } from './former-claims.ts'
 import { Heartbeats } from './heartbeats.ts'
 import { requiresRejoin, type Session } from './membership.ts'
 import type { Positions } from './positions.ts'
@@ -21,12 +22,16 @@ const START_ATTEMPTS = 9
 /** In a backlog, a commit after each batch would cost more CPU time than the batch itself. */
 const BACKLOG_COMMIT_MS = 100
 const BACKLOG_OFFSETS = 1000
+/** A third of the shortest `offsets.retention.minutes`. */
+const RENEWAL_MS = 20_000
 
 export interface GenerationOwner {
   readonly settings: RunSettings
   readonly coordinator: Coordinator
   readonly positions: Positions
   readonly isIdle: boolean
+  /** True if the application has stopped the member, and nothing has failed. */
+  readonly isStopped: boolean
   onLocated(partition: AssignedPartition): void
   onHeartbeat(): void
   /** Ends the member. */
@@ -39,6 +44,12 @@ export class Generation {
   readonly byKey = new Map<string, AssignedPartition>()
   /** With KIP-848, a member that stops gives up each partition as soon as it can. */
   isLeaving = false
+  /** True once the member has its first partitions, or has stopped waiting for them. */
+  hasStarted = false
+  /** Stands for the commit or heartbeat that the application awaits. Another object after each response. */
+  applicationRequest: object | undefined
+  /** The partitions that were given up because the generation ended, and not because the coordinator asked for them. */
+  readonly heldToEnd: AssignedPartition[] = []
   readonly commits: Commits
   readonly heartbeats: Heartbeats
   /** The error that requires the member to join again. */
@@ -54,6 +65,7 @@ export class Generation {
   #wasRemoved = false
   #autoCommitMs = Number.NEGATIVE_INFINITY
   #isCommitDeferred = false
+  #renewalDueMs = 0
 
   constructor(owner: GenerationOwner, session: Session) {
     this.#owner = owner
@@ -84,6 +96,7 @@ export class Generation {
   add(partitions: readonly AssignedPartition[]): void {
     for (const each of partitions) this.byKey.set(each.key, each)
     this.partitions = [...this.byKey.values()]
+    this.#renewalDueMs = 0
   }
 
   /** Commits what has been handled, and tells the coordinator that the partitions are free. */
@@ -93,12 +106,25 @@ export class Generation {
     await this.commits.inOrder(async () => {
       for (const each of partitions) {
         this.byKey.delete(each.key)
-        positions.forget(each)
         if (each.buffer.isInUse) positions.noteOverdue(each, this.commits.baseOf(each))
       }
       this.partitions = [...this.byKey.values()]
+      this.#noteReleased(partitions)
     })
     this.heartbeats.sendNow().catch(ignore)
+  }
+
+  #noteReleased(partitions: readonly AssignedPartition[]): void {
+    const { settings, isStopped } = this.#owner
+    const isKept = ({ isRevoked }: AssignedPartition): boolean => isStopped && !this.isLost && !isRevoked
+    for (const each of partitions) if (!each.isRevoked) this.heldToEnd.push(each)
+    const stopped = stoppedClaim(settings, this.member.memberId)
+    const released = releasedClaim(this.member)
+    for (const each of partitions) {
+      const hasUncommitted =
+        each.buffer.isInUse || (each.progressAt !== null && each.position > this.commits.baseOf(each))
+      settings.cluster.siblings.noteRelease(each, isKept(each) ? stopped : released, hasUncommitted)
+    }
   }
 
   /** With KIP-848, a heartbeat can raise the epoch while a commit is on its way. */
@@ -183,10 +209,18 @@ export class Generation {
       commits.inOrder(() => initial.withdraw(this.partitions, commits)).catch(ignore)
   }
 
+  /** With KIP-848, Apache Kafka deletes the offset of a quiet partition as soon as the group is empty. */
+  renewIfDue(): void {
+    if (this.session.keepsOffsets || performance.now() < this.#renewalDueMs) return
+    this.#renewalDueMs = performance.now() + RENEWAL_MS
+    this.commits.inOrder(async () => (this.isEnding ? undefined : this.commits.renew())).catch(ignore)
+  }
+
   /** Called when a handler has returned. Its transaction may have made the application's first commit. */
   afterTask(partition: AssignedPartition): void {
     const { commits } = this
     partition.hasManualCommit = false
+    if (partition.sought?.base !== commits.baseOf(partition)) partition.sought = undefined
     this.#isCommitDeferred = true
     if (partition.buffer.highWatermark - partition.position > BACKLOG_OFFSETS) this.commitDeferred()
     else this.autoCommit()
@@ -205,17 +239,24 @@ export class Generation {
     const ownedOf = (topics: TopicOffsets[]) => flatten(topics).flatMap(each => this.byKey.get(keyOf(each)) ?? [])
     const named = ownedOf(given ?? [])
     for (const each of named) each.hasManualCommit = true
+    this.#owner.positions.initial.noteAttempt()
+    this.applicationRequest ??= {}
     try {
       await commits.inOrder(async () => {
         if (named.some(each => !this.owns(each))) throw errorOf(ErrorCode.REBALANCE_IN_PROGRESS)
         const topics = given ?? commits.uncommitted().topics
         await commits.commit(topics)
-        for (const each of ownedOf(topics)) each.uncommittedStart = undefined
+        for (const each of ownedOf(topics)) {
+          each.uncommittedStart = undefined
+          each.sought = undefined
+        }
         if (topics.length > 0) await this.#owner.positions.initial.confirm(this.partitions, commits).catch(this.fail)
       })
     } catch (error) {
       this.noteRefusal(error)
       throw error
+    } finally {
+      this.applicationRequest = undefined
     }
   }
 
@@ -228,9 +269,14 @@ export class Generation {
    *  rebalance, as in kafkajs, which ends a long batch early. A single record is worth finishing, and with KIP-848 so
    *  is a batch that would be repeated as a whole. */
   async checkMembership(partition: AssignedPartition, isResumable: boolean): Promise<void> {
-    await this.heartbeats.sendIfDue().catch(error => {
+    this.applicationRequest ??= {}
+    try {
+      await this.heartbeats.sendIfDue()
+    } catch (error) {
       if (!requiresRejoin(error)) throw error
-    })
+    } finally {
+      this.applicationRequest = undefined
+    }
     if (this.#lossCause !== undefined) throw this.#lossCause
     if (this.#isClosed || !this.owns(partition)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
     if (!this.#owner.settings.eachMessage && ((partition.isRevoked && isResumable) || this.rejoinCause !== undefined))
@@ -252,8 +298,8 @@ export class Generation {
   }
 
   /** Commits what has been handled. Handlers that are still running cannot add to that. */
-  async close(isStopped: boolean): Promise<void> {
-    const { positions } = this.#owner
+  async close(): Promise<void> {
+    const { positions, isStopped } = this.#owner
     const { commits, heartbeats } = this
     const overdue = this.partitions.filter(each => heartbeats.mayHaveExpired || each.buffer.isInUse)
     this.#isClosed = true
@@ -261,7 +307,8 @@ export class Generation {
     this.withdrawIfDue(isStopped)
     await commits.idle()
     heartbeats.stop()
-    positions.afterGeneration(this.partitions, this.session.sizes)
+    this.#noteReleased(this.partitions)
+    positions.afterGeneration(this.heldToEnd, this.session.shapes, this.#wasRemoved)
     if (!this.#wasRemoved) for (const each of overdue) positions.noteOverdue(each, commits.baseOf(each))
   }
 }

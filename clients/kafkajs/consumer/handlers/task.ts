@@ -7,6 +7,7 @@ import { errorOf } from '../../errors.ts'
 import { type Decoded, read } from '../../fetch/read.ts'
 import { PlainBatch } from '../../hooks/internals.ts'
 import { kafkajs } from '../../hooks/stock.ts'
+import type { Selection } from '../controls.ts'
 import type { AssignedPartition } from '../group/assigned-partition.ts'
 import type { Generation } from '../group/generation.ts'
 import type { RunSettings } from '../settings.ts'
@@ -28,7 +29,7 @@ export interface TaskOwner {
   /** When a task last let the event loop run. */
   yieldedMs: number
   progressAt: number | null
-  setPaused(partition: AssignedPartition, isPaused: boolean): void
+  setPaused(selections: Selection[], isPaused: boolean): void
   update(partition: AssignedPartition): void
 }
 
@@ -45,6 +46,8 @@ export class Task {
   readonly generation: Generation
   readonly partition: AssignedPartition
   hasCalledHandler = false
+  /** What the handler has paused. */
+  readonly paused: Selection[] = []
   readonly #owner: TaskOwner
   #hasEnded = false
   #hasResolved = false
@@ -86,8 +89,8 @@ export class Task {
     const maxBytes = Math.min(maxBytesPerPartition, this.#owner.settings.maxBytes)
     const maxMessages = eachMessage ? MESSAGES_PER_TASK : limit
     if (this.generation.heartbeats.mayHaveExpired) await this.#yield()
-    // A commit of the starting position must not follow an offset that the handler commits in a transaction.
-    if (partition.uncommittedStart === partition.position) await this.generation.commits.idle()
+    // A commit of the starting position, or a renewed one, must not follow an offset that the handler commits in a transaction.
+    if (partition.uncommittedStart === partition.position || partition.isRenewing) await this.generation.commits.idle()
     const rest = rests.get(partition)
     rests.delete(partition)
     const isRestNext = rest?.position === partition.position && rest.seeks === partition.seeks
@@ -109,6 +112,7 @@ export class Task {
     emitter.emit('consumer.start_batch_process', summary)
     let failure: HandlerFailure | undefined
     this.hasCalledHandler = !batch.isEmpty()
+    if (this.hasCalledHandler) partition.deliveredTo = lastOffset + 1
     if (batch.isEmpty()) partition.position = decoded.endOffset
     else if (eachMessage) failure = await this.#eachMessage(eachMessage, batch.messages)
     else if (eachBatch) failure = await this.#eachBatch(eachBatch, batch)
@@ -139,8 +143,10 @@ export class Task {
   }
 
   readonly #pause = (): (() => void) => {
-    this.#owner.setPaused(this.partition, true)
-    return () => this.#owner.setPaused(this.partition, false)
+    const selection = { topic: this.partition.topic, partitions: [this.partition.partition] }
+    this.paused.push(selection)
+    this.#owner.setPaused([selection], true)
+    return () => this.#owner.setPaused([selection], false)
   }
 
   async #eachMessage(handler: EachMessageHandler, messages: KafkaMessage[]): Promise<HandlerFailure | undefined> {

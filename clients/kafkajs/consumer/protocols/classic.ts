@@ -6,6 +6,8 @@ import { heartbeat } from '../../../../protocol/messages/heartbeat.ts'
 import { joinGroup } from '../../../../protocol/messages/join-group.ts'
 import { leaveGroup } from '../../../../protocol/messages/leave-group.ts'
 import { syncGroup } from '../../../../protocol/messages/sync-group.ts'
+import { closedError } from '../../../cluster/brokers.ts'
+import type { Connection } from '../../../cluster/connection.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
 import { ignore } from '../../../cluster/waiting.ts'
 import type { Failure } from '../../errors.ts'
@@ -13,6 +15,7 @@ import { kafkajs } from '../../hooks/stock.ts'
 import type { Patience } from '../../patience.ts'
 import { type Membership, requiresRejoin, type Session } from '../group/membership.ts'
 import type { Subscription } from '../group/subscription.ts'
+import type { Identity } from '../identity.ts'
 import type { Settings } from '../settings.ts'
 import { defaultAssigners, type Previous } from './assigners.ts'
 
@@ -40,14 +43,24 @@ export class ClassicMembership implements Membership {
   readonly #subscription: Subscription
   readonly #logger: Logger
   readonly #assigners: Assigner[]
-  #memberId = ''
+  readonly #identity: Identity
+  /** The connection of a request that waits for the other members. It can carry no other request meanwhile. */
+  #joining: Connection | undefined
+  #hasLeft = false
   #previous = NOTHING
 
-  constructor(settings: Settings, coordinator: Coordinator, subscription: Subscription, patience: Patience) {
+  constructor(
+    settings: Settings,
+    coordinator: Coordinator,
+    subscription: Subscription,
+    identity: Identity,
+    patience: Patience
+  ) {
     const defaults = defaultAssigners(settings.cluster, patience, () => this.#previous)
     const isFree = ({ name }: Assigner): boolean => !settings.assigners.some(each => each?.name === name)
     this.#assigners = settings.assigners.flatMap(each => each ?? defaults.filter(isFree))
     this.#settings = settings
+    this.#identity = identity
     this.#coordinator = coordinator
     this.#subscription = subscription
     this.#logger = settings.logger.namespace('ConsumerGroup')
@@ -56,13 +69,13 @@ export class ClassicMembership implements Membership {
   async join(): Promise<Session | undefined> {
     try {
       await this.#subscription.search()
-      const isReturning = this.#settings.groupInstanceId !== null && this.#previous === NOTHING
+      const isReturning = this.#settings.groupInstanceId !== null && this.#identity.memberId === ''
       const session = await this.#sync(await this.#join())
       return isReturning && (await this.#isOutdated(session.member.memberId)) ? undefined : session
     } catch (error) {
       if (!requiresRejoin(error)) throw error
       if ((error as Failure).type === 'UNKNOWN_MEMBER_ID') {
-        this.#memberId = ''
+        this.#identity.memberId = ''
         this.#previous = NOTHING
       }
       return undefined
@@ -83,18 +96,34 @@ export class ClassicMembership implements Membership {
     const countOf = (topic: string) => assigned.reduce((sum, each) => sum + (each.topics[topic]?.length ?? 0), 0)
     const own = Object.keys(assigned.find(each => each.isOwn)?.topics ?? {})
     if (own.some(each => !this.#subscription.topics.has(each))) return true
-    return [...this.#subscription.sizes()].some(([topic, size]) => countOf(topic) < size)
+    return [...this.#subscription.shapes()].some(([topic, { size }]) => countOf(topic) < size)
   }
 
   async leave(keepsPartitions: boolean): Promise<void> {
-    const memberId = this.#memberId
+    const { memberId } = this.#identity
+    this.#hasLeft = true
+    this.#joining?.abandon()
     if (memberId === '' || keepsPartitions) return
     const request = { groupId: this.#settings.groupId, memberId, members: [{ memberId }] }
     await this.#coordinator
-      .ask(async connection =>
+      .ask(async connection => {
         this.#coordinator.check((await connection.send(leaveGroup, request, { upTo: 4 })).errorCode)
-      )
+        // The error of a fenced member is in another field, and it must stay fenced.
+        if (this.#settings.groupInstanceId === null) this.#identity.memberId = ''
+      })
       .catch(ignore)
+  }
+
+  #askInRebalance<T>(request: (connection: Connection) => Promise<T>): Promise<T> {
+    return this.#coordinator.ask(async connection => {
+      if (this.#hasLeft) throw closedError()
+      this.#joining = connection
+      try {
+        return await request(connection)
+      } finally {
+        this.#joining = undefined
+      }
+    })
   }
 
   async #join(): Promise<JoinResponse> {
@@ -121,21 +150,21 @@ export class ClassicMembership implements Membership {
       (rebalanceTimeoutMs || sessionTimeoutMs) + JOIN_MARGIN_MS
     )
     const versions = groupInstanceId === null ? { upTo: 6 } : { from: STATIC_FROM }
-    const { generationId, leader, memberId, protocolName, members, skipAssignment } = await this.#coordinator.ask(
+    const { generationId, leader, memberId, protocolName, members, skipAssignment } = await this.#askInRebalance(
       async connection => {
         const send = () =>
-          connection.send(joinGroup, { ...request, memberId: this.#memberId }, { ...versions, timeoutMs })
+          connection.send(joinGroup, { ...request, memberId: this.#identity.memberId }, { ...versions, timeoutMs })
         let response = await send()
         if (response.errorCode === ErrorCode.MEMBER_ID_REQUIRED) {
           // A retry keeps this id. Otherwise the group waits for a member that does not exist.
-          this.#memberId = response.memberId
+          this.#identity.memberId = response.memberId
           response = await send()
         }
         this.#coordinator.check(response.errorCode)
         return response
       }
     )
-    this.#memberId = memberId
+    this.#identity.memberId = memberId
     return {
       generationId,
       leaderId: leader,
@@ -151,27 +180,34 @@ export class ClassicMembership implements Membership {
     const { generationId, memberId, leaderId, groupProtocol, skipAssignment } = response
     const identity = { groupId, generationId, memberId, groupInstanceId }
     await cluster.refresh().catch(ignore)
-    const sizes = this.#subscription.sizes()
+    if (this.#hasLeft) throw closedError()
+    const shapes = this.#subscription.shapes()
     const groupAssignment = memberId === leaderId && !skipAssignment ? await this.#assign(response) : []
     const assignments = groupAssignment.map(each => ({
       memberId: each.memberId,
       assignment: bytesOf(each.memberAssignment)
     }))
-    const memberAssignment = await this.#coordinator.ask(async connection => {
+    const memberAssignment = await this.#askInRebalance(async connection => {
       const synced = await connection.send(syncGroup, { ...identity, assignments }, { upTo: 4 })
       this.#coordinator.check(synced.errorCode)
       return synced.assignment
     })
     const assigned = assignedIn(memberAssignment)
     const topics = this.#subscribedOf(Object.keys(assigned), response)
-    const assignment = topics.map(topic => ({ topic, partitions: assigned[topic]! }))
+    // A topic that this member does not know yet changes the shapes when it appears, and so causes another join.
+    const assignment = topics.map(topic => ({
+      topic,
+      topicId: shapes.get(topic)?.topicId,
+      partitions: assigned[topic]!
+    }))
     this.#previous = { generationId }
     return {
       member: { groupId, memberId, groupGenerationId: generationId },
       leaderId,
       groupProtocol,
       assignment,
-      sizes,
+      shapes,
+      keepsOffsets: true,
       timing: this.#settings,
       heartbeat: async (connection, { maxWaitMs }) => {
         const timeoutMs = maxWaitMs + cluster.transport.requestTimeoutMs

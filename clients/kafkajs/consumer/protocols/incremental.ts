@@ -1,12 +1,12 @@
 // The consumer group protocol (KIP-848). The coordinator computes the assignment, and each heartbeat exchanges what the
 // member has for what it is to have. Every request is complete, so a lost response needs no special case.
 
-import { createHash } from 'node:crypto'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { groupedBy } from '../../../../protocol/grouped.ts'
 import { consumerGroupHeartbeat } from '../../../../protocol/messages/consumer-group-heartbeat.ts'
 import type { RequestDraft, ResponseOf } from '../../../../protocol/schema.ts'
 import type { Uuid } from '../../../../protocol/types.ts'
+import { closedError } from '../../../cluster/brokers.ts'
 import type { Connection } from '../../../cluster/connection.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
 import { meaningOf } from '../../../cluster/errors.ts'
@@ -15,7 +15,8 @@ import { errorOf } from '../../errors.ts'
 import { kafkajs } from '../../hooks/stock.ts'
 import type { MemberIdentity } from '../../siblings.ts'
 import { type Membership, type Report, requiresRejoin, type Session, type Timing } from '../group/membership.ts'
-import type { Subscription } from '../group/subscription.ts'
+import type { Shapes, Subscription } from '../group/subscription.ts'
+import type { Identity } from '../identity.ts'
 import type { Settings } from '../settings.ts'
 
 type Request = RequestDraft<typeof consumerGroupHeartbeat>
@@ -33,11 +34,12 @@ export class IncrementalMembership implements Membership {
   readonly memberId: string
   readonly #coordinator: Coordinator
   #mayBeMember = false
+  #hasLeft = false
 
-  constructor(settings: Settings, coordinator: Coordinator, subscription: Subscription) {
+  constructor(settings: Settings, coordinator: Coordinator, subscription: Subscription, { memberId }: Identity) {
     this.settings = settings
     this.subscription = subscription
-    this.memberId = newMemberId()
+    this.memberId = memberId
     this.#coordinator = coordinator
   }
 
@@ -54,6 +56,7 @@ export class IncrementalMembership implements Membership {
   }
 
   async leave(keepsPartitions: boolean): Promise<void> {
+    this.#hasLeft = true
     const memberEpoch = keepsPartitions ? EPOCHS.leaveStatic : EPOCHS.leave
     if (this.#mayBeMember) await this.#coordinator.ask(each => this.send(each, { memberEpoch })).catch(ignore)
   }
@@ -61,6 +64,7 @@ export class IncrementalMembership implements Membership {
   async send(connection: Connection, fields: Request): Promise<Response> {
     const { cluster, groupId, groupInstanceId: instanceId } = this.settings
     if ((connection.offers.get(consumerGroupHeartbeat.key)?.maxVersion ?? -1) < FIRST_VERSION) throw unsupported()
+    if (this.#hasLeft && fields.memberEpoch === EPOCHS.join) throw closedError()
     const request = { ...fields, groupId, instanceId, memberId: this.memberId }
     const timeoutMs = (fields.maxWaitMs ?? 0) + cluster.transport.requestTimeoutMs
     this.#mayBeMember = true
@@ -86,6 +90,7 @@ class IncrementalSession implements Session {
   #target: NonNullable<Response['assignment']>['topicPartitions'] = []
   /** Kept while a topic is assigned, so that a gap in the metadata revokes nothing. */
   #names = new Map<string, string>()
+  #isMoldau = false
 
   constructor(membership: IncrementalMembership) {
     const { settings, memberId } = membership
@@ -94,8 +99,12 @@ class IncrementalSession implements Session {
     this.timing = settings
   }
 
-  get sizes(): ReadonlyMap<string, number> {
-    return this.#membership.subscription.sizes()
+  get shapes(): Shapes {
+    return this.#membership.subscription.shapes()
+  }
+
+  get keepsOffsets(): boolean {
+    return this.#isMoldau
   }
 
   /** Omits a topic until the metadata has its id. */
@@ -120,7 +129,8 @@ class IncrementalSession implements Session {
       memberEpoch: this.member.groupGenerationId,
       rackId: settings.rackId || null,
       rebalanceTimeoutMs: settings.rebalanceTimeout,
-      subscribedTopicNames: isLeaving ? [] : [...subscription.topics.keys()],
+      // Apache Kafka gains nothing from an empty subscription, and may then report a loss to a classic member.
+      subscribedTopicNames: isLeaving && this.#isMoldau ? [] : [...subscription.topics.keys()],
       topicPartitions: Array.from(
         groupedBy(owned, each => each.topicId as Uuid),
         ([topicId, list]) => ({
@@ -132,6 +142,7 @@ class IncrementalSession implements Session {
     })
     const { memberEpoch, heartbeatIntervalMs, assignment, metadataVersion } = response
     this.member = { ...this.member, groupGenerationId: memberEpoch }
+    this.#isMoldau = response.sessionTimeoutMs > 0
     this.#target = assignment?.topicPartitions ?? this.#target
     this.timing = {
       heartbeatInterval: Math.min(settings.heartbeatInterval, heartbeatIntervalMs),
@@ -140,15 +151,6 @@ class IncrementalSession implements Session {
     }
     return metadataVersion
   }
-}
-
-let members = 0
-
-/** In the form of Kafka's UUIDs (KIP-1082). Its sources are those that the simulator controls, and a mock of one of them
- *  does not make two ids equal. */
-function newMemberId(): string {
-  const sources = [Math.random(), Math.random(), Date.now(), performance.now(), members++]
-  return createHash('sha256').update(sources.join()).digest().toString('base64url', 0, 16)
 }
 
 function unsupported(): Error {
