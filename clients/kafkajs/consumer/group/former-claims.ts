@@ -23,19 +23,15 @@ export function stoppedClaim(settings: Settings, memberId: string): Claim {
       return cluster.siblings.consumersOf(groupId).length > 0
     },
     async withCurrentEpoch(request) {
-      const known = structuredClone(cluster.committedOffsets(settings))
       await request()
-      if (await hasSuccessor(settings, memberId, known)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
+      if (await hasSuccessor(settings, memberId)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
     }
   }
 }
 
 /** True if the group has another member, or one has committed beyond the offsets that this client knows. */
-async function hasSuccessor(
-  { cluster: closed, groupId, retry }: Settings,
-  memberId: string,
-  known: Record<string, Record<number, string>>
-): Promise<boolean> {
+async function hasSuccessor({ cluster: closed, groupId, retry }: Settings, memberId: string): Promise<boolean> {
+  const known = closed.committedOffsets({ groupId })
   const cluster = closed.duplicate()
   try {
     const requests = cluster.requests(retry)

@@ -10,6 +10,8 @@ import type { Report, Session } from './membership.ts'
 
 /** moldau replaces a member whose connection has been closed for this long, if another with its client id joins. */
 const RECONNECT_MS = 6000
+/** The shortest wait that makes moldau report its version of the metadata. */
+const PROBE_MS = 1
 
 interface Owner {
   readonly settings: Settings
@@ -89,7 +91,7 @@ export class Heartbeats {
     // The next request ends the wait, so it must be allowed in flight. The first heartbeat only finds out whether the
     // coordinator can wait.
     const mayWait = this.#owner.settings.cluster.transport.maxInFlight !== 1
-    const waitMs = this.#metadataVersion === undefined ? 1 : Math.min(spareMs, mayWait ? Infinity : 1)
+    const waitMs = this.#metadataVersion === undefined ? PROBE_MS : Math.min(spareMs, mayWait ? Infinity : PROBE_MS)
     const isHeld = mayWait && this.#metadataVersion !== -1
     if (!isHeld && spareMs > 0 && performance.now() < this.#dueMs + spareMs)
       this.#timer = realTimers.setTimeout(() => this.#onTimer(), heartbeatInterval)
@@ -104,7 +106,7 @@ export class Heartbeats {
   #send(maxWaitMs: number): Promise<void> {
     this.#open ??= {
       done: this.#exchange(maxWaitMs),
-      heldUntilMs: maxWaitMs > 0 ? performance.now() + maxWaitMs : undefined
+      heldUntilMs: maxWaitMs > PROBE_MS ? performance.now() + maxWaitMs : undefined
     }
     return this.#open.done
   }
