@@ -238,6 +238,16 @@ const SUITE_PARTS: readonly Part[] = [
   ...MIXED_VARIANT_NAMES.map(partOfMixed)
 ]
 
+const SIMULATOR_MODES = [
+  '--clients kafkajs',
+  '--clients kafkajs --faults none',
+  '--clients moldau/kafkajs',
+  '--with all',
+  '--brokers 6 --machines 3',
+  '--mirror',
+  '--backup'
+]
+
 const SEARCH_PARTS: readonly Part[] = [
   {
     name: 'simulator',
@@ -246,6 +256,21 @@ const SEARCH_PARTS: readonly Part[] = [
     command: 'npm run --silent soak -- --seed $FRESH_SEED --runs 2 --hours 0.03',
     budget: 250,
     counts: 'as one'
+  },
+  {
+    name: 'simulator-modes',
+    sets: FROM_FULL,
+    about: 'a fresh seed in each other mode of the simulator',
+    command: SIMULATOR_MODES.map(mode => `node build/bin/moldau.cjs sim --seed $FRESH_SEED --hours 0.02 ${mode}`).join(' && '),
+    budget: 500,
+    counts: 'as one'
+  },
+  {
+    name: 'applications',
+    sets: FROM_FULL,
+    about: 'generated applications with fresh seeds',
+    command: 'npm run --silent applications -- --seed $FRESH_SEED --minutes 6',
+    budget: 400
   },
   {
     name: 'simulator-long',

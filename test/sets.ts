@@ -10,7 +10,7 @@ const SET_NAMES = ['short', 'ci', 'full', 'release'] as const
 export type SetName = (typeof SET_NAMES)[number]
 
 /** Seconds of CPU on a slow machine with two cores, including child processes. */
-export const BUDGETS = { short: 240, ci: 1800, full: 6000 } as const
+export const BUDGETS = { short: 240, ci: 1800, full: 6900 } as const
 
 export const isSetName = (name: string): name is SetName => SET_NAMES.includes(name as SetName)
 

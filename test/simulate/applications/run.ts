@@ -145,7 +145,9 @@ class Run {
     for (const supervisor of all) supervisor.stopAll()
     const living = () => all.flatMap(each => [...each.living].map(({ machine }) => machine.name))
     await this.#expect('calls-settle', () => (living().length > 0 ? `${living()} has not stopped` : undefined))
-    const { settings } = site.plan
+    const { settings, steps } = site.plan
+    // A soft-deleted topic keeps the offsets of its groups.
+    if (site.keepsDeletedTopics && steps.some(step => step.do === 'recreate')) return
     if (!settings['offsets.retention.minutes'] || !settings['transactional.id.expiration.ms']) return
     await site.wait(Math.min(...expiriesOf(site.plan)))
     await this.#expect('nothing-left', async () => (await site.leftovers()).map(each => `the brokers keep ${each}`)[0])

@@ -1,4 +1,6 @@
 // The cluster of a plan: its outages, and what its brokers know. Checks read that directly, without a client.
+// A broker loads this at its first login, which would take real time and so differ between runs.
+import 'jose'
 import type { Partition } from '../../../broker/partitions/partition/partition.ts'
 import { committedBatchesOf, fetchCommitted } from '../../../clients/simulate/models/committed-reader.ts'
 import { Courier } from '../../../clients/simulate/world/courier.ts'

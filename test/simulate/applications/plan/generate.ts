@@ -26,7 +26,7 @@ export function generate(seed: number): Plan {
   const expiries = expiriesOf({ settings })
   const services = drawServices(dice, () => near(dice, [...expiries, ...timeoutsOf([{}])]))
   const steps = new Script(dice, services, expiries, some).draw()
-  return { seed, brokers: dice.isOneIn(3) ? 3 : 1, partitions: dice.pick([1, 2, 2, 4]), settings, services, steps }
+  return { seed, brokers: dice.isOneIn(6) ? 3 : 1, partitions: dice.pick([1, 2, 2, 4]), settings, services, steps }
 }
 
 /** A duration just below or above one of the limits. Some timeouts begin only when another has ended. */

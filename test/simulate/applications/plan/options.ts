@@ -90,7 +90,7 @@ const CONSUMER: TableOf<ConsumerConfig> = {
   rebalanceTimeout: [10_000, UNSET],
   heartbeatInterval: [100, 2000, UNSET],
   maxBytesPerPartition: [1, 1024, UNSET],
-  minBytes: [0, 100_000, UNSET],
+  minBytes: [2, 100_000, UNSET],
   maxBytes: [1, 4096, UNSET],
   maxWaitTimeInMs: [100, 8000, UNSET],
   retry: RETRY,

@@ -23,7 +23,7 @@ export class Receipts {
 
   constructor(instance: Instance) {
     this.#instance = instance
-    this.writer = new Writer(instance, { transactionalId: 'slot', idempotent: true })
+    this.writer = new Writer(instance, { transactionalId: 'slot', idempotent: true, retry: { retries: 5 } })
   }
 
   get isBusy(): boolean {
