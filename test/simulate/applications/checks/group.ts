@@ -124,7 +124,7 @@ export class GroupHistory {
 
   /** The record is done if a write has succeeded whose outcome the application does not know. */
   mayBeWritten(value: string): void {
-    if (this.#owed.has(value)) this.#written.add(value)
+    this.#written.add(value)
     this.#owed.delete(value)
   }
 
@@ -230,7 +230,7 @@ export class GroupHistory {
   }
 
   #acknowledged(record: Acknowledged): void {
-    if (this.#isCovered(record) && !this.#handled.has(record.value))
+    if (this.#isCovered(record) && !this.#handled.has(record.value) && !this.#written.has(record.value))
       this.#owed.set(record.value, { record, sinceMs: this.#idleMs, isRepeat: false })
   }
 

@@ -15,7 +15,7 @@ export class StatusCheck {
   readonly #group: GroupHistory
   readonly #part: Consuming
   /** By member and partition: its recent end offsets, for as long as the member has had it without a fault. */
-  #ends = new Map<string, { atMs: number; offset: number }[]>()
+  #ends = new Map<string, { atMs: number; offset: number; isKnown: boolean }[]>()
 
   constructor(site: Site, group: GroupHistory, part: Consuming) {
     this.#site = site
@@ -34,8 +34,11 @@ export class StatusCheck {
         const key = `${member.name} ${keyOf(each)}`
         const ends = before.get(key) ?? []
         if (each.position === null) continue
-        ends.push({ atMs: site.nowMs, offset: site.leaderOf(each)?.lastStableOffset ?? 0 })
-        if (ends[0]!.atMs <= site.nowMs - STALE_MS) this.#checkLag(member, each, ends.shift()!.offset)
+        ends.push({ atMs: site.nowMs, offset: site.leaderOf(each)?.lastStableOffset ?? 0, isKnown: each.lag !== null })
+        const earlier = ends[0]!.atMs <= site.nowMs - STALE_MS ? ends.shift() : undefined
+        // After a rebalance between two ticks, the lag is unknown for a moment.
+        if (earlier && (each.lag !== null || !ends.some(end => end.isKnown)))
+          this.#checkLag(member, each, earlier.offset)
         this.#ends.set(key, ends)
       }
     }

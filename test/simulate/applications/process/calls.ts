@@ -1,4 +1,5 @@
 // The calls that a step can make from a timer, a handler, a callback or a listener. None of them rejects.
+import { ignore } from '../../../../clients/cluster/waiting.ts'
 import { keyOf, type Place } from '../checks/ledger.ts'
 import type { TABLES } from '../plan/options.ts'
 import { type CallStep, SCRATCH, TOPICS } from '../plan/plan.ts'
@@ -19,7 +20,6 @@ export interface CallKind {
 
 /** An admin call may need metadata and then its own request, each with all retries, and may wait for the other brokers. */
 const ADMIN = { requests: 2, waitMs: 3000 }
-const ignore = (): undefined => undefined
 
 function withWrongArgument(instance: Instance, client: object, method: string, args: unknown[], step: CallStep): void {
   const given = withWrongValue(args, step.n ?? 0, step.wrong)

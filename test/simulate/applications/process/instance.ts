@@ -1,8 +1,10 @@
 // One process of a service, from its start to its exit.
+
+import { ignore } from '../../../../clients/cluster/waiting.ts'
 import type * as Client from '../../../../clients/kafkajs/types.ts'
 import { BROKER_PORT } from '../../../../clients/simulate/world/layout.ts'
 import type { CallStep, Origin, Service, Work } from '../plan/plan.ts'
-import { retriesMsOf, timesOf } from '../plan/times.ts'
+import { ENDING_MS, retriesMsOf, timesOf } from '../plan/times.ts'
 import { LOGIN_PORT, type Site } from '../site.ts'
 import type { Supervisor } from '../supervisor.ts'
 import { CALLS } from './calls.ts'
@@ -13,13 +15,9 @@ import { Worker } from './worker.ts'
 import { Writer } from './writer.ts'
 
 const SLOW_ONE_IN = 20
-/** The manual gives open requests 5 s after `disconnect()`. */
-export const ENDING_MS = 6000
 /** After `disconnect()` has resolved, sockets finish closing. */
 const EXIT_MS = 3000
 const WARN = 2
-
-export const ignore = (): undefined => undefined
 
 export class Instance {
   readonly supervisor: Supervisor

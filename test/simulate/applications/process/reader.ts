@@ -1,10 +1,13 @@
 // The consumer of a process, with its handlers, callbacks and listeners.
+
+import { ignore } from '../../../../clients/cluster/waiting.ts'
 import type * as Client from '../../../../clients/kafkajs/types.ts'
 import type { GroupHistory, Member } from '../checks/group.ts'
 import { Positions } from '../checks/handlers.ts'
 import type { Place } from '../checks/ledger.ts'
 import { type Consuming, TOPICS } from '../plan/plan.ts'
-import { ENDING_MS, type Instance, ignore } from './instance.ts'
+import { ENDING_MS } from '../plan/times.ts'
+import type { Instance } from './instance.ts'
 import { optionsOf } from './option-values.ts'
 import { Receipts, type Received } from './receipts.ts'
 

@@ -1,7 +1,9 @@
 // The exactly-once part of a consumer: it writes a receipt for each record, with the offsets in the same transaction.
+
+import { ignore } from '../../../../clients/cluster/waiting.ts'
 import { keyOf, type Place } from '../checks/ledger.ts'
 import { RECEIPTS } from '../plan/plan.ts'
-import { type Instance, ignore } from './instance.ts'
+import type { Instance } from './instance.ts'
 import { Writer } from './writer.ts'
 
 export interface Received extends Place {

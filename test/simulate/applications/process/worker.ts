@@ -1,10 +1,12 @@
 // The `queue()` of a process: it adds jobs, and runs them in a handler or a loop.
+
+import { ignore } from '../../../../clients/cluster/waiting.ts'
 import type * as Queues from '../../../../clients/queue/index.ts'
 import { BROKER_PORT } from '../../../../clients/simulate/world/layout.ts'
 import type { Jobs } from '../checks/jobs.ts'
 import { JOBS, type Options, type Working } from '../plan/plan.ts'
 import { numberOr } from '../plan/times.ts'
-import { type Instance, ignore } from './instance.ts'
+import type { Instance } from './instance.ts'
 import { optionsOf } from './option-values.ts'
 
 /** The manual's defaults. */

@@ -1,7 +1,10 @@
 // The producer of a process: its regular sends and its transactions.
+
+import { ignore } from '../../../../clients/cluster/waiting.ts'
 import type * as Client from '../../../../clients/kafkajs/types.ts'
 import type { Options, Producing } from '../plan/plan.ts'
-import { ENDING_MS, type Instance, ignore } from './instance.ts'
+import { ENDING_MS } from '../plan/times.ts'
+import type { Instance } from './instance.ts'
 import type { Expectation } from './machine.ts'
 import { optionsOf } from './option-values.ts'
 
