@@ -19,6 +19,9 @@ function pauseMs(failures: number, { free, firstMs, longestMs }: typeof CONNECTS
 
 export const reconnectMsAfter = (failures: number): number => pauseMs(failures, CONNECTS)
 
+/** For an error that was repeated without an attempt: when the next connection may be opened. */
+export const backoffEndsMs = new WeakMap<object, number>()
+
 export interface Attempt {
   readonly startMs: number
   readonly hasBegunLogin: boolean
@@ -37,7 +40,10 @@ export class Backoff {
   check(nowMs: number): void {
     if (nowMs >= this.#dueMs) return
     assert(this.failure !== undefined && mayPass(this.failure))
-    throw this.failure
+    // A separate object, because the callers of the failed attempt have the original.
+    const repeated: MoldauError = Object.create(this.failure)
+    backoffEndsMs.set(repeated, this.#dueMs)
+    throw repeated
   }
 
   /** The pause counts from the start of the attempt, so that a timeout is not prolonged. A permanent failure is not

@@ -9,6 +9,8 @@ export const SILENCE_MS = 500
 const FIRST_PAUSE_MS = 10
 const LONGEST_PAUSE_MS = 250
 const LONGEST_STEP_MS = 1000
+/** Node.js replaces a longer delay by one millisecond. */
+const LONGEST_TIMER_MS = 2 ** 31 - 1
 
 export const ignore = (): undefined => undefined
 
@@ -51,7 +53,7 @@ export function whileSilent<T>(work: Promise<T>, check: (isWaiting: () => boolea
 /** The result of `work`, or undefined if that takes longer than `ms`. */
 export function within<T>(ms: number, work: Promise<T>): Promise<T | undefined> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => resolve(undefined), ms)
+    const timer = setTimeout(() => resolve(undefined), Math.min(ms, LONGEST_TIMER_MS))
     work.finally(() => clearTimeout(timer)).then(resolve, reject)
   })
 }

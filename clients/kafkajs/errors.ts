@@ -2,6 +2,7 @@
 import { ErrorCode, errorMessage, errorName } from '../../protocol/errors.ts'
 import { isFailure, type MoldauError } from '../../protocol/failure.ts'
 import type { Api } from '../../protocol/schema.ts'
+import { backoffEndsMs } from '../cluster/backoff.ts'
 import { UnsupportedApi } from '../cluster/connection.ts'
 import type { Meaning } from '../cluster/errors.ts'
 import { isLost, isTransient, meaningOf, ResponseError } from '../cluster/errors.ts'
@@ -45,8 +46,11 @@ export function nonRetriable(error: Failure): Failure {
 /** Errors of kafkajs and of the application are returned as they are. */
 export function kafkajsErrorOf(error: unknown): Failure {
   if (error instanceof ResponseError) return errorOf(error.errorCode)
-  if (isFailure(error)) return convertedFailure(error)
-  return typeof error === 'object' && error !== null ? (error as Failure) : new kafkajs.KafkaJSError(String(error))
+  if (!isFailure(error))
+    return typeof error === 'object' && error !== null ? (error as Failure) : new kafkajs.KafkaJSError(String(error))
+  const converted = convertedFailure(error)
+  backoffEndsMs.set(converted, backoffEndsMs.get(error) ?? 0)
+  return converted
 }
 
 function convertedFailure(failure: MoldauError): Failure {

@@ -1,5 +1,6 @@
 // How long to retry, by the option `retry`.
 import type { Logger, RetryOptions } from 'kafkajs'
+import { backoffEndsMs } from '../cluster/backoff.ts'
 import { pauseMsAfter } from '../cluster/waiting.ts'
 import { pause } from '../pause.ts'
 import type { Failure } from './errors.ts'
@@ -30,6 +31,8 @@ export const ENDING_MS = 5000
 export interface Failures {
   count: number
   sinceMs: number
+  /** Set when the retries are used up. The last one is a real attempt, and so waits for the end of a backoff. */
+  lastMs?: number | undefined
 }
 
 /** kafkajs doubles its pauses, and so can sleep for as long after a failover as the failover took. Here the settings
@@ -80,11 +83,12 @@ export class Patience {
     const nowMs = performance.now()
     if (this.#isEnding) this.#endMs = Math.min(this.#endMs, nowMs + ENDING_MS)
     const retryCount = failures.count++
-    if (retryCount === 0) failures.sinceMs = nowMs
+    if (retryCount === 0) Object.assign(failures, { sinceMs: nowMs, lastMs: undefined })
     const lastedMs = nowMs - failures.sinceMs
     const hasTime = lastedMs < (error.type === 'UNKNOWN_TOPIC_OR_PARTITION' ? this.#configuredMs : this.limitMs)
     const hasRetries = retryCount < this.#retries && lastedMs < this.#retriesMs
-    if (nowMs < this.#endMs && (hasTime || hasRetries)) return undefined
+    failures.lastMs = hasTime || hasRetries ? undefined : (failures.lastMs ?? backoffEndsMs.get(error) ?? 0)
+    if (nowMs < Math.min(this.#endMs, failures.lastMs ?? this.#endMs)) return undefined
     return new kafkajs.KafkaJSNumberOfRetriesExceeded(error, { retryCount, retryTime: this.#retryTime })
   }
 

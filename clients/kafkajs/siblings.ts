@@ -20,6 +20,8 @@ export interface Claim {
   readonly isHandling: boolean
   /** The leader epoch of the record before an offset, or -1. */
   epochBefore(offset: number): number
+  /** Called when a transaction has committed an offset that was sent with this claim. */
+  noteCommitted?(place: Place, offset: string): void
 }
 
 interface Release {

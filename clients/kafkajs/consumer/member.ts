@@ -125,7 +125,10 @@ export class Member implements GenerationOwner {
       },
       isHandling: task !== undefined,
       withCurrentEpoch: generation.withCurrentEpoch,
-      epochBefore: offset => partition.buffer.epochs.before(offset)
+      epochBefore: offset => partition.buffer.epochs.before(offset),
+      noteCommitted() {
+        partition.sought = undefined
+      }
     }
   }
 
@@ -331,6 +334,9 @@ export class Member implements GenerationOwner {
         await within(SILENCE_MS, this.positions.awaitPartitions(generation.partitions).catch(ignore))
       if (!generation.isEnding && !isReported) onChanged()
       if (isReported && this.#failure === undefined) this.joined.open()
+      // The first partitions may be those of a killed predecessor, which come with a later epoch. Seeks wait for them.
+      if (this.settings.isIncremental)
+        await within(Math.max(this.settings.rebalanceTimeout, session.timing.sessionTimeout), started)
       generation.hasStarted = true
       this.#limitSeeks()
       await generation.ending
@@ -410,10 +416,10 @@ export class Member implements GenerationOwner {
 }
 
 function explained(error: Failure, { groupId, groupInstanceId }: RunSettings): Failure {
+  if (error.type !== 'FENCED_INSTANCE_ID' && error.type !== 'UNRELEASED_INSTANCE_ID') return error
   const inUse = `Another process in the group ${groupId} has the groupInstanceId ${groupInstanceId}`
   if (error.type === 'FENCED_INSTANCE_ID')
     return Object.assign(error, { message: `${inUse}, and has replaced this one. Each process needs its own id` })
-  if (error.type !== 'UNRELEASED_INSTANCE_ID') return error
   const message = `${inUse}. This one can join when the other has stopped, or its session has expired`
   return Object.assign(error, { message, retriable: true, retryTime: INSTANCE_RETRY_MS })
 }

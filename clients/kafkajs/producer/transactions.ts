@@ -39,6 +39,8 @@ export class Transactions implements Identities {
   /** Set if the current transaction has found its identity expired. */
   #replacing: Promise<void> | undefined
   #current: Transaction | undefined
+  /** The offsets of the current transaction. */
+  #sent: (Place & { offset: string; claim: Claim | undefined })[] = []
   /** The open transaction of another instance, and when it was first seen. */
   #foreign: { startedAt: number; seenMs: number } | undefined
   #state: State = INITIAL
@@ -122,6 +124,7 @@ export class Transactions implements Identities {
     }
     this.#step({ kind: 'begun' })
     this.#added.clear()
+    this.#sent = []
     this.#replacing = undefined
     const isActive = (): boolean => this.#current === transaction && this.#state.phase === 'open'
     const whileOpen =
@@ -237,6 +240,7 @@ export class Transactions implements Identities {
         await (claims[0]?.withCurrentEpoch(commit) ?? commit())
         // A member that has got the partition again meanwhile may have fetched the old offset, and is not fenced (KIP-1251).
         failIfReleased(claims)
+        this.#sent.push(...offsets)
         for (const { topic, partition, offset } of offsets)
           this.#cluster.markOffsetAsCommitted({ groupId, topic, partition, offset })
       }
@@ -258,6 +262,7 @@ export class Transactions implements Identities {
     try {
       this.#failIfFenced()
       if (this.#state.hasWritten) await this.#end(committed)
+      if (committed) for (const each of this.#sent) each.claim?.noteCommitted?.(each, each.offset)
     } finally {
       this.#step({ kind: 'closed' })
     }

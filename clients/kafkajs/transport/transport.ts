@@ -6,6 +6,7 @@ import { VERSION } from '../../../broker/version.ts'
 import { KAFKAJS_SOFTWARE } from '../../../protocol/constants.ts'
 import type { Transport } from '../../cluster/transport.ts'
 import type { Emitter } from '../hooks/internals.ts'
+import { invalidOption } from '../option-checks.ts'
 import { withoutRepeats } from '../quiet-logger.ts'
 import { SaslLogin } from './login.ts'
 import { observerOf } from './observer.ts'
@@ -52,6 +53,8 @@ export function transportOf(options: CompleteOptions): Transport {
     socketFactory,
     requestTimeout
   } = options
+  // The encoder would refuse it in each connection's first request, which looks like a failure that can pass.
+  if (typeof (clientId ?? '') !== 'string') throw invalidOption('clientId', 'a string', clientId)
   const logger = withoutRepeats(options.logger).namespace('Connection')
   const thresholdMs = options.reauthenticationThreshold ?? REAUTHENTICATION_MS
   return {

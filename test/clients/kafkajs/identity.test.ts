@@ -182,3 +182,23 @@ test('onPartitionsAssigned may outlast rebalanceTimeout, and never runs twice at
     await scene.run(60_000)
     t.strictSame(events, ['called', 'returned', 'called', 'returned', 'called', 'returned'])
   }))
+
+test("after disconnect(), an aborted transaction does not hide a successor's commit", t =>
+  Scene.play(async scene => {
+    const job = scene.process()
+    const producer = job.kafka.producer({ transactionalId: 'job' })
+    await scene.until(producer.connect())
+    await scene.write(['a', 'b'])
+    const { consumer } = await job.read({ autoCommit: false, fromBeginning: true })
+    await scene.run(1000)
+    await scene.until(consumer.disconnect())
+    const offsets = { consumerGroupId: GROUP, topics: [{ topic: TOPIC, partitions: [{ partition: 0, offset: '2' }] }] }
+    const aborted = await scene.until(producer.transaction())
+    await scene.until(aborted.sendOffsets(offsets))
+    await scene.until(aborted.abort())
+    const successor = await scene.process().read({ fromBeginning: true })
+    await scene.run(1000)
+    await scene.until(successor.consumer.disconnect())
+    const repeated = await scene.until(producer.transaction())
+    await t.rejects(scene.until(repeated.sendOffsets(offsets)), /generation/i)
+  }))

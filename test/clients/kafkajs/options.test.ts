@@ -24,6 +24,11 @@ test('NaN means that an option is not set', t =>
     t.strictSame(handled, ['x'])
   }))
 
+test('a client id that is no text is refused at once', t =>
+  Scene.play(async scene => {
+    t.throws(() => scene.kafka({ clientId: 4711 as never }).producer(), /clientId must be a string, but is 4711/)
+  }))
+
 test('options can be inherited', t =>
   Scene.play(async scene => {
     const sasl = { mechanism: 'oauthbearer' as const, oauthBearerProvider: async () => ({ value: TOKEN }) }

@@ -68,6 +68,20 @@ test('an admin follows the retry times that are set, and otherwise outlasts a fa
     t.strictSame(outcomes, ['rejected', 'rejected', 'rejected', 'open'])
   }))
 
+test('the last retry is a real attempt, although the backoff outlasts the retries', t =>
+  Scene.play(async scene => {
+    let isDown = true
+    const oauthBearerProvider = async () => (isDown ? Promise.reject(new Error('status 503')) : { value: TOKEN })
+    const sasl = { mechanism: 'oauthbearer' as const, oauthBearerProvider }
+    const connected = scene
+      .kafka({ brokers: [LOGIN_SEED], sasl })
+      .producer()
+      .connect()
+    await scene.pause(9000)
+    isDown = false
+    t.equal(await scene.outcomeAfter(6000, connected), 'resolved')
+  }))
+
 test("a token provider's error is a cause of the rejection", t =>
   Scene.play(async scene => {
     const thrown = new Error('status 503')

@@ -2,7 +2,7 @@
 import { test } from 'tap'
 import { type Facts, ownOf, type Progress, startOf } from '../../../clients/kafkajs/consumer/group/start.ts'
 import { EARLIEST, INFERRED_START, INITIAL_COMMIT, LATEST } from '../../../protocol/constants.ts'
-import { PROTOCOLS, Scene, STANDARD, TOPIC } from './simulated-group.ts'
+import { GROUP, PROTOCOLS, Scene, STANDARD, TOPIC } from './simulated-group.ts'
 import { numbers } from './stage.ts'
 
 test('the start of a partition', async t => {
@@ -214,3 +214,39 @@ test('as on Apache Kafka, a member commits quiet offsets again, but none that a 
     await scene.run(50_000)
     t.equal(commits, 3)
   }, STANDARD))
+
+test('a seek after run() waits for the partitions of a killed predecessor', t =>
+  Scene.play(async scene => {
+    const options = { groupProtocol: 'consumer', autoCommit: false, commitInitialOffsets: false } as const
+    const killed = scene.process()
+    await killed.read(options)
+    killed.silence()
+    await scene.write(['a'])
+    const { consumer, handled } = await scene.process().read(options)
+    consumer.seek({ topic: TOPIC, partition: 0, offset: '0' })
+    await scene.run(60_000)
+    t.strictSame(handled, ['a'])
+  }))
+
+test('a seek is not repeated after a transaction has committed the former offset again', t =>
+  Scene.play(async scene => {
+    const service = scene.process()
+    const producer = service.kafka.producer({ transactionalId: 'billing' })
+    await scene.until(producer.connect())
+    const { consumer, handled } = await service.read({
+      autoCommit: false,
+      async eachMessage({ topic, partition, message }) {
+        const transaction = await producer.transaction()
+        const partitions = [{ partition, offset: String(Number(message.offset) + 1) }]
+        await transaction.sendOffsets({ consumerGroupId: GROUP, topics: [{ topic, partitions }] })
+        await transaction.commit()
+      }
+    })
+    await scene.write(['a', 'b'])
+    await scene.run(1000)
+    consumer.seek({ topic: TOPIC, partition: 0, offset: '0' })
+    await scene.run(1000)
+    await scene.until(scene.admin.createPartitions({ topicPartitions: [{ topic: TOPIC, count: 3 }] }))
+    await scene.run(20_000)
+    t.strictSame(handled, ['a', 'b', 'a', 'b'])
+  }))

@@ -7,6 +7,9 @@ import { errorOf } from '../../errors.ts'
 import type { Claim, MemberIdentity } from '../../siblings.ts'
 import type { Settings } from '../settings.ts'
 
+/** By topic and partition. */
+type Offsets = Record<string, Record<number, string>>
+
 const UNUSED = { isHandling: false, epochBefore: () => -1 }
 
 export function releasedClaim(member: MemberIdentity): Claim {
@@ -16,22 +19,34 @@ export function releasedClaim(member: MemberIdentity): Claim {
 /** The offsets are sent without a member, and checked afterwards: a later member waits for the transaction. */
 export function stoppedClaim(settings: Settings, memberId: string): Claim {
   const { cluster, groupId } = settings
+  // Copied at the first use, because the client's table also gets the offsets of transactions that are aborted later.
+  let copy: Offsets | undefined
+  const known = (): Offsets => {
+    copy ??= structuredClone(cluster.committedOffsets({ groupId }))
+    return copy
+  }
   return {
     ...UNUSED,
+    noteCommitted({ topic, partition }, offset) {
+      known()[topic] = { ...known()[topic], [partition]: offset }
+    },
     member: { groupId, memberId: '', groupGenerationId: -1 },
     get isReleased() {
       return cluster.siblings.consumersOf(groupId).length > 0
     },
     async withCurrentEpoch(request) {
       await request()
-      if (await hasSuccessor(settings, memberId)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
+      if (await hasSuccessor(settings, memberId, known())) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
     }
   }
 }
 
 /** True if the group has another member, or one has committed beyond the offsets that this client knows. */
-async function hasSuccessor({ cluster: closed, groupId, retry }: Settings, memberId: string): Promise<boolean> {
-  const known = closed.committedOffsets({ groupId })
+async function hasSuccessor(
+  { cluster: closed, groupId, retry }: Settings,
+  memberId: string,
+  known: Offsets
+): Promise<boolean> {
   const cluster = closed.duplicate()
   try {
     const requests = cluster.requests(retry)
