@@ -203,10 +203,11 @@ export class GroupHistory {
     for (const place of site.placesOf(isTransactional ? RECEIPTS : DEAD_LETTERS)) {
       for (const text of (await site.read(place)).values()) {
         if (!text.startsWith(prefix)) continue
-        const value = text.slice(prefix.length)
-        if (found.has(value) && isTransactional && !this.#mayRepeat)
-          site.fail('exactly-once', `${this.groupId} has written two receipts for ${value}`)
-        found.add(value)
+        // A receipt also names the offset, because a producer may have stored the value twice.
+        const name = text.slice(prefix.length)
+        if (found.has(name) && isTransactional && !this.#mayRepeat)
+          site.fail('exactly-once', `${this.groupId} has written two receipts for ${name}`)
+        found.add(name).add(name.split(' ')[0]!)
       }
     }
     const missing = [...this.#written].find(

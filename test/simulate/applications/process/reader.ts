@@ -262,9 +262,11 @@ export class Reader implements Member {
 
   /** Whether no commit and no other member can decide where this one continues. */
   get #keepsOwnPosition(): boolean {
-    const { commits, fromBeginning, options } = this.part
+    const { commits, fromBeginning, options, callbacks } = this.part
     const { site, service, supervisor } = this.#instance
-    const isWithoutOffsets = commits === 'never' && !fromBeginning && options?.commitInitialOffsets !== true
+    // With these options, the client expects a commit.
+    const mayCommit = callbacks !== undefined || options?.commitInitialOffsets === true
+    const isWithoutOffsets = commits === 'never' && !fromBeginning && !mayCommit
     return (
       isWithoutOffsets && !service.mistake && !this.#hasThrown && supervisor.hasOneProcess && !site.hasChangedOffsets
     )

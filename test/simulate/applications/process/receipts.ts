@@ -61,7 +61,10 @@ export class Receipts {
     const instance = this.#instance
     const { machine, supervisor } = instance
     const group = supervisor.group!
-    const messages = records.map(each => ({ partition: 0, value: `${group.groupId} ${each.value}` }))
+    const messages = records.map(each => ({
+      partition: 0,
+      value: `${group.groupId} ${each.value} ${keyOf(each)}@${each.offset}`
+    }))
     const newest = new Map(records.map(each => [keyOf(each), each]))
     const topics = [...newest.values()].map(({ topic, partition, offset }) => ({
       topic,
