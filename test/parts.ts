@@ -261,7 +261,9 @@ const SEARCH_PARTS: readonly Part[] = [
     name: 'simulator-modes',
     sets: FROM_FULL,
     about: 'a fresh seed in each other mode of the simulator',
-    command: SIMULATOR_MODES.map(mode => `node build/bin/moldau.cjs sim --seed $FRESH_SEED --hours 0.02 ${mode}`).join(' && '),
+    command: SIMULATOR_MODES.map(mode => `node build/bin/moldau.cjs sim --seed $FRESH_SEED --hours 0.02 ${mode}`).join(
+      ' && '
+    ),
     budget: 500,
     counts: 'as one'
   },

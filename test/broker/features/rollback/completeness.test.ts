@@ -48,6 +48,6 @@ test('no setting of the last release has changed its values, default or effect u
 test('no capability of nodes was added unnoticed', async t => {
   const marks = Object.values(programs).flatMap(each => (typeof each === 'object' ? each.name : []))
   const withRule = ['keeps.topics', 'knows.cuts', 'knows.mirrors', 'moves.mirrors', 'orders.queues', 'replaces.topics']
-  const withoutState = ['checks.stamps', 'knows.health', 'knows.kafkajs', 'rewinds.queues']
+  const withoutState = ['checks.stamps', 'finds.consumers', 'knows.health', 'knows.kafkajs', 'rewinds.queues']
   t.strictSame(marks.sort(), [...withRule, ...withoutState].map(each => `moldau.${each}`).sort(), REVIEW)
 })
