@@ -389,7 +389,7 @@ export class Member implements GenerationOwner {
       const error = cluster.errorOfTopic(topic)
       if (error !== undefined && !isRetriable(error)) this.fail(error)
     }
-    void this.#lags.poll(generation.partitions)
+    void this.#lags.poll(generation.partitions, this.#handover!.isCalling)
     if (!this.settings.isIncremental && this.#subscription.differsFrom(generation.session.shapes))
       generation.fail(errorOf(ErrorCode.REBALANCE_IN_PROGRESS))
   }

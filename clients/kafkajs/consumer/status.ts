@@ -38,16 +38,16 @@ export class Lags {
     return partitions.reduce((sum, each) => sum + (this.statusOf(each).lag ?? 0), 0)
   }
 
-  /** A fetch reports the end, but a partition is not fetched while it is paused, or while its own backlog or that of the
-   *  others fills the buffer. Only a member that has caught up everywhere needs no poll. */
-  async poll(partitions: readonly AssignedPartition[]): Promise<void> {
+  /** A fetch reports the end, but a partition is not fetched while it is paused, during its callback, or while a backlog
+   *  fills the buffer. Only a member that has caught up everywhere needs no poll. */
+  async poll(partitions: readonly AssignedPartition[], isCallbackRunning: boolean): Promise<void> {
     const ageMs = performance.now() - this.#polledMs
     if (ageMs < UNKNOWN_POLL_MS) return
     const { cluster, isolationLevel } = this.#settings
     const located = partitions.filter(each => each.position >= 0)
     const isDue = (each: AssignedPartition): boolean => {
       const { lag } = this.statusOf(each)
-      return lag === null || (ageMs >= END_POLL_MS && (lag > 0 || each.buffer.isSuspended))
+      return lag === null || (ageMs >= END_POLL_MS && (lag > 0 || each.buffer.isSuspended || isCallbackRunning))
     }
     if (!located.some(isDue)) return
     this.#polledMs = Number.POSITIVE_INFINITY
