@@ -124,6 +124,8 @@ export const TOPICS = ['orders', 'payments', 'clicks'] as const
 export const LATE_TOPIC = 'orders-eu'
 export const JOBS = 'jobs'
 export const RECEIPTS = 'receipts'
+/** For the producer of a consumer that commits in transactions. kafkajs refuses one without retries. */
+export const RECEIPT_OPTIONS: Options = { transactionalId: 'slot', idempotent: true, retry: { retries: 5 } }
 export const DEAD_LETTERS = 'dead-letters'
 /** For calls whose effect no check follows. */
 export const SCRATCH = 'scratch'

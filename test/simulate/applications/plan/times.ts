@@ -1,5 +1,5 @@
 // The timeouts, sessions and expiries that apply to a plan, with the defaults that the manual states.
-import type { Options, Plan, Service } from './plan.ts'
+import { type Options, type Plan, RECEIPT_OPTIONS, type Service } from './plan.ts'
 
 /** Weeks and days, shortened to minutes. Each plan uses some of them. */
 export const SHORT_SETTINGS = {
@@ -32,7 +32,8 @@ export function numberOr(value: unknown, usual: number): number {
 export type Part = 'producer' | 'consumer' | 'admin'
 
 function retryOf(service: Service, part: Part): Options {
-  const own = part === 'admin' ? service.admin : service[part]?.options
+  const producer = service.producer ? service.producer.options : RECEIPT_OPTIONS
+  const own = { admin: service.admin, consumer: service.consumer?.options, producer }[part]
   const entries = Object.entries({ ...(service.client?.retry as Options), ...(own?.retry as Options) })
   return Object.fromEntries(entries.filter(([, value]) => !Number.isNaN(value)))
 }
