@@ -25,7 +25,8 @@ function clone(): string {
         'index.ts': 'export {}\n',
         'types.ts': 'export {}\n',
         'options.ts': 'export {}\n',
-        'replay-types.ts': 'export {}\n'
+        'replay-types.ts': 'export {}\n',
+        hooks: { 'register.cts': 'export {}\n' }
       },
       launch: { 'in-process': { 'decoding-worker.ts': 'export {}\n' } },
       console: {
