@@ -6,6 +6,7 @@ import { type Test, test } from 'tap'
 import { HANDLERS } from '../../broker/handlers/index.ts'
 import type { RunningBroker, StartBrokerOptions } from '../../clients/index.ts'
 import { API_NAMES } from '../../clients/launch/in-process/api-names.ts'
+import { memoryPool } from '../../protocol/memory-pool.ts'
 import { longOnly } from '../form.ts'
 import { startBroker, startCluster } from '../harness/brokers.ts'
 import { PROJECT } from '../harness/directories.ts'
@@ -110,6 +111,17 @@ test('a test can make the broker return errors and delay responses', async t => 
   await producer.send({ topic: 'orders', messages: [{ value: 'slow' }] })
   order.push('response')
   t.strictSame(order, ['shorter timer', 'response'])
+})
+
+test('a delayed Produce request keeps its records', async t => {
+  const { broker, kafka } = await brokerFor(t, { topics: ['orders:1'] })
+  const producer = await producerFor(t, kafka)
+  // A request of this size has memory of its own, which the pool overwrites when it is released.
+  const value = 'x'.repeat(600_000)
+  memoryPool.isPoisonous = true
+  broker.faults.delay('Produce', 1)
+  await producer.send({ topic: 'orders', messages: [{ value }] })
+  t.ok((await broker.records('orders'))[0]?.text === value)
 })
 
 test('a cluster from startCluster has the same functions for tests as a single broker', longOnly, async t => {

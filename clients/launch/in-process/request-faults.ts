@@ -5,7 +5,8 @@ import type { Services } from '../../../broker/handlers/base/services.ts'
 import { CONDITIONAL_CLIENT_ID } from '../../../broker/net/request-context.ts'
 import { APIS } from '../../../protocol/apis.ts'
 import { ErrorCode, type ErrorName } from '../../../protocol/errors.ts'
-import type { Api, Fields } from '../../../protocol/schema.ts'
+import { produce } from '../../../protocol/messages/produce.ts'
+import type { Api, Fields, RequestOf } from '../../../protocol/schema.ts'
 import { pause } from '../../pause.ts'
 import { API_NAMES, type ApiName } from './api-names.ts'
 import { COUNT, checkName, checkOptions, checkValue, MILLISECONDS, type Rule, refuse, TEXT } from './arguments.ts'
@@ -78,6 +79,7 @@ export class RequestFaults implements Faults {
         const fault = mayBeAffected ? this.#take(handler.api, request as Body, services) : null
         if (fault === null) return handler.handle(request, context, services)
         if (fault.errorCode !== null) return refusalOf(handler, request, fault.errorCode, context)
+        if (handler.api === produce) copyBatches(request as RequestOf<typeof produce>)
         return after(fault.delayMs, async () => await handler.handle(request, context, services))
       }
     }))
@@ -123,6 +125,11 @@ function namesTopic(body: Body, name: string, id: unknown): boolean {
     if (!Array.isArray(list)) return false
     return list.some(TOPIC_LIST.test(field) ? isIt : item => typeof item === 'object' && namesTopic(item, name, id))
   })
+}
+
+/** The memory of a Produce request is reused as soon as its handler has returned. */
+function copyBatches({ topicData }: RequestOf<typeof produce>): void {
+  for (const each of topicData.flatMap(topic => topic.partitionData)) each.records &&= Buffer.from(each.records)
 }
 
 async function after<T>(ms: number, work: () => Promise<T>): Promise<T> {
