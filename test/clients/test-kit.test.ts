@@ -118,6 +118,9 @@ test('a delayed Produce request keeps its records', async t => {
   const producer = await producerFor(t, kafka)
   // A request of this size has memory of its own, which the pool overwrites when it is released.
   const value = 'x'.repeat(600_000)
+  t.teardown(() => {
+    memoryPool.isPoisonous = false
+  })
   memoryPool.isPoisonous = true
   broker.faults.delay('Produce', 1)
   await producer.send({ topic: 'orders', messages: [{ value }] })
