@@ -1,10 +1,11 @@
-// Requests that are repeated until they succeed: a batch with acks=all, and changes of topics. If a batch has no producer
+// Requests that are repeated until they succeed: a batch with acks=all, and changes of the cluster. If a batch has no producer
 // id and a response is lost, the batch may be stored twice.
 
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { createPartitions } from '../../../protocol/messages/create-partitions.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
+import { updateFeatures } from '../../../protocol/messages/update-features.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { pause } from '../../../storage/files/pause.ts'
@@ -13,6 +14,7 @@ import type { Courier } from '../world/courier.ts'
 const PRODUCE_VERSION = 9
 const CREATE_VERSION = 6
 const ADD_VERSION = 3
+const SAFE_DOWNGRADE = 2
 const TIMEOUT_MS = 4000
 const RESPONSE_TIMEOUT_MS = 5000
 
@@ -79,4 +81,10 @@ export async function askUntil<A extends Api>(
     if (answer.kind === 'answered' && isDone(answer.response)) return
     await pause(courier.room.clock, 200)
   }
+}
+
+/** Returns to the transactions from before KIP-890. */
+export async function downgradeTransactions(admin: Courier): Promise<void> {
+  const featureUpdates = [{ feature: 'transaction.version', maxVersionLevel: 0, upgradeType: SAFE_DOWNGRADE }]
+  await askUntil(admin, updateFeatures, 2, { featureUpdates }, ({ errorCode }) => errorCode === ErrorCode.NONE)
 }

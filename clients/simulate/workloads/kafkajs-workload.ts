@@ -5,9 +5,7 @@ import { pause } from '../../../storage/files/pause.ts'
 import { ApplicationHistory, type Logs } from '../checkers/application.ts'
 import { demandSoon } from '../checkers/groups/settled.ts'
 import { committedBatchesOf, fetchCommitted } from '../models/committed-reader.ts'
-import { createOwnTopic } from '../models/delivery.ts'
 import { Application, GROUP, type Library } from '../models/kafkajs/application.ts'
-import { DeployedService, RECEIPTS } from '../models/kafkajs/deployed-service.ts'
 import { PlannedChanges, type PlannedChangesOptions } from '../models/kafkajs/planned-changes.ts'
 import { Transfers } from '../models/kafkajs/transfers.ts'
 import type { Statistics } from '../world/statistics.ts'
@@ -31,8 +29,6 @@ export class KafkajsWorkload {
   readonly #changes: PlannedChanges
   /** Null with stock kafkajs, which does not keep such transactions whole. */
   readonly #transfers: Transfers | null
-  /** Empty with stock kafkajs. */
-  readonly #services: readonly DeployedService[]
   #coordinator: number | undefined
 
   constructor(options: KafkajsWorkloadOptions) {
@@ -46,34 +42,20 @@ export class KafkajsWorkload {
     this.#changes = new PlannedChanges({ ...options, application: this.#application, history })
     const { library, courier, rest } = options
     this.#transfers = library === 'kafkajs' ? null : new Transfers(this.#application.client('transfers'), courier, rest)
-    const shared = {
-      ...options,
-      application: this.#application,
-      room: courier.room,
-      isPlanned: options.cluster.isPlanned,
-      readReceipts: () => this.#read(RECEIPTS, 0)
-    }
-    this.#services =
-      library === 'kafkajs'
-        ? []
-        : [false, true].map(isTransactional => new DeployedService({ ...shared, isTransactional }))
-    this.counts = [this.#application, this.#changes, this.#transfers, ...this.#services].map(each => each?.counts ?? {})
+    this.counts = [this.#application, this.#changes, this.#transfers].map(each => each?.counts ?? {})
   }
 
   async run(): Promise<void> {
     const { courier, onFailed } = this.#o
     const { clock } = courier.room
     await this.#changes.createTopics()
-    if (this.#services.length > 0) await createOwnTopic(courier, RECEIPTS, {})
     await pause(clock, READY_MS)
     this.#application.consume()
     while (this.#history.isLossless && !this.#application.isReading) await pause(clock, POLL_MS)
     this.#history.allowJoinsUntil(clock.monotonicMs())
     const producing = this.#application.produce().catch(onFailed)
     const transferring = this.#transfers?.run(onFailed)
-    for (const each of this.#services) each.start()
     await this.#changes.run()
-    for (const each of this.#services) each.stop()
     this.#transfers?.stop()
     this.#application.stop()
     if (this.#history.isLossless) await Promise.all([producing, transferring, ...this.#changes.sends])
@@ -100,7 +82,6 @@ export class KafkajsWorkload {
     await this.#transfers?.verify(logs)
     if (history.isLossless) await demandSoon(courier.room.clock, 'nothing-skipped', () => history.unread(logs))
     history.checkReads(logs)
-    for (const each of this.#services) await each.verify(logs)
   }
 
   async #readLogs(): Promise<Logs> {

@@ -1,7 +1,5 @@
 // The transactional clients of one run: a processor for each partition of the input, and a consumer with read_committed
 // for each output. At the end all outputs are read from the beginning and compared with the input.
-import { ErrorCode } from '../../../protocol/errors.ts'
-import { updateFeatures } from '../../../protocol/messages/update-features.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import type { Protocol } from '../../raw/producer.ts'
 import type { Ledger } from '../checkers/replicas/ledger.ts'
@@ -9,7 +7,7 @@ import { shown } from '../checkers/replicas/rows.ts'
 import { checkEffects, Transactions } from '../checkers/transactions.ts'
 import type { Watch } from '../checkers/watch.ts'
 import { CommittedReader, type Delivered } from '../models/committed-reader.ts'
-import { askUntil, createOwnTopic } from '../models/delivery.ts'
+import { createOwnTopic, downgradeTransactions } from '../models/delivery.ts'
 import { OUTPUTS, Processor, STATE_TOPIC, stateKeyOf } from '../models/processor.ts'
 import type { Courier } from '../world/courier.ts'
 import type { Dice } from '../world/random.ts'
@@ -25,7 +23,6 @@ const STATE_SETTINGS = {
 }
 /** For each task, the transaction protocols that its producers choose from when transaction.version is 2. */
 const PROTOCOLS: readonly (readonly Protocol[])[] = [[0], [2], [0, 2]]
-const SAFE_DOWNGRADE = 2
 /** How long the final check waits for open transactions to end. It exceeds every transaction timeout of the
  *  processors. */
 const END_LIMIT_MS = 60_000
@@ -69,7 +66,7 @@ export class TransactionWorkload {
 
   /** Resolves when the consumers have stopped. The processors continue until `verify`. */
   async run(): Promise<void> {
-    if (this.#o.level === 0) await this.#downgrade()
+    if (this.#o.level === 0) await downgradeTransactions(this.#admin)
     for (const topic of OUTPUTS) await createOwnTopic(this.#admin, topic, OUTPUT_SETTINGS)
     await createOwnTopic(this.#admin, STATE_TOPIC, STATE_SETTINGS)
     this.#processing = Promise.all(this.#processors.map(each => each.run().catch(this.#o.onFailed)))
@@ -123,10 +120,5 @@ export class TransactionWorkload {
         () => `${STATE_TOPIC}: transaction ${number} has set ${key}, but a consumer gets the value of ${found.get(key)}`
       )
     }
-  }
-
-  async #downgrade(): Promise<void> {
-    const featureUpdates = [{ feature: 'transaction.version', maxVersionLevel: 0, upgradeType: SAFE_DOWNGRADE }]
-    await askUntil(this.#admin, updateFeatures, 2, { featureUpdates }, ({ errorCode }) => errorCode === ErrorCode.NONE)
   }
 }

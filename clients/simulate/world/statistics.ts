@@ -49,7 +49,6 @@ export interface Statistics {
   kafkajsSends: number
   kafkajsFailedSends: number
   kafkajsCommits: number
-  kafkajsReplacements: number
   plannedChanges: number
   /** Successful changes by the simulated administrator. */
   operations: number
@@ -115,7 +114,6 @@ export function noStatistics(): Statistics {
     kafkajsSends: 0,
     kafkajsFailedSends: 0,
     kafkajsCommits: 0,
-    kafkajsReplacements: 0,
     plannedChanges: 0,
     disksReplaced: 0,
     underLoadMs: 0,
@@ -211,7 +209,7 @@ export function inFull(s: Statistics, kinds = FAULT_KINDS.filter(kind => s.fault
     `${s.deliveries} deliveries and ${s.deadLetters} dead letters in the queue`,
     `${s.parkedJobs} jobs parked and ${s.unparkedJobs} unparked, ${s.switchesToPages} switches to pages and ${s.switchesToBatches} back`,
     `${s.schemas} schemas registered`,
-    `${s.kafkajsSends} sends of kafkajs resolved and ${s.kafkajsFailedSends} failed, and ${s.kafkajsCommits} transfers committed, through ${s.plannedChanges} planned changes and ${s.kafkajsReplacements} replacements of consumers`,
+    `${s.kafkajsSends} sends of kafkajs resolved and ${s.kafkajsFailedSends} failed, and ${s.kafkajsCommits} transfers committed, through ${s.plannedChanges} planned changes`,
     `${s.snapshotsWritten} snapshots of the metadata written, ${s.snapshotsFetched} fetched by lagging nodes`,
     `${s.voterChanges} changes of voters, ${s.votersReplaced} lost voters removed, ${s.roleChanges} changes of roles`,
     `${s.directoryMoves} moves between directories, ${s.followerReads} reads from followers`,

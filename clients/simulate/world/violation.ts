@@ -83,7 +83,6 @@ export const INVARIANTS = {
     'a resolved send of moldau/kafkajs, or without faults of kafkajs, is stored whole; once if idempotent, unless kafkajs meets a shutdown',
   'send-order': 'awaited sends are stored in order, also across restarts; so are all idempotent ones of moldau/kafkajs',
   'nothing-skipped': 'a group skips no record; with stock kafkajs under faults, none after its first commit',
-  'one-handler': 'a partition has one handler of moldau/kafkajs at a time, unless a member is cut off from its group',
   'group-stays': 'through planned changes, a group of kafkajs rebalances only for a new coordinator or new partitions',
   'members-sent-on': 'through planned changes, no consumer of kafkajs runs out of retries or loses its membership',
   'answered-soon': 'whatever other clients do, a well-behaved client gets a response within a second',

@@ -1,6 +1,6 @@
 // Creates and changes the topics of a plan, and writes its bursts of records. Only outages affect it.
 
-import { addPartitions, createOwnTopic } from '../../../clients/simulate/models/delivery.ts'
+import { addPartitions, createOwnTopic, downgradeTransactions } from '../../../clients/simulate/models/delivery.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { DEAD_LETTERS, JOBS, RECEIPTS, SCRATCH, TOPICS } from './plan/plan.ts'
@@ -28,6 +28,7 @@ export class Operator {
 
   async createTopics(): Promise<void> {
     const site = this.#site
+    if (site.plan.isBeforeKip890) await downgradeTransactions(site.courier)
     for (const topic of [...TOPICS, JOBS]) await this.#create(topic)
     for (const topic of [RECEIPTS, DEAD_LETTERS, SCRATCH]) await createOwnTopic(site.courier, topic, {})
     await site.wait(POLL_MS)

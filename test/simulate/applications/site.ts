@@ -46,6 +46,8 @@ function settingsOf({ brokers, partitions, settings }: Plan): Plan['settings'] {
   }
 }
 
+const isSilent = (kind: Outage): boolean => !kind.startsWith('kill') && !kind.startsWith('restart')
+
 export class Site {
   readonly plan: Plan
   readonly world: SimulatedCluster
@@ -60,7 +62,7 @@ export class Site {
   isEnding = false
   /** True once an administrator has changed offsets or replaced a topic. */
   hasChangedOffsets = false
-  /** The last times at which the cluster was faulty or being changed, and at which a node hung. */
+  /** The last times at which the cluster was faulty or being changed, and at which a node left requests without a response. */
   #troubledMs = Number.NEGATIVE_INFINITY
   #hungMs = Number.NEGATIVE_INFINITY
   #changes = 0
@@ -108,7 +110,7 @@ export class Site {
   }
 
   hasHungSince(sinceMs: number): boolean {
-    return this.outage?.kind.startsWith('hang') === true || this.#hungMs >= sinceMs
+    return (this.outage !== null && isSilent(this.outage.kind)) || this.#hungMs >= sinceMs
   }
 
   /** True if the cluster can serve clients, also while the others have replaced one node. */
@@ -118,7 +120,7 @@ export class Site {
   }
 
   get refusesAll(): boolean {
-    return this.world.nodes.every(each => each.process === null)
+    return !this.hasHungSince(this.nowMs) && this.world.nodes.every(each => each.process === null)
   }
 
   /** Calls may fail during such a change, as during an outage. */
@@ -139,14 +141,20 @@ export class Site {
     await Promise.all(struck.map(node => this.#interruptNode(node, kind, ms)))
     this.outage = null
     this.#troubledMs = this.nowMs
-    if (kind.startsWith('hang')) this.#hungMs = this.nowMs
+    if (isSilent(kind)) this.#hungMs = this.nowMs
   }
 
   async #interruptNode(node: SimNode, kind: Outage, ms: number): Promise<void> {
+    const { nodes, network } = this.world
+    const lost = kind === 'isolate-one' ? nodes.filter(each => each !== node) : []
+    const links = lost.flatMap(({ host }) => [network.link(node.host, host), network.link(host, node.host)])
+    for (const each of links) each.cut()
     if (kind.startsWith('hang')) node.pause()
     else if (kind.startsWith('kill')) node.kill()
-    else await node.stop()
+    else if (kind.startsWith('power-off')) node.powerOff()
+    else if (kind.startsWith('restart')) await node.stop()
     await this.wait(ms)
+    for (const each of links) each.heal()
     if (node.process === null) await node.start()
     else node.resume()
   }

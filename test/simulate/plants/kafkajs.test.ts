@@ -32,12 +32,6 @@ test('moldau/kafkajs loses, skips and tears nothing when brokers die, hang and v
   }
 })
 
-test('members of both group protocols hand over their partitions while they are replaced', async t => {
-  const { violation, statistics } = await simulate({ ...PLANNED, ms: 25_000, rest: 6, clients: ['moldau/kafkajs'] })
-  t.equal(violation?.message, undefined)
-  t.ok(statistics.kafkajsReplacements > 0)
-})
-
 test('a run takes only one of the two packages', async t => {
   const texts = { seed: '1', runs: '1', hours: '1', brokers: '3', faults: 'all', every: '1', rest: '1', shrink: '0' }
   t.throws(() => optionsFrom({ ...texts, clients: 'kafkajs,moldau/kafkajs' }), /only one of/)

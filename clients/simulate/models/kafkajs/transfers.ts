@@ -128,6 +128,6 @@ export class Transfers {
 }
 
 /** An error of another class, such as a failed assertion of the state machine, is a bug. */
-export function ignoreFailure(error: unknown): void {
+function ignoreFailure(error: unknown): void {
   if (!(error as Error).name.startsWith('KafkaJS')) throw error
 }

@@ -2,7 +2,18 @@
 import { Dice } from '../../../../clients/simulate/world/random.ts'
 import { CALLS, type CallName } from '../process/calls.ts'
 import { drawOptions, TABLES, WRONG_VALUES } from './options.ts'
-import { type CallStep, CUTS, LATE_TOPIC, ORIGINS, OUTAGES, type Plan, type Slot, type Step, TOPICS } from './plan.ts'
+import {
+  type CallStep,
+  CUTS,
+  type Cut,
+  LATE_TOPIC,
+  ORIGINS,
+  OUTAGES,
+  type Plan,
+  type Slot,
+  type Step,
+  TOPICS
+} from './plan.ts'
 import { drawServices } from './services.ts'
 import { EXPIRY_CHECK_MS, expiriesOf, SHORT_SETTINGS, timeoutsOf } from './times.ts'
 
@@ -26,7 +37,8 @@ export function generate(seed: number): Plan {
   const expiries = expiriesOf({ settings })
   const services = drawServices(dice, () => near(dice, [...expiries, ...timeoutsOf([{}])]))
   const steps = new Script(dice, services, expiries, some).draw()
-  return { seed, brokers: dice.isOneIn(6) ? 3 : 1, partitions: dice.pick([1, 2, 2, 4]), settings, services, steps }
+  const cluster = { brokers: dice.isOneIn(6) ? 3 : 1, partitions: dice.pick([1, 2, 2, 4]), settings }
+  return { seed, ...cluster, isBeforeKip890: dice.isOneIn(4), services, steps }
 }
 
 /** A duration just below or above one of the limits. Some timeouts begin only when another has ended. */
@@ -61,6 +73,7 @@ class Script {
       () => this.#during({ do: 'outage', kind: dice.pick(outages), node: dice.between(1, 3), ms: this.#duration() }),
       () => this.#during({ do: 'cut', kind: dice.pick(cuts), ms: this.#duration() }),
       () => this.#during({ do: 'cut', kind: dice.pick(cuts), ...this.#slot(), ms: this.#duration() }),
+      () => this.#replace(dice.pick(cuts)),
       () => [this.#send()],
       () => this.#change('add-partition'),
       () => this.#change('recreate'),
@@ -72,8 +85,10 @@ class Script {
   draw(): Step[] {
     const dice = this.#dice
     const steps: Step[] = dice.isOneIn(2) ? [this.#send()] : []
-    for (const service of Object.keys(this.#services)) steps.push(this.#start({ service, slot: 0 }))
-    while (dice.isOneIn(2)) steps.push(this.#start())
+    for (const [service, { producer }] of Object.entries(this.#services)) {
+      const count = producer ? 1 : dice.pick([1, 1, 2, SLOTS])
+      for (let slot = 0; slot < count; slot++) steps.push(this.#start({ service, slot }))
+    }
     const waitedMs = () => steps.reduce((sum, step) => sum + (step.do === 'wait' ? step.ms : 0), 0)
     for (let events = 0; events < MOST_EVENTS && waitedMs() < PLAN_MS; events++)
       steps.push({ do: 'wait', ms: dice.pick([100, 2000, 8000, 25_000]) }, ...dice.pick(this.#events)())
@@ -102,16 +117,28 @@ class Script {
     return [end, ...this.#meanwhile(ms), { do: 'start', ...slot }]
   }
 
+  /** A platform replaces a process that it cannot reach, and can stop that process only after its return. */
+  #replace(kind: Cut): Step[] {
+    const slot = this.#slot()
+    const ms = this.#duration()
+    const noticedMs = this.#dice.below(ms)
+    return [
+      { do: 'cut', kind, ...slot, ms },
+      { do: 'wait', ms: noticedMs },
+      { do: 'deploy', ...slot, ms: ms - noticedMs + this.#dice.pick([1000, 20_000]) },
+      ...this.#meanwhile(ms - noticedMs)
+    ]
+  }
+
   #during(fault: Step & { ms: number }): Step[] {
     return [fault, ...this.#meanwhile(fault.ms)]
   }
 
-  /** Lets `ms` pass, often with another event in that time. */
+  /** Lets `ms` pass, often with another event and with new records in that time. */
   #meanwhile(ms: number): Step[] {
     const dice = this.#dice
-    if (dice.isOneIn(3)) return [{ do: 'wait', ms }]
     const firstMs = dice.below(ms)
-    const inner = dice.isOneIn(4) ? [this.#send()] : dice.pick(this.#events)()
+    const inner = [...(dice.isOneIn(2) ? dice.pick(this.#events)() : []), ...(dice.isOneIn(2) ? [this.#send()] : [])]
     return [{ do: 'wait', ms: firstMs }, ...inner, { do: 'wait', ms: ms - firstMs }]
   }
 

@@ -11,6 +11,8 @@ export interface Plan {
   /** The initial number of partitions of each topic. */
   readonly partitions: number
   readonly settings: Readonly<Record<string, string | number | boolean>>
+  /** The cluster has the transactions of Apache Kafka 3. */
+  readonly isBeforeKip890?: boolean
   /** By name, which is also that of the service's group. */
   readonly services: Readonly<Record<string, Service>>
   readonly steps: readonly Step[]
@@ -43,6 +45,8 @@ export interface Producing {
   readonly size?: number
   /** Starts each send without waiting for the previous one. */
   readonly neverWaits?: boolean
+  /** In a transaction, sends each record by itself and ignores the result. It keeps its producer after a failed commit. */
+  readonly isCareless?: boolean
 }
 
 /** How a handler or a callback behaves. */
@@ -61,6 +65,8 @@ export interface Consuming {
   readonly hasBatches?: boolean
   /** Without it, `autoCommit` is on. With 'later', a timer writes the collected records in a transaction. */
   readonly commits?: 'manually' | 'never' | 'transaction' | 'later'
+  /** The options of the producer for these transactions. */
+  readonly receipts?: Options
   readonly handler?: Work
   /** Without it, the consumer has no callbacks. */
   readonly callbacks?: Work
@@ -80,8 +86,18 @@ export interface Slot {
   readonly slot: number
 }
 
-/** These affect the nodes. */
-export const OUTAGES = ['kill-one', 'restart-one', 'hang-one', 'kill-majority', 'kill-all', 'hang-all'] as const
+/** These affect the nodes. An isolated node loses the other nodes, and keeps its clients. */
+export const OUTAGES = [
+  'kill-one',
+  'restart-one',
+  'hang-one',
+  'power-off-one',
+  'isolate-one',
+  'kill-majority',
+  'kill-all',
+  'hang-all',
+  'power-off-all'
+] as const
 /** These affect the processes of the services. With 'closed', a proxy accepts each connection and closes it. */
 export const CUTS = ['silent', 'refused', 'closed', 'no-tokens', 'slow-link', 'frozen'] as const
 export type Outage = (typeof OUTAGES)[number]
@@ -124,8 +140,10 @@ export const TOPICS = ['orders', 'payments', 'clicks'] as const
 export const LATE_TOPIC = 'orders-eu'
 export const JOBS = 'jobs'
 export const RECEIPTS = 'receipts'
-/** For the producer of a consumer that commits in transactions. kafkajs refuses one without retries. */
-export const RECEIPT_OPTIONS: Options = { transactionalId: 'slot', idempotent: true, retry: { retries: 5 } }
 export const DEAD_LETTERS = 'dead-letters'
 /** For calls whose effect no check follows. */
 export const SCRATCH = 'scratch'
+
+export function producerOptionsOf({ producer, consumer }: Service): Options {
+  return producer ? (producer.options ?? {}) : { transactionalId: 'slot', idempotent: true, ...consumer?.receipts }
+}

@@ -5,71 +5,82 @@ import { type Consuming, type Mistake, type Options, type Producing, type Servic
 
 const NEVER = 10_000
 
+type Draw = (table: keyof typeof TABLES) => Options
+
 /** `longMs` draws a duration near a timeout or an expiry. */
 export function drawServices(dice: Dice, longMs: () => number): Record<string, Service> {
   // A third of the plans has the defaults, which most applications use.
   const oneIn = dice.pick([NEVER, 10, 4])
-  const options = (name: keyof typeof TABLES): Options => drawOptions(TABLES[name], dice, oneIn)
+  const options: Draw = name => drawOptions(TABLES[name], dice, oneIn)
   const work = (): Work => ({
     usualMs: dice.pick([0, 0, 5, 300]),
     ...(dice.isOneIn(5) ? { slowMs: longMs() } : {}),
     ...(dice.isOneIn(5) ? { throwsOneIn: dice.pick([3, 30]) } : {})
   })
-  const service = (parts: Service): Service => ({
-    client: { ...options('client'), ...(dice.isOneIn(5) ? { sasl: 'token' } : {}) },
-    admin: drawOptions(TABLES.admin, dice, Math.min(oneIn, 6)),
-    ...(oneIn < NEVER && dice.isOneIn(4) ? { hasGetters: true } : {}),
-    ...(dice.isOneIn(12) ? { mistake: mistakeIn(parts, dice) } : {}),
-    ...parts
-  })
+  const service = (partsWith: (client: Options) => Service): Service => {
+    const client: Options = { ...options('client'), ...(dice.isOneIn(5) ? { sasl: 'token' } : {}) }
+    const parts = partsWith(client)
+    return {
+      client,
+      admin: drawOptions(TABLES.admin, dice, Math.min(oneIn, 6)),
+      ...(oneIn < NEVER && dice.isOneIn(4) ? { hasGetters: true } : {}),
+      ...(dice.isOneIn(12) ? { mistake: mistakeIn(parts, dice) } : {}),
+      ...parts
+    }
+  }
   const services: Record<string, Service> = {}
   for (const name of ['shop', 'importer'].slice(0, dice.pick([0, 1, 1, 2])))
-    services[name] = service({ producer: producing(dice, options('producer'), options('send'), longMs) })
+    services[name] = service(client => ({ producer: producing(dice, client, options, longMs) }))
   for (const name of ['billing', 'audit'].slice(0, dice.pick([1, 1, 2])))
-    services[name] = service({ consumer: consuming(dice, options('consumer'), options('run'), work) })
+    services[name] = service(client => ({ consumer: consuming(dice, client, options, work) }))
   if (dice.isOneIn(4)) {
     const addsEveryMs = dice.pick([1000, 10_000, longMs()])
     const worker = { options: options('worker'), hasLoop: dice.isOneIn(2), handler: work(), addsEveryMs }
-    services.mailer = service({ worker })
+    services.mailer = service(() => ({ worker }))
   }
   return services
 }
 
-function producing(dice: Dice, drawn: Options, send: Options, longMs: () => number): Producing {
+/** kafkajs refuses an idempotent producer without retries, so a plan gives it some. */
+function idempotent(producer: Options, client: Options): Options {
+  const retry = producer.retry as Options | undefined
+  const hasNone = [retry, client.retry as Options | undefined].some(each => each?.retries === 0)
+  return { ...producer, idempotent: true, ...(hasNone ? { retry: { ...retry, retries: 5 } } : {}) }
+}
+
+function producing(dice: Dice, client: Options, draw: Draw, longMs: () => number): Producing {
   const kind = dice.pick([{}, { idempotent: true }, { transactionalId: 'slot' }])
-  const options: Options = { ...drawn, ...kind }
+  const options: Options = { ...draw('producer'), ...kind }
   const isTransactional = options.transactionalId !== undefined
   const isIdempotent = isTransactional || options.idempotent === true
   return {
-    // kafkajs refuses these combinations.
-    options: isIdempotent
-      ? { ...options, idempotent: true, retry: { ...(options.retry as Options), retries: 5 } }
-      : options,
-    send: isIdempotent ? without(send, 'acks') : send,
+    options: isIdempotent ? idempotent(options, client) : options,
+    send: isIdempotent ? without(draw('send'), 'acks') : draw('send'),
     topic: dice.isOneIn(3) ? dice.pick(TOPICS) : TOPICS[0],
     everyMs: dice.pick([500, 2000, 10_000, longMs(), longMs()]),
     size: dice.pick([1, 1, 4]),
-    neverWaits: !isTransactional && dice.isOneIn(3)
+    [isTransactional ? 'isCareless' : 'neverWaits']: dice.isOneIn(3)
   }
 }
 
-function consuming(dice: Dice, drawn: Options, run: Options, work: () => Work): Consuming {
-  const commits = dice.isOneIn(2) ? undefined : dice.pick(['manually', 'never', 'transaction', 'later'] as const)
+function consuming(dice: Dice, client: Options, draw: Draw, work: () => Work): Consuming {
+  const commits = dice.isOneIn(3) ? undefined : dice.pick(['manually', 'never', 'transaction', 'later'] as const)
   const isTransactional = commits === 'transaction' || commits === 'later'
   let options: Options = {
-    ...drawn,
+    ...draw('consumer'),
     ...(dice.isOneIn(3) ? { groupProtocol: 'consumer' } : {}),
-    ...(dice.isOneIn(6) ? { groupInstanceId: 'slot' } : {})
+    ...(dice.isOneIn(4) ? { groupInstanceId: 'slot' } : {})
   }
   if ((options.groupProtocol ?? 'classic') !== 'classic') options = without(options, 'partitionAssigners')
   return {
     options: isTransactional ? without(options, 'deadLetter', 'readUncommitted') : options,
     // A producer has one transaction at a time.
-    run: isTransactional ? without(run, 'partitionsConsumedConcurrently') : run,
+    run: isTransactional ? without(draw('run'), 'partitionsConsumedConcurrently') : draw('run'),
     topics: TOPICS.slice(0, dice.pick([1, 1, 2, 2, 3])),
     fromBeginning: dice.isOneIn(3),
     hasBatches: commits === 'transaction' || dice.isOneIn(3),
     ...(commits ? { commits } : {}),
+    ...(isTransactional ? { receipts: idempotent(draw('producer'), client) } : {}),
     handler: work(),
     ...(dice.isOneIn(3) ? { callbacks: work() } : {})
   }

@@ -16,6 +16,7 @@ export async function shrinkPlan(failing: Plan, fails: (plan: Plan) => Promise<b
     plan = { ...plan, steps: faults }
   }
   if (plan.brokers > 1) await attempt({ ...plan, brokers: 1 })
+  if (plan.isBeforeKip890) await attempt({ ...plan, isBeforeKip890: false })
   await shrinkSteps()
   const paths = [...pathsIn(plan.services, ['services']), ...pathsIn(plan.settings, ['settings'])]
   for (const path of paths) {

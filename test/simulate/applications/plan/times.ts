@@ -1,5 +1,5 @@
 // The timeouts, sessions and expiries that apply to a plan, with the defaults that the manual states.
-import { type Options, type Plan, RECEIPT_OPTIONS, type Service } from './plan.ts'
+import { type Options, type Plan, producerOptionsOf, type Service } from './plan.ts'
 
 /** Weeks and days, shortened to minutes. Each plan uses some of them. */
 export const SHORT_SETTINGS = {
@@ -32,7 +32,7 @@ export function numberOr(value: unknown, usual: number): number {
 export type Part = 'producer' | 'consumer' | 'admin'
 
 function retryOf(service: Service, part: Part): Options {
-  const producer = service.producer ? service.producer.options : RECEIPT_OPTIONS
+  const producer = producerOptionsOf(service)
   const own = { admin: service.admin, consumer: service.consumer?.options, producer }[part]
   const entries = Object.entries({ ...(service.client?.retry as Options), ...(own?.retry as Options) })
   return Object.fromEntries(entries.filter(([, value]) => !Number.isNaN(value)))
@@ -59,7 +59,8 @@ function longestPauseMsOf({ retries, initialRetryTime, multiplier, factor, maxRe
 }
 
 export function timesOf(service: Service) {
-  const { client = {}, producer, consumer } = service
+  const { client = {}, consumer } = service
+  const producer = producerOptionsOf(service)
   const own = consumer?.options ?? {}
   const requestMs = numberOr(client.requestTimeout, 30_000)
   const classicSessionMs = numberOr(own.sessionTimeout, 30_000)
@@ -71,8 +72,8 @@ export function timesOf(service: Service) {
     sessionMs: isClassic ? classicSessionMs : Math.max(classicSessionMs, BROKER_SIDE_SESSION_MS),
     rebalanceMs: numberOr(own.rebalanceTimeout, 60_000),
     handlerMs: numberOr(own.handlerTimeout, 300_000),
-    deliveryMs: numberOr(producer?.options?.deliveryTimeout, usualDeliveryMs),
-    transactionMs: numberOr(producer?.options?.transactionTimeout, 60_000),
+    deliveryMs: numberOr(producer.deliveryTimeout, usualDeliveryMs),
+    transactionMs: numberOr(producer.transactionTimeout, 60_000),
     consumerRetriesMs: retriesMsOf(service, 'consumer'),
     longestPauseMs: longestPauseMsOf(retryOf(service, 'consumer'))
   }

@@ -89,7 +89,7 @@ export class Instance {
     const options = optionsOf(this, 'client', service.client, { brokers: this.seeds, logCreator })
     await machine.call('a constructor', {}, () => {
       this.kafka = new this.library.Kafka(options)
-      if (service.producer) this.writer = new Writer(this, service.producer.options)
+      if (service.producer) this.writer = new Writer(this)
       if (service.consumer) this.reader = new Reader(this, service.consumer)
       if (service.worker) this.worker = new Worker(this, service.worker)
     })

@@ -2,7 +2,7 @@
 
 import { ignore } from '../../../../clients/cluster/waiting.ts'
 import { keyOf, type Place } from '../checks/ledger.ts'
-import { RECEIPT_OPTIONS, RECEIPTS } from '../plan/plan.ts'
+import { RECEIPTS } from '../plan/plan.ts'
 import type { Instance } from './instance.ts'
 import { Writer } from './writer.ts'
 
@@ -25,7 +25,7 @@ export class Receipts {
 
   constructor(instance: Instance) {
     this.#instance = instance
-    this.writer = new Writer(instance, RECEIPT_OPTIONS)
+    this.writer = new Writer(instance)
   }
 
   get isBusy(): boolean {

@@ -2,7 +2,7 @@
 
 import { ignore } from '../../../../clients/cluster/waiting.ts'
 import type * as Client from '../../../../clients/kafkajs/types.ts'
-import type { Options, Producing } from '../plan/plan.ts'
+import { type Options, type Producing, producerOptionsOf } from '../plan/plan.ts'
 import { ENDING_MS } from '../plan/times.ts'
 import type { Instance } from './instance.ts'
 import type { Expectation } from './machine.ts'
@@ -28,7 +28,8 @@ export class Writer {
   #acknowledgedMs = 0
   #transactionMs: number | null = null
 
-  constructor(instance: Instance, options: Options = {}) {
+  constructor(instance: Instance) {
+    const options = producerOptionsOf(instance.service)
     this.#instance = instance
     this.isTransactional = options.transactionalId !== undefined
     this.#isIdempotent = options.idempotent === true
@@ -75,16 +76,33 @@ export class Writer {
     if (!this.isTransactional) return (await this.send(this.producer, outgoing).catch(ignore))?.()
     if (this.#transactionMs !== null) return
     const values = outgoing.messages.map(each => String(each.value))
+    const { isCareless } = this.#instance.service.producer!
     let acknowledge = (): void => {}
     for (const value of values) site.ledger.uncommitted.add(value)
     await this.transaction(
       async transaction => {
-        acknowledge = await this.send(transaction, outgoing)
+        acknowledge = await (isCareless ? this.#sendEach(transaction, outgoing) : this.send(transaction, outgoing))
         if (machine.host.random.isOneIn(ABORT_ONE_IN)) throw new Error('the order was cancelled')
         for (const value of values) site.ledger.uncommitted.delete(value)
       },
       () => acknowledge()
     ).catch(ignore)
+  }
+
+  /** Like `send`, but awaits only some of the records. The client alone must keep the transaction whole. */
+  async #sendEach(transaction: Client.Transaction, outgoing: Outgoing): Promise<() => void> {
+    const { machine, site } = this.#instance
+    const acknowledgements: (() => void)[] = []
+    for (const message of outgoing.messages) {
+      const sent = this.send(transaction, { ...outgoing, messages: [message] })
+      const settled = sent.then(each => acknowledgements.push(each), ignore)
+      if (machine.host.random.isOneIn(2)) await settled
+    }
+    return () => {
+      if (acknowledgements.length < outgoing.messages.length)
+        site.fail('exactly-once', `${machine.name} has committed a transaction in which a send has not resolved`)
+      for (const each of acknowledgements) each()
+    }
   }
 
   /** Resolves with a function that enters the records in the ledger. */
@@ -121,7 +139,7 @@ export class Writer {
     const instance = this.#instance
     const step = <T>(name: string, work: () => Promise<T>): Promise<T> =>
       instance.machine.call(name, this.#expectation(), work).catch(error => {
-        instance.exit(`${name} has failed`)
+        if (name === 'transaction' || !instance.service.producer?.isCareless) instance.exit(`${name} has failed`)
         throw error
       })
     this.#transactionMs = instance.site.nowMs
@@ -129,11 +147,11 @@ export class Writer {
       const transaction = await step('transaction', () => this.producer.transaction())
       try {
         await body(transaction)
+        await step('commit', () => transaction.commit())
       } catch (error) {
-        if (transaction.isActive()) await step('abort', () => transaction.abort())
+        if (transaction.isActive() && !instance.machine.isDead) await step('abort', () => transaction.abort())
         throw error
       }
-      await step('commit', () => transaction.commit())
       if (!instance.machine.isDead) onCommitted()
     } finally {
       this.#transactionMs = null
