@@ -154,12 +154,13 @@ export class Lifecycle {
     this.#logger.info('Stopped', { groupId })
     if (error === undefined) return
     if (!run.cancelled.isOpen) await this.#closeConnections()
-    const restart = !run.cancelled.isOpen && (await this.#mayRestart(error)) && !run.cancelled.isOpen
-    const { hungHandlers } = member
-    if (!restart || hungHandlers !== undefined) run.crash = error
+    const mayRestart = !run.cancelled.isOpen && (await this.#mayRestart(error))
+    const timeout = mayRestart ? await member.awaitHandlers(run.cancelled) : undefined
+    const restart = mayRestart && !run.cancelled.isOpen
+    // After `handlerTimeout`, a handler may never return. Applications exit or raise an alarm only if no restart is promised.
+    run.crash = restart ? timeout : error
     if (restart) void this.#restart(run, member, error)
-    // A handler may never return, and applications exit or raise an alarm only if no restart is promised.
-    emitter.emit('consumer.crash', { error, groupId, restart: restart && hungHandlers === undefined })
+    emitter.emit('consumer.crash', { error: timeout ?? error, groupId, restart: run.crash === undefined })
   }
 
   async #mayRestart(error: Failure): Promise<boolean> {

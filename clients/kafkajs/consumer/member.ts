@@ -189,6 +189,17 @@ export class Member implements GenerationOwner {
     return running.size === 0 ? undefined : Promise.all(Array.from(running.values(), each => each.ended.opened))
   }
 
+  /** After the end: waits for those handlers until they return or `cancelled` opens. Resolves with an error as soon as
+   *  one has exceeded `handlerTimeout`. */
+  async awaitHandlers(cancelled: Latch): Promise<Failure | undefined> {
+    while (this.#runner.running.size > 0 && !cancelled.isOpen) {
+      const timeout = checkHandlers(this.#runner, undefined)
+      if (timeout !== undefined) return timeout
+      await pause(CHECK_MS)
+    }
+    return undefined
+  }
+
   /** After the end: resolves when the callbacks have returned that the member did not wait for. */
   get lateCallbacks(): Promise<unknown> | undefined {
     return this.#handover?.lateCallbacks

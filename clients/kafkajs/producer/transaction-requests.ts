@@ -143,11 +143,7 @@ export class TransactionRequests {
   async end(identity: Identity, committed: boolean): Promise<Identity | undefined> {
     const version = committed ? identity.transactionVersion! : 1
     const request = { ...identity, transactionalId: this.#options.transactionalId, committed }
-    const send = () => this.#ask(null, connection => connection.send(END, request, VERSIONS[version]))
-    const { producerId, producerEpoch } = await send()
-    // A repetition succeeds once the markers are written. A marker of the same epoch would fail a write of the next
-    // transaction that is just adding its partition.
-    if (version !== identity.transactionVersion) await send()
+    const { producerId, producerEpoch } = await this.#ask(null, each => each.send(END, request, VERSIONS[version]))
     return version === 2 ? { ...identity, producerId, producerEpoch } : undefined
   }
 }

@@ -91,8 +91,9 @@ export function step(state: State, event: Event): State {
     case 'ended':
       assert(phase !== 'open')
       if (event.next !== undefined) return { ...state, identity: event.next, due: 'none' }
-      // Only an abort directly before InitProducerId proves the ownership.
-      return phase === 'idle' ? { ...state, due: 'init' } : state
+      // Only an abort directly before InitProducerId proves the ownership. With KIP-890, each abort is followed by one:
+      // a leader that has forgotten the producer accepts only the first sequence number of an epoch.
+      return phase === 'idle' || state.identity?.transactionVersion === 2 ? { ...state, due: 'init' } : state
     case 'closed':
       assert(phase === 'closing')
       return { ...state, phase: 'idle', hasWritten: false, hasStored: false, expired: undefined, failure: undefined }

@@ -23,7 +23,8 @@ export class Reader implements Member {
   joinedMs = Number.POSITIVE_INFINITY
   readonly #instance: Instance
   readonly #receipts: Receipts | undefined
-  #busyCount = 0
+  /** The handlers and callbacks that are running. */
+  readonly #running = new Set<{ readonly beganMs: number }>()
   #busyMs = 0
   #longestWorkMs = 0
   #hasThrown = false
@@ -52,7 +53,7 @@ export class Reader implements Member {
   }
 
   get isBusy(): boolean {
-    return this.#busyCount > 0 || this.pauseCount > 0 || this.#receipts?.isBusy === true
+    return this.#running.size > 0 || this.pauseCount > 0 || this.#receipts?.isBusy === true
   }
 
   /** Whether the application has worked on records since that time, or has some that it has yet to commit. */
@@ -104,7 +105,7 @@ export class Reader implements Member {
     this.isRunning = false
     this.#isStopping = true
     this.group.membersChanged(0)
-    const progressMs = () => (this.#busyCount > 0 ? site.nowMs : this.#busyMs)
+    const progressMs = () => (this.#running.size > 0 ? site.nowMs : this.#busyMs)
     try {
       await machine.call(`consumer.${method}`, { limitMs: () => ENDING_MS, progressMs }, () => this.consumer[method]())
     } finally {
@@ -162,7 +163,8 @@ export class Reader implements Member {
     const { service, times, supervisor } = instance
     const retries = [service.client?.retry, this.part.options?.retry] as (Client.RetryOptions | undefined)[]
     const hasDeclined = retries.some(each => String(each?.restartOnFailure) === 'declines')
-    const mayHaveHung = this.#busyCount > 0 || this.#longestWorkMs >= times.handlerMs
+    const runningMs = Array.from(this.#running, each => instance.site.nowMs - each.beganMs)
+    const mayHaveHung = Math.max(this.#longestWorkMs, ...runningMs) >= times.handlerMs
     // Of two processes with one id, the one that joins last stays.
     const hasSuccessor = supervisor.rivalsOf(instance).some(each => (each.reader?.joinedMs ?? 0) > instance.startedMs)
     const isReplaced = error.type === 'FENCED_INSTANCE_ID' && hasSuccessor
@@ -173,8 +175,8 @@ export class Reader implements Member {
 
   async #whileBusy(work: () => Promise<void>): Promise<void> {
     const { site } = this.#instance
-    const beganMs = site.nowMs
-    this.#busyCount++
+    const own = { beganMs: site.nowMs }
+    this.#running.add(own)
     try {
       await work()
     } catch (error) {
@@ -182,9 +184,9 @@ export class Reader implements Member {
       this.group.disturb(this.group.times.longestPauseMs)
       throw error
     } finally {
-      this.#busyCount--
+      this.#running.delete(own)
       this.#busyMs = site.nowMs
-      this.#longestWorkMs = Math.max(this.#longestWorkMs, site.nowMs - beganMs)
+      this.#longestWorkMs = Math.max(this.#longestWorkMs, site.nowMs - own.beganMs)
     }
   }
 
