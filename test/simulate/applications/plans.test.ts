@@ -2,6 +2,8 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { test } from 'tap'
 import { Kafka } from '../../../clients/kafkajs/kafka.ts'
+import type * as Client from '../../../clients/kafkajs/types.ts'
+import type { Job } from '../../../clients/queue/job.ts'
 import { queue } from '../../../clients/queue/queue.ts'
 import { generate } from './plan/generate.ts'
 import { TABLES, type Table } from './plan/options.ts'
@@ -21,7 +23,37 @@ const EXCUSED: Readonly<Record<string, string>> = {
   'producer.isIdempotent': NO_REQUEST,
   'consumer.logger': NO_REQUEST,
   'admin.logger': NO_REQUEST,
-  'admin.on': NO_REQUEST
+  'admin.on': NO_REQUEST,
+  'transaction.send': 'Writer.send() calls it',
+  'transaction.sendBatch': 'Writer.send() calls it',
+  'replay.next': 'a loop calls it',
+  'replay.return': 'a loop calls it when it is left',
+  'replay.throw': 'the type of an iterator has it, and a replay does not'
+}
+
+type MethodsOf<T> = {
+  [Name in keyof T & string as NonNullable<T[Name]> extends CallableFunction ? Name : never]: () => void
+}
+
+/** Stand-ins for the objects that only a broker can cause. They do not compile if a method is missing. */
+const RESULTS: {
+  transaction: MethodsOf<Client.Transaction>
+  payload: MethodsOf<Client.EachBatchPayload & Client.EachMessagePayload>
+  replay: MethodsOf<Client.Replay>
+  job: MethodsOf<Job>
+} = {
+  transaction: { send() {}, sendBatch() {}, sendOffsets() {}, commit() {}, abort() {}, isActive() {} },
+  payload: {
+    resolveOffset() {},
+    heartbeat() {},
+    pause() {},
+    commitOffsetsIfNecessary() {},
+    uncommittedOffsets() {},
+    isRunning() {},
+    isStale() {}
+  },
+  replay: { next() {}, return() {}, throw() {} },
+  job: { accept() {}, release() {}, reject() {} }
 }
 
 function methodsOf(object: object | null): string[] {
@@ -37,6 +69,7 @@ test('each public method is called by a step or by the simulated process, or is 
   const source = files.map(name => readFileSync(new URL(name, folder), 'utf8')).join()
   const kafka = new Kafka({ brokers: ['localhost:9'] })
   const objects = {
+    ...RESULTS,
     kafka,
     producer: kafka.producer(),
     consumer: kafka.consumer({ groupId: 'billing' }),
@@ -44,7 +77,7 @@ test('each public method is called by a step or by the simulated process, or is 
     queue: queue('jobs', { group: 'mailer' })
   }
   const methods = Object.entries(objects).flatMap(([name, object]) => methodsOf(object).map(each => `${name}.${each}`))
-  const isCalled = (name: string) => name in CALLS || source.includes(`${name}(`) || name in EXCUSED
+  const isCalled = (name: string) => name in CALLS || new RegExp(`\\b${name}\\b`).test(source) || name in EXCUSED
   t.ok(methods.length > 50)
   t.strictSame(
     methods.filter(name => !isCalled(name)),

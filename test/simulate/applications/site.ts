@@ -62,6 +62,8 @@ export class Site {
   isEnding = false
   /** True once an administrator has changed offsets or replaced a topic. */
   hasChangedOffsets = false
+  /** The last time at which all nodes lost power. */
+  blackoutMs = Number.NEGATIVE_INFINITY
   /** The last times at which the cluster was faulty or being changed, and at which a node left requests without a response. */
   #troubledMs = Number.NEGATIVE_INFINITY
   #hungMs = Number.NEGATIVE_INFINITY
@@ -138,6 +140,7 @@ export class Site {
     const { nodes } = this.world
     const count = kind.endsWith('one') ? 1 : kind.endsWith('all') ? nodes.length : Math.ceil(nodes.length / 2)
     const struck = Array.from({ length: count }, (_, index) => nodes[(first - 1 + index) % nodes.length]!)
+    if (kind.startsWith('power-off') && count === nodes.length) this.blackoutMs = this.nowMs
     await Promise.all(struck.map(node => this.#interruptNode(node, kind, ms)))
     this.outage = null
     this.#troubledMs = this.nowMs

@@ -91,7 +91,10 @@ export class Supervisor {
   }
 
   addCall(step: CallStep): void {
-    this.#waitingCalls.push(step)
+    const { site } = this
+    if (site.isEnding) return
+    if (step.everyMs !== undefined) site.after(step.everyMs, () => this.addCall(step))
+    if (!this.#waitingCalls.includes(step)) this.#waitingCalls.push(step)
     if ((step.from ?? 'timer') !== 'timer') return
     const instance = this.#current.get(step.slot)
     instance?.machine.host.clock.after(0, () => void instance.perform('timer'))

@@ -57,6 +57,8 @@ export class GroupHistory {
   #idleMs = 0
   #disturbedMs = 0
   #blockedUntilMs = 0
+  /** Until then, the coordinator may keep a member that has gone. */
+  #sessionsEndMs = 0
   #aliveMs = 0
   #mayRepeat = false
 
@@ -96,9 +98,14 @@ export class GroupHistory {
 
   membersChanged(excusedMs: number): void {
     this.changedMs = this.#site.nowMs
-    this.disturb(excusedMs)
+    this.#awaitSession(excusedMs)
     for (const [value, { isRepeat }] of this.#owed) if (isRepeat) this.#owed.delete(value)
     for (const topic of this.topics) if (!this.#storesItsStart || this.#isFragile(topic)) this.#uncover(topic)
+  }
+
+  #awaitSession(ms: number): void {
+    this.#sessionsEndMs = Math.max(this.#sessionsEndMs, this.#site.nowMs + ms)
+    this.disturb(ms)
   }
 
   /** Each partition that has a position is covered from then on. Also called when `run()` resolves. */
@@ -183,6 +190,8 @@ export class GroupHistory {
   tick(): void {
     const site = this.#site
     const members = [...this.members]
+    // A new coordinator starts each session again.
+    if (!site.isCalmSince(site.nowMs) && site.nowMs < this.#sessionsEndMs) this.#awaitSession(this.times.sessionMs)
     if (!site.isServing || members.some(each => each.isAbsent)) this.disturb(this.times.longestPauseMs)
     else if (members.length === 0) this.disturb()
     else if (site.nowMs > this.#blockedUntilMs && !members.some(each => each.isBusy)) this.#idleMs += TICK_MS

@@ -169,6 +169,7 @@ class Script {
       from: dice.isOneIn(2) ? 'timer' : dice.pick(ORIGINS),
       n: dice.below(60),
       ...(isUndone ? { ms: this.#duration() } : {}),
+      ...(!isUndone && dice.isOneIn(3) ? { everyMs: dice.pick([7000, 30_000]) } : {}),
       ...(table ? { options: drawOptions(TABLES[table], dice, 5) } : {}),
       ...(takesWrong && dice.isOneIn(4) ? { wrong: dice.pick(WRONG_VALUES) } : {})
     }

@@ -115,6 +115,8 @@ export interface CallStep extends Slot {
   readonly n?: number
   /** The time until a call is undone, as `resume()` undoes `pause()`. */
   readonly ms?: number
+  /** The call is repeated at this interval, as a health check is. */
+  readonly everyMs?: number
   readonly options?: Options
   /** Replaces one value in the arguments. */
   readonly wrong?: unknown

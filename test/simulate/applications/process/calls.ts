@@ -1,5 +1,6 @@
 // The calls that a step can make from a timer, a handler, a callback or a listener. None of them rejects.
 import { ignore } from '../../../../clients/cluster/waiting.ts'
+import { TICK_MS } from '../checks/group.ts'
 import { keyOf, type Place } from '../checks/ledger.ts'
 import type { TABLES } from '../plan/options.ts'
 import { type CallStep, SCRATCH, TOPICS } from '../plan/plan.ts'
@@ -115,8 +116,12 @@ function endAndRun(method: 'stop' | 'disconnect'): CallKind {
   const make = async (instance: Instance, { from, ms = 0, n = 0 }: CallStep): Promise<void> => {
     const { reader, machine } = instance
     if (!reader!.isRunning) return
+    // A callback must not await the call.
+    const isAwaited = from === 'handler' && n % 2 === 0
     const resume = async (): Promise<void> => {
       await machine.wait(ms)
+      // The call has not waited for that handler.
+      while (isAwaited && reader!.isWorking) await machine.wait(TICK_MS)
       if (method === 'disconnect' && !instance.isStopping)
         await machine.call('consumer.connect', {}, () => reader!.consumer.connect())
       await reader!.run()
@@ -125,8 +130,7 @@ function endAndRun(method: 'stop' | 'disconnect'): CallKind {
       await reader!.end(method).catch(ignore)
       resume().catch(error => instance.exit(`it could not resume: ${error}`))
     }
-    // A callback must not await the call.
-    if (from === 'handler' && n % 2 === 0) await endThenResume()
+    if (isAwaited) await endThenResume()
     else void endThenResume()
   }
   return { needs: 'consumer', isUndone: true, make }

@@ -52,6 +52,8 @@ export class Instance {
     const machine = new Machine(this.site, `${this.slotName}.${number}`)
     const { mistake, client } = this.service
     machine.needsToken = client?.sasl !== undefined
+    machine.silenceMs = this.times.silenceMs
+    machine.hasLog = mistake?.option !== 'logLevel' && mistake?.option !== 'logCreator'
     machine.hasMistake = mistake !== undefined
     const isWrongListener =
       mistake?.option === 'ssl' ? mistake.value === true : mistake?.option === 'sasl' && machine.needsToken

@@ -49,6 +49,9 @@ export class Machine {
   hasMistake = false
   cannotConnect = false
   needsToken = false
+  hasLog = true
+  /** For how long the client waits for a response that never comes. */
+  silenceMs = 0
   /** Called with each warning and error in the client's log. */
   onLog: (entry: Record<string, unknown>) => void = () => {}
   cut: Cut | null = null
@@ -87,14 +90,23 @@ export class Machine {
   }
 
   isCalmSince(sinceMs: number): boolean {
-    return this.cut === null && this.#cutMs + RECOVERY_MS < sinceMs && this.site.isCalmSince(sinceMs)
+    const troubledMs = Math.max(this.#cutMs, this.#lastLossMs)
+    return this.cut === null && troubledMs + RECOVERY_MS < sinceMs && this.site.isCalmSince(sinceMs)
+  }
+
+  get isCutOff(): boolean {
+    return this.cut !== null || this.site.nowMs < this.#lastLossMs
+  }
+
+  /** A power cut closes no connection, so only a failover or a timeout ends the requests that were open. */
+  get #lastLossMs(): number {
+    return this.site.blackoutMs + this.silenceMs
   }
 
   /** Whether a request may have got no response at all. */
   wasSilentSince(sinceMs: number): boolean {
-    return (
-      this.cut === 'silent' || this.cut === 'slow-link' || this.#silentMs >= sinceMs || this.site.hasHungSince(sinceMs)
-    )
+    const silentMs = Math.max(this.#silentMs, this.#lastLossMs)
+    return this.cut === 'silent' || this.cut === 'slow-link' || silentMs >= sinceMs || this.site.hasHungSince(sinceMs)
   }
 
   log(entry: Record<string, unknown>): void {
@@ -163,7 +175,7 @@ export class Machine {
     if (this.cut === 'frozen') this.#refusedSinceMs = Number.POSITIVE_INFINITY
     else {
       for (const each of this.#calls) this.#checkCall(each)
-      this.#checkLog(isConsuming)
+      if (this.hasLog) this.#checkLog(isConsuming)
     }
     this.#checkAttempts()
   }
@@ -225,7 +237,7 @@ export class Machine {
         return network.connect(host, this.cut === 'refused' ? CLOSED_PORT : port)
       },
       noteWrite: () => this.#counts.writes++,
-      soon: run => clock.after(1, run)
+      after: (ms, run) => clock.after(ms, run)
     }
     class Socket extends SimulatedSocket {
       protected get sockets(): Sockets {

@@ -49,11 +49,15 @@ export class Reader implements Member {
   }
 
   get isAbsent(): boolean {
-    return this.#instance.machine.cut !== null || this.#isStopping
+    return this.#instance.machine.isCutOff || this.#isStopping
+  }
+
+  get isWorking(): boolean {
+    return this.#running.size > 0
   }
 
   get isBusy(): boolean {
-    return this.#running.size > 0 || this.pauseCount > 0 || this.#receipts?.isBusy === true
+    return this.isWorking || this.pauseCount > 0 || this.#receipts?.isBusy === true
   }
 
   /** Whether the application has worked on records since that time, or has some that it has yet to commit. */
@@ -105,7 +109,7 @@ export class Reader implements Member {
     this.isRunning = false
     this.#isStopping = true
     this.group.membersChanged(0)
-    const progressMs = () => (this.#running.size > 0 ? site.nowMs : this.#busyMs)
+    const progressMs = () => (this.isWorking ? site.nowMs : this.#busyMs)
     try {
       await machine.call(`consumer.${method}`, { limitMs: () => ENDING_MS, progressMs }, () => this.consumer[method]())
     } finally {

@@ -1,12 +1,13 @@
 // `net.Socket` on the simulated network, so that the client opens its connections with its own code.
 import { EventEmitter } from 'node:events'
 import type { Address, ByteStream } from '../../../../broker/net/network.ts'
+import type { SimStream } from '../../../../clients/simulate/world/stream.ts'
 
 export interface Sockets {
   /** Undefined if the process has ended. */
   open(address: Address, socket: SimulatedSocket): ByteStream | undefined
   noteWrite(): void
-  soon(run: () => void): void
+  after(ms: number, run: () => void): void
 }
 
 export abstract class SimulatedSocket extends EventEmitter {
@@ -16,7 +17,7 @@ export abstract class SimulatedSocket extends EventEmitter {
   keepsAlive = true
   /** Makes the connection end as soon as it is open, with this error or with none. */
   ending: { readonly error?: Error } | undefined
-  #stream: ByteStream | undefined
+  #stream: SimStream | undefined
   protected abstract get sockets(): Sockets
 
   get destroyed(): boolean {
@@ -28,7 +29,7 @@ export abstract class SimulatedSocket extends EventEmitter {
   }
 
   connect(address: Address, onConnect?: () => void): this {
-    const stream = this.sockets.open(address, this) as (ByteStream & EventEmitter) | undefined
+    const stream = this.sockets.open(address, this) as SimStream | undefined
     this.#stream = stream
     this.connecting = true
     if (onConnect) this.once('connect', onConnect)
@@ -38,7 +39,7 @@ export abstract class SimulatedSocket extends EventEmitter {
       this.connecting = false
       if (ending?.error === undefined) this.emit('connect')
       if (ending === undefined) return
-      this.sockets.soon(() => {
+      this.sockets.after(1, () => {
         this.emit('end')
         stream.destroy(ending.error)
       })
@@ -77,7 +78,12 @@ export abstract class SimulatedSocket extends EventEmitter {
     return this
   }
 
-  setKeepAlive(): this {
+  /** A probe ends a connection that the other machine has forgotten. */
+  setKeepAlive(isOn: boolean, ms: number): this {
+    this.sockets.after(ms, () => {
+      if (this.#stream?.peer?.isGone) this.#stream.receive('reset', null)
+      else if (!this.destroyed) this.setKeepAlive(isOn, ms)
+    })
     return this
   }
 
