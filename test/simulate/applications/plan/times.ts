@@ -30,11 +30,11 @@ export function numberOr(value: unknown, usual: number): number {
   return value === undefined || Number.isNaN(Number(value)) ? usual : Number(value)
 }
 
-export type Part = 'producer' | 'consumer' | 'admin'
+export type Part = 'producer' | 'consumer' | 'admin' | 'replay'
 
 function retryOf(service: Service, part: Part): Options {
   const producer = producerOptionsOf(service)
-  const own = { admin: service.admin, consumer: service.consumer?.options, producer }[part]
+  const own = { admin: service.admin, consumer: service.consumer?.options, producer, replay: undefined }[part]
   const entries = Object.entries({ ...(service.client?.retry as Options), ...(own?.retry as Options) })
   return Object.fromEntries(entries.filter(([, value]) => !Number.isNaN(value)))
 }

@@ -4,7 +4,7 @@ import { ignore } from '../../../../clients/cluster/waiting.ts'
 import type * as Client from '../../../../clients/kafkajs/types.ts'
 import { BROKER_PORT } from '../../../../clients/simulate/world/layout.ts'
 import type { CallStep, Origin, Service, Work } from '../plan/plan.ts'
-import { ENDING_MS, retriesMsOf, timesOf } from '../plan/times.ts'
+import { ENDING_MS, type Part, retriesMsOf, timesOf } from '../plan/times.ts'
 import { LOGIN_PORT, type Site } from '../site.ts'
 import type { Supervisor } from '../supervisor.ts'
 import { CALLS } from './calls.ts'
@@ -73,7 +73,7 @@ export class Instance {
   }
 
   /** The stated time of a request with its retries. */
-  retriesMs(part: 'admin' | 'producer' | 'consumer', startedMs: number): number {
+  retriesMs(part: Part, startedMs: number): number {
     const { requestMs, connectionMs } = this.times
     const usualMs = retriesMsOf(this.service, part)
     if (!this.machine.wasSilentSince(startedMs)) return usualMs
