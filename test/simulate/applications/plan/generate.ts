@@ -174,6 +174,7 @@ class Script {
       ...(takesWrong && dice.isOneIn(4) ? { wrong: dice.pick(WRONG_VALUES) } : {})
     }
     const { service, slot } = step
-    return step.from === 'start' ? [step, { do: 'deploy', service, slot, ms: -1 }] : [step]
+    const deploy: Step[] = step.from === 'start' ? [{ do: 'deploy', service, slot, ms: -1 }] : []
+    return [step, ...deploy, ...(step.ms === undefined ? [] : this.#meanwhile(step.ms))]
   }
 }
