@@ -93,6 +93,8 @@ export class Operator {
     await this.#create(topic)
     await site.wait(POLL_MS)
     site.ledger.created(topic)
+    // The ledger cannot tell the topic of a record that is sent at the same moment.
+    await site.wait(1)
     for (const { group, service, living } of readers) {
       group!.topicChanged(topic, 'created')
       // The application's own commits name the topic, so they can carry the offsets of the deleted one.

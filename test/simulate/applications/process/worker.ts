@@ -32,7 +32,10 @@ export class Worker {
     const own = {
       group: supervisor.name,
       bootstrap: site.world.nodes.map(({ host }) => `${host}:${BROKER_PORT}`),
-      onWarning: ({ message }: Error) => machine.log({ message })
+      onWarning: ({ message }: Error) => {
+        machine.log({ message })
+        if (!machine.isDead) this.#jobs.warned(message)
+      }
     }
     const given = part.options?.signal ? { ...part.options, signal: stopping.signal } : part.options
     this.queue = (machine.load('moldau/queue') as typeof Queues).queue(JOBS, optionsOf(instance, 'worker', given, own))
@@ -102,7 +105,7 @@ export class Worker {
     const choice = throwsOneIn === undefined || site.isEnding ? -1 : machine.host.random.below(2 * throwsOneIn)
     if (machine.isDead) await machine.wait(0)
     site.trace(`${machine.name} runs ${value}, attempt ${job.deliveryCount}`)
-    this.#jobs.started(value)
+    this.#jobs.started(value, job)
     await instance.perform('handler')
     if (choice === 0) return await job.release({ delayMs: SOON_MS, usesAttempt: false })
     await instance.work(this.#part.handler)

@@ -3,7 +3,7 @@
 import { ignore } from '../../../../clients/cluster/waiting.ts'
 import type * as Client from '../../../../clients/kafkajs/types.ts'
 import { type Options, type Producing, producerOptionsOf } from '../plan/plan.ts'
-import { ENDING_MS } from '../plan/times.ts'
+import { ENDING_MS, retriesMsOf } from '../plan/times.ts'
 import type { Instance } from './instance.ts'
 import type { Expectation } from './machine.ts'
 import { optionsOf } from './option-values.ts'
@@ -159,10 +159,14 @@ export class Writer {
   }
 
   #expectation(): Expectation {
-    const { site, machine, times } = this.#instance
+    const { site, machine, service, times } = this.#instance
     const beganMs = this.#transactionMs
-    const mayFail = (): boolean =>
+    // Only a retry finds a partition that was added after the producer's last metadata.
+    const lacksRetry = (error: Error): boolean =>
+      retriesMsOf(service, 'producer') === 0 && Reflect.get(Object(error.cause), 'type') === 'UNKNOWN_TOPIC_OR_PARTITION'
+    const mayFail = (error: Error): boolean =>
       this.#instance.isStopping ||
+      lacksRetry(error) ||
       (beganMs !== null &&
         (this.#instance.hasRival || site.nowMs - beganMs > times.transactionMs || !machine.isCalmSince(beganMs)))
     return { needsBroker: true, mayFail }
