@@ -19,7 +19,6 @@ const NO_REQUEST = "it is kafkajs's own, and reaches no broker"
 const EXCUSED: Readonly<Record<string, string>> = {
   'kafka.logger': NO_REQUEST,
   'producer.logger': NO_REQUEST,
-  'producer.on': NO_REQUEST,
   'producer.isIdempotent': NO_REQUEST,
   'consumer.logger': NO_REQUEST,
   'admin.logger': NO_REQUEST,

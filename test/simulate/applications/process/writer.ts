@@ -26,6 +26,8 @@ export class Writer {
   readonly #hasDeadline: boolean
   #count = 0
   #acknowledgedMs = 0
+  /** For each send without a response so far. The first response may acknowledge some of its partitions. */
+  readonly #unanswered = new Set<{ answeredMs: number }>()
   #transactionMs: number | null = null
 
   constructor(instance: Instance) {
@@ -36,6 +38,11 @@ export class Writer {
     this.#hasDeadline = options.deliveryTimeout !== undefined
     this.producer = instance.kafka.producer(optionsOf(instance, 'producer', options))
     instance.machine.clientCount++
+    this.producer.on(this.producer.events.REQUEST, ({ payload }) => {
+      if (payload.apiName !== 'Produce') return
+      for (const each of this.#unanswered) each.answeredMs = instance.site.nowMs
+      this.#unanswered.clear()
+    })
   }
 
   async connect(): Promise<void> {
@@ -110,10 +117,12 @@ export class Writer {
     const { machine, site, times } = this.#instance
     const { topic, messages, options, isBatch } = outgoing
     const sentMs = site.nowMs
+    const own = { answeredMs: 0 }
+    this.#unanswered.add(own)
     const expectation = {
       ...this.#expectation(),
       limitMs: () => times.deliveryMs,
-      progressMs: () => (this.#hasDeadline ? 0 : this.#acknowledgedMs)
+      progressMs: () => (this.#hasDeadline ? 0 : Math.max(this.#acknowledgedMs, own.answeredMs))
     }
     const results = await machine.call(`send to ${topic}`, expectation, () =>
       isBatch
