@@ -1,5 +1,6 @@
 // Runs moldau in a JavaScript process: the real broker on a free port with its own directory, for tests, examples and
 // tools. stop() ends the broker and removes its temporary directory. Also exports the package's other functions.
+
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -18,7 +19,9 @@ import { durationOf, MovingClock } from './launch/in-process/moving-clock.ts'
 import { accessTo, type Inspection, inspectionOf, registerSchemasIn } from './launch/in-process/records.ts'
 import { REGISTRY_DEFAULTS, serveRegistryOf } from './launch/in-process/registry.ts'
 import { type Faults, RequestFaults } from './launch/in-process/request-faults.ts'
+import { runRetention } from './launch/in-process/retention.ts'
 import { storageFor } from './launch/in-process/storage.ts'
+import { announceClock } from './queue/broker-clocks.ts'
 import { removeTemporaryDirectory } from './temporary-directory.ts'
 
 export type { ApiName } from './launch/in-process/api-names.ts'
@@ -97,6 +100,7 @@ export async function startBroker(options: StartBrokerOptions = {}): Promise<Run
   const { host, port } = broker.listeners[0] as { host: string; port: number }
   const bootstrap = `${host === '' ? 'localhost' : host}:${port}`
   const clients = new KafkaClients([broker])
+  const withdrawClock = announceClock([bootstrap], () => clock.nowMs())
   return {
     bootstrap,
     schemaRegistry: registry.url,
@@ -105,12 +109,13 @@ export async function startBroker(options: StartBrokerOptions = {}): Promise<Run
     faults,
     async advance(time) {
       clock.advance(durationOf(time))
-      await broker.services.catalog.deleteOldSegments()
+      await runRetention(broker)
     },
     port,
     clusterId: broker.clusterId,
     dataDirectory: broker.dataDirectory,
     async stop() {
+      withdrawClock()
       await clients.disconnect()
       await keepingAlive(registry.close())
       await keepingAlive(broker.stop())

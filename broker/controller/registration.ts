@@ -25,6 +25,7 @@ import {
   KNOWS_KAFKAJS,
   KNOWS_MIRRORS,
   kafkaNodes,
+  LISTS_QUEUE_TOPICS,
   MOVES_MIRRORS,
   mayDropRegistration,
   ORDERS_QUEUES,
@@ -345,6 +346,7 @@ export class Registration {
       ORDERS_QUEUES,
       REPLACES_TOPICS,
       REWINDS_QUEUES,
+      LISTS_QUEUE_TOPICS,
       ...(health ? [KNOWS_HEALTH] : [])
     ]
     return {

@@ -17,6 +17,7 @@ import {
   type UndeleteStep
 } from '../../replication/controller/undelete/steps.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
+import { type QueueStep, queueTopicsTable } from '../../replication/metadata/queue-topics.ts'
 import type { Controller } from './controller.ts'
 
 type Request = RequestOf<typeof alterPartition>
@@ -27,6 +28,7 @@ interface JsonSteps {
   readonly restoreStep: RestoreStep
   readonly mirrorStep: MirrorStep
   readonly undeleteStep: UndeleteStep
+  readonly queueStep: QueueStep
 }
 
 export function stepRequest<Key extends keyof JsonSteps>(
@@ -48,6 +50,7 @@ const HANDLERS: Record<keyof typeof STEPS, (controller: Controller, request: Req
   mirrorStep: (controller, request) => request.mirrorStep && takeMirrorStep(controller, request, request.mirrorStep),
   undeleteStep: (controller, request) =>
     request.undeleteStep && takeUndeleteStep(controller, request, request.undeleteStep),
+  queueStep: (controller, request) => request.queueStep && takeQueueStep(controller, request, request.queueStep),
   storeChanges: (controller, request) =>
     request.storeChanges.length > 0 ? changeStoreState(controller, request) : null
 }
@@ -89,6 +92,17 @@ async function takeUndeleteStep(controller: Controller, request: Request, step: 
   const metadataEnd = controller.metadataLog.highWatermark
   if (createsTopic) await controller.whenKnown()
   return { undeleteOutcome: [{ refusal, notes, metadataEnd }] }
+}
+
+/** The memory limit does not apply: the settings of groups bound the entries, and a subscription waits for its own. */
+async function takeQueueStep(controller: Controller, request: Request, step: Buffer): Promise<Response> {
+  const { entries } = parseObject<QueueStep>(step, 'the step of the queues is not JSON')
+  const isTaken = await controller.decideUnlimited(image =>
+    brokerEpochRefusal(image, request.brokerId, request.brokerEpoch)
+      ? { records: [], response: false }
+      : { records: entries.map(([groupId, ids]) => queueTopicsTable.entry(groupId).record(image, ids)), response: true }
+  )
+  return { queueOutcome: isTaken ? [{ metadataEnd: controller.metadataLog.highWatermark }] : [] }
 }
 
 /** Returns the refusals. */

@@ -36,6 +36,7 @@ import { type DescribedGroup, type ListedGroup, undescribed } from './describe.t
 import type { NamedMember } from './kafkajs-groups.ts'
 import type { DeletedTopic, DeletedTopicId, DeleteRequest, FetchedTopic, TopicCodes } from './offsets.ts'
 import { GroupShard } from './shard.ts'
+import { ShareGroup } from './share/group.ts'
 import type { StartOf, StartOffset } from './start-offsets.ts'
 import type { Producer } from './state/changes.ts'
 import type { Cause } from './state/history.ts'
@@ -249,6 +250,14 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
       shards: active.map(([index]) => index),
       members: active.flatMap(([, shard]) => shard.kafkajs.membersNamed(clientId))
     }
+  }
+
+  /** The topics for which a share group may have a state. Null unless its shard is active here. */
+  topicsOfQueue(groupId: string): ReadonlySet<Uuid> | null {
+    const shard = this.#shardOf(groupId, true)
+    if (typeof shard === 'number') return null
+    const group = shard.assigned.all.get(groupId)
+    return group instanceof ShareGroup ? group.listedTopicIds : new Set()
   }
 
   hasSoftDeletedOffsets(groupId: string): boolean {

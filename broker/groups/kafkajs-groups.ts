@@ -14,9 +14,12 @@ import { softDeletedName } from './soft-deleted-offsets.ts'
 import type { StalePositions } from './stale-positions.ts'
 import {
   decideStarts,
+  deferredStart,
   forgottenStarts,
   hasCommit,
+  isDeferredStart,
   isStart,
+  lastCommitMs,
   offsetOfStart,
   type StartOf,
   type StartOffset,
@@ -100,15 +103,27 @@ export class KafkajsGroups {
   /** Called when a new topic has got the name of a soft-deleted one. All its records are newer than the subscription.
    *  Members would skip the first ones, either from their old positions or by a reset to the end. */
   topicRecreated(topic: string, deletedId: Uuid): void {
-    const { state, topics, live, stalePositions } = this.#owner
-    const length = topics.byName.get(topic)?.partitions.length ?? 0
-    const starts = Array.from({ length }, (_, partition) => ({ topic, partition, offset: 0 }))
+    const { state, live, stalePositions } = this.#owner
+    const start = (groupId: string): void =>
+      this.#hasMembers(groupId)
+        ? this.#store(groupId, this.#beginningsOf(topic))
+        : this.#append(groupId, deferredStart(state, groupId, topic))
     for (const [groupId, group] of live().all) {
       if (!state.offsets.get(groupId)?.has(softDeletedName(deletedId))) continue
       if (this.#added.has(group)) stalePositions.removeReaders(groupId, topic)
-      this.#store(groupId, starts)
+      start(groupId)
     }
-    for (const groupId of this.#consumerGroupsWith(softDeletedName(deletedId))) this.#store(groupId, starts)
+    for (const groupId of this.#consumerGroupsWith(softDeletedName(deletedId))) start(groupId)
+  }
+
+  #beginningsOf(topic: string): StartOffset[] {
+    const length = this.#owner.topics.byName.get(topic)?.partitions.length ?? 0
+    return Array.from({ length }, (_, partition) => ({ topic, partition, offset: 0 }))
+  }
+
+  #hasMembers(groupId: string): boolean {
+    const { live, assigned } = this.#owner
+    return (assigned().get(groupId)?.size ?? live().get(groupId)?.members.size ?? 0) > 0
   }
 
   /** The groups of KIP-848 that have offsets under this name. Also those with members, whose successors could not tell
@@ -124,8 +139,15 @@ export class KafkajsGroups {
     return state.isUnstable(groupId, topic, partition) || state.hasUncommittedMarker(groupId)
   }
 
+  /** Called when a member asks for its offsets. */
   startOffsetsOf(groupId: string): StartOf {
     const { state, topics, now } = this.#owner
+    for (const [name, partitions] of this.#hasMembers(groupId) ? (state.offsets.get(groupId) ?? []) : []) {
+      const first = partitions.get(0)
+      const topic = first && isDeferredStart(first) ? topics.byName.get(name) : undefined
+      // The records of an undeleted topic are not newer than the subscription.
+      if (topic && !topics.hasTakenOverName(topic.topicId)) this.#store(groupId, this.#beginningsOf(name))
+    }
     return startOffsetsOf(state, groupId, topics, now().wallMs)
   }
 
@@ -182,7 +204,8 @@ export class KafkajsGroups {
 
   #store(groupId: string, starts: readonly StartOffset[]): void {
     const { state, topics, now } = this.#owner
-    this.#append(groupId, decideStarts(state, groupId, starts, topics, now().wallMs))
+    const atMs = this.#hasMembers(groupId) ? now().wallMs : lastCommitMs(state, groupId)
+    this.#append(groupId, decideStarts(state, groupId, starts, topics, atMs))
   }
 
   #append(groupId: string, records: readonly GroupRecord[]): void {

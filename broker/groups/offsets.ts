@@ -8,7 +8,7 @@ import { CommittingGroup } from './assigned/group.ts'
 import { type ClassicGroup, isSubscribedTo } from './classic/group.ts'
 import { checkMember } from './classic/join.ts'
 import { isSoftDeletedName } from './soft-deleted-offsets.ts'
-import { isStart } from './start-offsets.ts'
+import { isDeferredStart, isStart } from './start-offsets.ts'
 import { type CommitRequest, type FetchRequest, isFromOutside } from './state/offset-requests.ts'
 import type { CommittedOffset, GroupMetadata, GroupRecord } from './state/records.ts'
 import type { GroupsState, OffsetsByTopic } from './state/state.ts'
@@ -228,7 +228,7 @@ export function offsetsOfDeleted(state: GroupsState, topics: readonly DeletedTop
     for (const { name, topicId } of topics) {
       for (const [partition, committed] of byTopic.get(name) ?? []) {
         const isGone = committed.topicId === topicId || committed.topicId === ZERO_UUID
-        if (isGone) records.push(offsetTombstone(group, name, partition))
+        if (isGone && !isDeferredStart(committed)) records.push(offsetTombstone(group, name, partition))
       }
     }
   }

@@ -3,6 +3,7 @@
 // state alone, so a new coordinator completes those that the last one has missed.
 import { type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { Topics } from './assigned/context.ts'
+import { isDeferredStart } from './start-offsets.ts'
 import type { OffsetRecord } from './state/records.ts'
 import type { GroupsState } from './state/state.ts'
 
@@ -30,6 +31,7 @@ export function offsetMoves(state: GroupsState, topics: Topics, deletedIds: Read
   let awaitsMarker = false
   for (const group of state.offsets.keys()) {
     for (const { topic, partition, value } of state.offsetsOf(group)) {
+      if (isDeferredStart(value)) continue
       const topicId = value.topicId === ZERO_UUID ? (deletedIds.get(topic) ?? ZERO_UUID) : value.topicId
       const place = placeOf(topicId)
       if (place === topic || (place === null && !isSoftDeletedName(topic))) continue

@@ -2,7 +2,7 @@
 // start is stored in the metadata of a commit of the offset -1, which Apache Kafka, older releases and all clients take
 // for no commit. The first real commit replaces it.
 import { INITIAL_COMMIT } from '../../protocol/constants.ts'
-import type { Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
+import { type Offset, type TimestampMs, type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { Topics } from './assigned/context.ts'
 import type { CommittedOffset, GroupRecord } from './state/records.ts'
 import type { GroupsState } from './state/state.ts'
@@ -29,6 +29,27 @@ export function isStart({ offset, metadata }: CommittedOffset): boolean {
   return offset === -1 && START.test(metadata)
 }
 
+/** One record in partition 0 that stands for a start at the beginning of each partition, in whichever topic has the name
+ *  when the group has members again. So a stopped group costs nothing more if its topic is created again and again. */
+export const isDeferredStart = (stored: CommittedOffset): boolean => stored.topicId === ZERO_UUID && isStart(stored)
+
+export function deferredStart(state: GroupsState, groupId: string, topic: string): GroupRecord[] {
+  if (state.offset(groupId, topic, 0) !== undefined || state.isUnstable(groupId, topic, 0)) return []
+  const value = startValue(0, ZERO_UUID, lastCommitMs(state, groupId))
+  return [{ kind: 'offset', group: groupId, topic, partition: 0, value }]
+}
+
+/** The time for a start that the broker writes for a stopped group, which must not postpone the group's expiry. */
+export function lastCommitMs(state: GroupsState, groupId: string): TimestampMs {
+  let latestMs = 0
+  for (const { value } of state.offsetsOf(groupId)) latestMs = Math.max(latestMs, value.commitTimestamp)
+  return latestMs
+}
+
+function startValue(offset: Offset, topicId: Uuid, commitTimestamp: TimestampMs): CommittedOffset {
+  return { offset: -1, leaderEpoch: -1, metadata: `${PREFIX}${offset}`, commitTimestamp, expireTimestamp: -1, topicId }
+}
+
 export const offsetOfStart = ({ metadata }: CommittedOffset): Offset => Number(metadata.slice(PREFIX.length))
 
 export function startOffsetsOf(state: GroupsState, groupId: string, { byName }: Topics, nowMs: TimestampMs): StartOf {
@@ -52,11 +73,9 @@ export function decideStarts(
   return starts.flatMap(({ topic, partition, offset }): GroupRecord[] => {
     const stored = state.offset(groupId, topic, partition)
     const topicId = byName.get(topic)?.topicId
-    const isTaken = stored !== undefined && (stored.offset !== -1 || isStart(stored))
+    const isTaken = stored !== undefined && (stored.offset !== -1 || isStart(stored)) && !isDeferredStart(stored)
     if (topicId === undefined || isTaken || state.isUnstable(groupId, topic, partition)) return []
-    const times = { commitTimestamp: nowMs, expireTimestamp: -1 }
-    const value = { offset: -1, leaderEpoch: -1, metadata: `${PREFIX}${offset}`, ...times, topicId }
-    return [{ kind: 'offset', group: groupId, topic, partition, value }]
+    return [{ kind: 'offset', group: groupId, topic, partition, value: startValue(offset, topicId, nowMs) }]
   })
 }
 

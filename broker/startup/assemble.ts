@@ -27,6 +27,7 @@ import { Mirrors } from '../features/mirror/mirrors.ts'
 import { Repairs } from '../features/repair/repairs.ts'
 import { LazyChecks } from '../features/schemas/checks/lazy-checks.ts'
 import { RegistryThread } from '../features/schemas/registry-thread.ts'
+import { QueueTopics } from '../features/shares/queue-topics.ts'
 import { type Shares, setUpShares } from '../features/shares/setup.ts'
 import { type ShareStateServices, setUpShareState } from '../features/shares/state/setup.ts'
 import { Tiering, type TieringOptions } from '../features/tiering/tiering.ts'
@@ -173,7 +174,7 @@ export async function assemble(
   const softDeletedTopics = new SoftDeletedTopics({ ...ofBroker, catalog, network: toBrokers, coordinators })
   const core = { catalog, controller, channel, partitions, stalls, measures, health, producerIds }
   const base = { ...core, tiering, softDeletedTopics }
-  const parts = { ...base, ...coordinatorsOf({ ...o, network: toBrokers }, base) }
+  const parts = { ...base, ...coordinatorsOf({ ...o, network: toBrokers }, base, ofBroker.brokerEpoch) }
   const identity = { incarnationId, endpoints: advertised(config, bound), controllerEndPoints }
   const registration: Registration = registrationOf(o, base, identity)
   const copies = copiesOf(o, parts, () => registration.brokerEpoch)
@@ -265,16 +266,19 @@ function copiesOf(
 function coordinatorsOf(
   o: AssemblyOptions,
   base: Pick<Running, 'catalog' | 'controller' | 'channel' | 'partitions' | 'stalls'> &
-    Pick<Services, 'measures' | 'producerIds' | 'tiering' | 'softDeletedTopics'>
+    Pick<Services, 'measures' | 'producerIds' | 'tiering' | 'softDeletedTopics'>,
+  brokerEpoch: () => number
 ) {
   const { catalog, controller, stalls } = base
   const awakeMs = (): number => o.dataClock.monotonicMs() - stalls.totalMs
   const coordination = { ...o, ...base, metadata: controller.metadata, awakeMs, snapshots: catalog.snapshots }
   const shareState = setUpShareState(coordination)
-  const withPersister = { ...coordination, persister: shareState.persister }
-  const groups = coordinateGroups({ ...withPersister, clock: o.dataClock })
+  const queueTopics: QueueTopics = new QueueTopics({ ...coordination, brokerEpoch, groups: () => groups })
+  const persister = queueTopics.listingBefore(shareState.persister)
+  const groups = coordinateGroups({ ...coordination, persister, clock: o.dataClock })
   const transactions = setUpTransactions({ ...coordination, groups })
-  return { groups, transactions, shareState, shares: setUpShares(withPersister) }
+  const shares = setUpShares({ ...coordination, persister: shareState.persister }, queueTopics)
+  return { groups, transactions, shareState, shares }
 }
 
 function registrationOf(

@@ -6,6 +6,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
 import type { Bounds, Place } from '../ranges.ts'
+import { unlessDenied } from '../remote/denied.ts'
 import { storeOffsets } from '../remote/group-offsets.ts'
 import type { GroupInfo } from '../remote/group-types.ts'
 import { positionsOf } from '../remote/groups.ts'
@@ -17,8 +18,9 @@ import { spansOf } from '../remote/spans.ts'
 import { keyOf, offsetsAt } from '../remote/topics.ts'
 import { ledPartitions, partitionsOf, timesAt } from './group-positions.ts'
 import { partitionsIn, type TopicChoice } from './partitions/choice.ts'
-import { earlierJobs } from './queue-seek.ts'
-import { discardText, jobsText } from './unfinished-jobs.ts'
+import { plural } from './quantities.ts'
+import { keptJobs, type NotDue, stateKeeping } from './queue-seek.ts'
+import { discardedEndOf, discardText, jobsText, unfinishedJobs } from './unfinished-jobs.ts'
 
 /** A distance from the committed offset. */
 export type Shift =
@@ -43,6 +45,8 @@ export interface Move extends TopicPartition {
   readonly to: Offset
   /** What happens to the unfinished jobs before `to`. Set in all moves of a queue that has such jobs. */
   readonly earlierJobs?: 'kept' | 'discarded'
+  /** With 'discarded': the jobs that stay all the same. */
+  readonly notDue?: readonly NotDue[]
 }
 
 /** In ListOffsets, this timestamp stands for the record with the largest timestamp. */
@@ -85,15 +89,29 @@ export async function planSeek(remote: Remote, info: GroupInfo, target: SeekTarg
     from: offsets.get(keyOf(each)) ?? null,
     to: targets[index] ?? each.end
   }))
-  if (info.type !== 'share') return moves
-  const { count, areKept } = await earlierJobs(remote, info.group, moves, to?.kind === 'time' && !target.discard)
+  return info.type === 'share' ? await withEarlierJobs(remote, info.group, moves, target) : moves
+}
+
+async function withEarlierJobs(
+  remote: Remote,
+  group: string,
+  moves: readonly Move[],
+  { to, discard, onWarnings }: SeekTarget
+): Promise<readonly Move[]> {
+  const count = await unlessDenied(unfinishedJobs(remote, group, discardedEndOf(moves)), 0)
   if (count === 0) return moves
-  target.onWarnings?.([
-    areKept
-      ? `queue ${info.group} keeps ${jobsText(count)} from before that time; --discard skips them`
-      : discardText(info.group, count)
-  ])
-  return moves.map(each => ({ ...each, earlierJobs: areKept ? 'kept' : 'discarded' }))
+  const kept = to?.kind === 'time' && !discard ? await keptJobs(remote, group, moves) : new Map<string, NotDue[]>()
+  const notDue = kept === 'all' ? count : [...kept.values()].flat().reduce((sum, each) => sum + each.to - each.from, 0)
+  if (kept === 'all' || notDue === count) {
+    onWarnings?.([`queue ${group} keeps ${jobsText(count)} from before that time; --discard skips them`])
+    return moves.map(each => ({ ...each, earlierJobs: 'kept' }))
+  }
+  const rest = `it keeps ${plural(notDue, 'job that is', 'jobs that are')} not yet due; --discard skips those too`
+  onWarnings?.([discardText(group, Math.max(0, count - notDue)), ...(notDue > 0 ? [rest] : [])])
+  return moves.map(each => {
+    const own = kept.get(keyOf(each))
+    return { ...each, earlierJobs: 'discarded', ...(own && { notDue: own }) }
+  })
 }
 
 /** Returns the new offset of each partition. A duration is added to the time of the next record that the group would
@@ -132,7 +150,7 @@ export async function applySeek(remote: Remote, info: GroupInfo, moves: readonly
     await setShareOffsets(
       remote,
       info.group,
-      moves.map(each => ({ ...each, offset: each.to })),
+      moves.map(each => ({ ...each, ...stateKeeping(each.notDue ?? [], each.to) })),
       { isRewind: moves.some(each => each.earlierJobs === 'kept') }
     )
   } catch (error) {

@@ -1,51 +1,95 @@
-// Decides what a seek does to the unfinished jobs before its target. A queue finishes jobs out of order, so a target
-// can lie behind finished jobs and ahead of unfinished ones at once.
+// Decides what a seek to a time does to a queue's unfinished jobs before that time. A seek that repeats jobs is a rewind,
+// and keeps them all. Any other is a skip, and keeps only those that are not yet due.
 import { notBeforeOf } from '../../protocol/not-before.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
-import { unlessDenied } from '../remote/denied.ts'
-import { readSpans, type Span } from '../remote/reader.ts'
+import type { Gap } from '../ranges.ts'
+import { readSpans } from '../remote/reader.ts'
 import type { Remote } from '../remote/remote.ts'
+import type { DelayedJobs } from '../remote/share-offsets.ts'
 import { keyOf } from '../remote/topics.ts'
-import { discardedEndOf, unfinishedJobs, viewsByKey } from './unfinished-jobs.ts'
+import { hasSchedules } from './queue-settings.ts'
+import type { LeaderView } from './queue-status.ts'
+import { LISTED_RANGES, unfinishedBefore, viewsByKey } from './unfinished-jobs.ts'
 
-const EXAMINED_RECORDS = 10_000
+/** Each needs two of the 30,000 batches that the state of a partition can have. */
+const KEPT_RANGES_MAX = 10_000
 
 type Target = TopicPartition & { readonly to: Offset }
 
-export interface EarlierJobs {
-  readonly count: number
-  readonly areKept: boolean
-}
+/** Jobs that a worker has delayed have their time and attempts. Those with a header keep their time in the log. */
+export type NotDue = Gap | DelayedJobs
 
-export async function earlierJobs(
+/** 'all', or the jobs by `keyOf`, in ascending order. */
+export async function keptJobs(
   remote: Remote,
   group: string,
-  targets: readonly Target[],
-  mayKeep: boolean
-): Promise<EarlierJobs> {
-  const count = await unlessDenied(unfinishedJobs(remote, group, discardedEndOf(targets)), 0)
-  return { count, areKept: mayKeep && count > 0 && (await isRewind(remote, group, targets)) }
-}
-
-/** False if the seek only skips a backlog of jobs that wait for a worker, or if a broker cannot keep the jobs. */
-async function isRewind(remote: Remote, group: string, targets: readonly Target[]): Promise<boolean> {
+  targets: readonly Target[]
+): Promise<'all' | ReadonlyMap<string, readonly NotDue[]>> {
   const views = await viewsByKey(remote, group, targets)
-  if (![...views.values()].some(each => each.canRewind)) return false
-  const distances = targets.map(each => each.to - (views.get(keyOf(each))?.endOffset ?? each.to))
-  if (distances.some(each => each < 0) || distances.every(each => each === 0)) return true
-  for (const { topic, partition, to } of targets) {
-    const view = views.get(keyOf({ topic, partition }))
-    if (view === undefined || view.startOffset >= to) continue
-    const span = { topic, partition, from: view.startOffset, to: Math.min(to, view.startOffset + EXAMINED_RECORDS) }
-    if (view.delayed > 0 || (await hasScheduledJob(remote, span))) return true
+  const kept = new Map<string, readonly NotDue[]>()
+  if (![...views.values()].some(each => each.canRewind)) return kept
+  const known = targets.flatMap(each => (views.has(keyOf(each)) ? { ...each, view: views.get(keyOf(each))! } : []))
+  if (known.some(each => repeatsJobs(each.view, each.to))) return 'all'
+  const readsHeaders = await hasSchedules(remote, group)
+  for (const { view, to } of known) {
+    const notDue = await notDueBefore(remote, view, to, readsHeaders)
+    if (notDue === null) return 'all'
+    if (notDue.length > 0) kept.set(keyOf(view), notDue)
   }
-  return false
+  return kept
 }
 
-/** A leader that has just loaded a partition has not seen the schedules of its jobs yet. */
-async function hasScheduledJob(remote: Remote, span: Span): Promise<boolean> {
-  for await (const { records } of readSpans(remote, [span], { isolation: 'read_uncommitted' })) {
-    if (records.some(each => notBeforeOf(each.headers) > 0)) return true
+/** A leader also tracks records that it has not delivered, such as scheduled ones. */
+function repeatsJobs(view: LeaderView, to: Offset): boolean {
+  if (to >= view.endOffset) return false
+  const unfinished = unfinishedBefore(view, view.endOffset) - unfinishedBefore(view, to)
+  return unfinished < view.endOffset - to || view.ranges.some(each => each.lastOffset >= to && each.deliveryCount > 0)
+}
+
+/** Null if they are too many to list. */
+async function notDueBefore(
+  remote: Remote,
+  view: LeaderView,
+  to: Offset,
+  readsHeaders: boolean
+): Promise<NotDue[] | null> {
+  const nowMs = Date.now()
+  const listed = view.ranges.filter(
+    each => each.state === 'delayed' && each.cause !== 'header' && each.firstOffset < to
+  )
+  if (listed.length >= LISTED_RANGES) return null
+  const delayed = listed
+    .filter(each => each.notBeforeMs > nowMs)
+    .map(({ firstOffset: from, lastOffset, deliveryCount, notBeforeMs, cause }) => ({
+      from,
+      to: Math.min(lastOffset + 1, to),
+      deliveryCount,
+      notBeforeMs,
+      isOwnDelay: cause === 'worker'
+    }))
+  // A leader reads the header of a record only when a fetch reaches it.
+  const scheduled: { from: Offset; to: Offset }[] = []
+  const span = { topic: view.topic, partition: view.partition, from: view.startOffset, to }
+  for await (const { records } of readSpans(remote, readsHeaders && span.from < to ? [span] : [], {
+    isolation: 'read_uncommitted'
+  })) {
+    for (const { offset } of records.filter(each => notBeforeOf(each.headers) > nowMs)) {
+      if (scheduled.at(-1)?.to === offset) scheduled.at(-1)!.to++
+      else scheduled.push({ from: offset, to: offset + 1 })
+    }
+    if (scheduled.length > KEPT_RANGES_MAX) return null
   }
-  return false
+  return [...delayed, ...scheduled].sort((a, b) => a.from - b.from)
+}
+
+/** The state in which only these jobs before `to` are unfinished. */
+export function stateKeeping(notDue: readonly NotDue[], to: Offset) {
+  const offset = notDue[0]?.from ?? to
+  const finished: Gap[] = []
+  let next = offset
+  for (const each of [...notDue, { from: to, to }]) {
+    if (next < each.from) finished.push({ from: next, to: each.from })
+    next = Math.max(next, each.to)
+  }
+  return { offset, finished, delayed: notDue.filter(each => 'notBeforeMs' in each) }
 }

@@ -92,3 +92,9 @@ async function viewOf(remote: Remote, nodeId: number, group: string, names: read
   const [settings = []] = await settingsOf(broker, [ofGroup(group)], names)
   return { nodeId, settings: new Map(settings.map(each => [each.name, each])) }
 }
+
+/** Whether the group obeys the times in the headers of its jobs. True if the caller may not read the setting. */
+export async function hasSchedules(remote: Remote, group: string): Promise<boolean> {
+  const [settings] = await unlessDenied(settingsOf(remote, [ofGroup(group)], ['moldau.share.not.before.enable']), [])
+  return settings?.[0]?.value?.trim().toLowerCase() !== 'false'
+}

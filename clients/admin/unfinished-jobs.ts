@@ -11,7 +11,7 @@ import { plural } from './quantities.ts'
 import { type LeaderView, leaderViews } from './queue-status.ts'
 
 /** A leader lists the first ranges of each state, and may stop at this number. */
-const LISTED_RANGES = 250
+export const LISTED_RANGES = 250
 
 /** The offset before which a command discards the jobs of a partition: 0 for none, or `ALL_JOBS`. */
 export type DiscardedEnd = (partition: TopicPartition) => Offset
@@ -47,7 +47,7 @@ export async function unfinishedJobs(remote: Remote, group: string, endOf: Disca
   return counts.reduce((sum, each) => sum + each, 0)
 }
 
-function unfinishedBefore(view: LeaderView, end: Offset): number {
+export function unfinishedBefore(view: LeaderView, end: Offset): number {
   const { startOffset, endOffset, waiting, delayed, acquired, archiving, blocked, ranges } = view
   let count = blocked
   for (const [state, total] of Object.entries({ waiting, delayed, acquired, archiving })) {

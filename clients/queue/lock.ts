@@ -39,16 +39,35 @@ export interface LockContext {
 /** A lock is renewed after this fraction of its duration, which leaves time to retry a failed renewal. */
 const RENEW_AFTER = 1 / 3
 
+/** A postponement without any pause would be a busy loop. */
+const SHORTEST_POSTPONEMENT_MS = 100
+const CAUSES_MAX = 3
+
+/** A test runner such as jest has an Error class of its own. */
+const isError = (value: unknown): value is Error => value instanceof Error || types.isNativeError(value)
+
+/** With the causes, because a message such as "fetch failed" says little. */
 export function errorText(error: unknown): string {
-  if (typeof error === 'string') return error
-  // A test runner such as jest has an Error class of its own.
-  return error instanceof Error || types.isNativeError(error) ? `${error.message}` : inspect(error)
+  if (!isError(error)) return typeof error === 'string' ? error : inspect(error)
+  let text = `${error.message}`
+  for (let { cause } = error, count = 0; isError(cause) && count < CAUSES_MAX; cause = cause.cause, count++) {
+    // The AggregateError of a failed connection has only a code.
+    const detail = `${cause.message || ((cause as { code?: unknown }).code ?? '')}`
+    if (!text.includes(detail)) text += `: ${detail}`
+  }
+  return text
 }
 
 /** Any value can be an error. Likely misspellings count as options, so that they fail instead of losing their delay. */
 function isReleaseOptions(value: unknown): value is ReleaseOptions {
   const names = isObject(value) ? Object.keys(value).filter(each => each !== 'error') : []
   return names.includes('usesAttempt') || (names.length === 1 && (names[0] === 'delayMs' || names[0] === 'delay'))
+}
+
+/** The delay in an object such as `{ delayMs, reason }`, which is the error as well. */
+function delayIn(error: unknown): ReleaseOptions | undefined {
+  const { delayMs } = isObject(error) ? (error as ReleaseOptions) : {}
+  return DURATION.allows(delayMs) ? { delayMs } : undefined
 }
 
 export class Lock {
@@ -166,7 +185,7 @@ export class Lock {
       signal: this.#lost.signal,
       accept: () => this.#acknowledge('accept'),
       release: (error, options) =>
-        isReleaseOptions(error) ? this.#release(undefined, error) : this.#release(error, options),
+        isReleaseOptions(error) ? this.#release(undefined, error) : this.#release(error, options ?? delayIn(error)),
       reject: error => this.#acknowledge('reject', error)
     }
   }
@@ -176,9 +195,10 @@ export class Lock {
       delayMs: DURATION,
       usesAttempt: { expected: 'true or false', allows: value => typeof value === 'boolean' }
     })
-    const { delayMs, usesAttempt = true } = options
-    if (!usesAttempt && !delayMs)
-      throw usageError('usesAttempt: false needs a delayMs above 0, or the job would repeat without a pause')
+    const { usesAttempt = true } = options
+    const delayMs = options.delayMs === 0 && !usesAttempt ? SHORTEST_POSTPONEMENT_MS : options.delayMs
+    if (!usesAttempt && delayMs === undefined)
+      throw usageError('usesAttempt: false needs a delayMs, or the job would repeat without a pause')
     if (this.isOpen) this.keepsAttempt = !usesAttempt
     await this.#acknowledge(
       'release',

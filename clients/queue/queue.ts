@@ -4,6 +4,7 @@
 import type { OutgoingRecord } from '../remote/writer.ts'
 import type { JobWriter } from './adding/job-writer.ts'
 import { recordOf, recordsOf } from './adding/new-job.ts'
+import { brokerNowMs } from './broker-clocks.ts'
 import type { Job, Queue } from './job.ts'
 import { checkArguments, type QueueOptions, usageError } from './options.ts'
 import type { Worker } from './worker.ts'
@@ -41,10 +42,10 @@ export function queue(topics: string | readonly string[], options: QueueOptions)
       await (await use()).run(handler)
     },
     async add(value, jobOptions = {}) {
-      await write([recordOf(value, jobOptions, names, Date.now())])
+      await write([recordOf(value, jobOptions, names, brokerNowMs(options))])
     },
     async addAll(jobs) {
-      await write(recordsOf(jobs, names, Date.now()))
+      await write(recordsOf(jobs, names, brokerNowMs(options)))
     },
     async close() {
       await (await load()).stop()

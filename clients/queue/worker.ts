@@ -6,6 +6,7 @@ import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { pause } from '../pause.ts'
 import { isDenied } from '../remote/denied.ts'
 import { Remote } from '../remote/remote.ts'
+import { brokerNowMs } from './broker-clocks.ts'
 import type { Job } from './job.ts'
 import { JobRunner } from './job-runner.ts'
 import { discardWarning, earlyWarning } from './job-warnings.ts'
@@ -54,6 +55,8 @@ export class Worker {
   #hasReportedPostponing = false
   #wantsJob = false
   #isStopping = false
+  /** True if the stop began because the application left its loop, perhaps by an exception. */
+  #isLoopLeft = false
   #failure: Error | null = null
   /** Resolves when the worker has stopped, or at once if it never started. */
   #lifetime: Promise<void> = Promise.resolve()
@@ -119,6 +122,7 @@ export class Worker {
         if (next.lock.isOpen) yield next
       }
     } finally {
+      this.#isLoopLeft = !this.#isStopping
       if (isSequential) this.#sessions?.releaseOpen()
       const stopped = this.stop()
       for (let next = await this.#next(); next !== undefined; next = await this.#next()) next.lock.settle('release')
@@ -147,7 +151,7 @@ export class Worker {
       return
     }
     this.#fetched.push(delivery)
-    const early = this.#o.delays === false ? null : earlyWarning(delivery, Date.now())
+    const early = this.#o.delays === false ? null : earlyWarning(delivery, brokerNowMs(this.#o))
     if (early !== null) this.#warn(early)
     void delivery.lock.ended.then(lost => this.#reportEnd(delivery, lost !== null))
     if (delivery.isIsolated) this.#isolate(delivery)
@@ -233,8 +237,16 @@ export class Worker {
   }
 
   async #finish(sessions: Sessions): Promise<void> {
-    const { jobTimeoutMs = 0, stopTimeoutMs = Math.max(STOP_TIMEOUT_MS, jobTimeoutMs) } = this.#o
-    await this.#until(() => sessions.hasNoWork && this.#inWork === 0, stopTimeoutMs)
+    // Nobody settles a job whose code has thrown, and the exception reaches the application only after this wait.
+    const usualMs = Math.max(STOP_TIMEOUT_MS, this.#isLoopLeft ? 0 : (this.#o.jobTimeoutMs ?? 0))
+    const { stopTimeoutMs = usualMs } = this.#o
+    const isDone = (): boolean => sessions.hasNoWork && this.#inWork === 0
+    await this.#until(isDone, Math.min(stopTimeoutMs, STOP_TIMEOUT_MS))
+    if (!isDone() && stopTimeoutMs > STOP_TIMEOUT_MS) {
+      const message = `the worker is stopping, and waits up to ${stopTimeoutMs} ms for its unsettled jobs (stopTimeoutMs)`
+      this.#warn(new MoldauError('ERR_TIMEOUT', message))
+      await this.#until(isDone, stopTimeoutMs - STOP_TIMEOUT_MS)
+    }
     sessions.releaseOpen()
     sessions.releasePostponed()
     await this.#until(() => sessions.isIdle, LAST_REQUESTS_MS)

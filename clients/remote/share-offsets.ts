@@ -18,6 +18,17 @@ export interface ShareOffset extends TopicPartition {
   readonly finished?: readonly Gap[]
 }
 
+/** Jobs that have been delivered, and wait for their next delivery. `isOwnDelay`: the worker has chosen the time. */
+export interface DelayedJobs extends Gap {
+  readonly deliveryCount: number
+  readonly notBeforeMs: number
+  readonly isOwnDelay: boolean
+}
+
+type NewOffset = Pick<ShareOffset, 'topic' | 'partition' | 'offset' | 'finished'> & {
+  readonly delayed?: readonly DelayedJobs[]
+}
+
 /** By default, returns all partitions that the group reads. A missing group is not an error. */
 export async function shareOffsets(
   remote: Requests,
@@ -54,15 +65,16 @@ export async function shareOffsets(
 export async function setShareOffsets(
   remote: Requests,
   groupId: string,
-  offsets: readonly Pick<ShareOffset, 'topic' | 'partition' | 'offset' | 'finished'>[],
+  offsets: readonly NewOffset[],
   { isInitial = false, isRewind = false } = {}
 ): Promise<void> {
   const topics = [...groupedBy(offsets, each => each.topic)].map(([topicName, partitions]) => ({
     topicName,
-    partitions: partitions.map(({ partition, offset, finished = [] }) => ({
+    partitions: partitions.map(({ partition, offset, finished = [], delayed = [] }) => ({
       partitionIndex: partition,
       startOffset: offset,
-      finished
+      finished,
+      delayed
     }))
   }))
   await remote.persist(async () => {

@@ -205,6 +205,12 @@ export const STEPS = {
     argument: json.tag(1060, 2),
     results: { undeleteOutcome: array({ refusal: text.orNull(), notes: array(text), metadataEnd: i64 }).tag(1060, 2) }
   },
+  /** Takes a `QueueStep`, which lists the topics of share groups. Without an outcome, it is refused. */
+  queueStep: {
+    name: 'queue-step',
+    argument: json.tag(1067, 2),
+    results: { queueOutcome: array({ metadataEnd: i64 }).tag(1067, 2) }
+  },
   /** Changes entries about the object store. Each change has an outcome. */
   storeChanges: {
     name: 'store-changes',

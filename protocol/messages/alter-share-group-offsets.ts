@@ -17,7 +17,9 @@ export const alterShareGroupOffsets = api({
         partitionIndex: i32,
         startOffset: i64,
         /** moldau's own: later records that count as finished. `to` is exclusive. */
-        finished: array({ from: i64, to: i64 }).tag(1010, 0)
+        finished: array({ from: i64, to: i64 }).tag(1010, 0),
+        /** moldau's own: later records that wait for their next delivery. */
+        delayed: array({ from: i64, to: i64, deliveryCount: i16, notBeforeMs: i64, isOwnDelay: bool }).tag(1011, 0)
       })
     }),
     /** moldau's own: the group may have members. In that case, topics that it already reads are left as they are. */

@@ -82,6 +82,8 @@ export const UNDELETE_STATE = new FeatureState(99)
 export const STORE_STATE = new FeatureState(100)
 /** Mirrors, with their sealed secrets, topics, stopped partitions and copied group settings. */
 export const MIRROR_STATE = new FeatureState(101)
+/** The topics of the share groups that have dead letters or are paused. */
+export const QUEUE_STATE = new FeatureState(102)
 
 /** Splits ASCII text into values that fit into an entry each. */
 export function splitValue(text: string): string[] {

@@ -1,13 +1,12 @@
 // Delays the retention of a partition until the share groups with dead letters have finished the records that are due
 // for deletion. Nothing is stored: after a restart or an election, retention asks again.
-import { INTERNAL_TOPICS } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { LeaderEpoch, Offset } from '../../../protocol/types.ts'
 import type { SharePartitionKey } from '../../coordination/share-persister.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import type { Timer } from '../../runtime/clock.ts'
 import type { ShareParts } from './parts.ts'
-import { configuredGroups } from './settings.ts'
+import type { QueueTopics } from './queue-topics.ts'
 import type { SharePartitions } from './share-partitions.ts'
 
 /** After this time the records are deleted, and the unfinished ones count as discarded. */
@@ -35,18 +34,20 @@ interface Hold {
 export class RetentionHolds {
   readonly #parts: ShareParts
   readonly #shares: SharePartitions
+  readonly #queueTopics: QueueTopics
   readonly #holds = new Map<Partition, Hold>()
   readonly #budgets = new WeakMap<Partition, Map<string, Budget>>()
-  #groupIds: readonly string[] | null = null
   #isClosed = false
 
-  constructor(parts: ShareParts, shares: SharePartitions) {
+  constructor(parts: ShareParts, shares: SharePartitions, queueTopics: QueueTopics) {
     this.#parts = parts
     this.#shares = shares
-    parts.metadata.onChange(() => {
-      this.#groupIds = null
-    })
+    this.#queueTopics = queueTopics
     parts.partitions.guardRetention((partition, end, retry) => this.#deletableEnd(partition, end, retry))
+  }
+
+  get isHolding(): boolean {
+    return this.#holds.size > 0
   }
 
   close(): void {
@@ -81,11 +82,12 @@ export class RetentionHolds {
   }
 
   /** The groups that may need the records. Dead letters do not expire into their own topic, which would never end. */
-  #groupsOf({ topicPartition: { topic }, isReadOnly }: Partition): readonly string[] {
-    if (isReadOnly || INTERNAL_TOPICS.has(topic)) return []
-    const { settingsOf } = this.#shares
-    this.#groupIds ??= configuredGroups(this.#parts).filter(groupId => settingsOf(groupId).hasDeadLetters)
-    return this.#groupIds.filter(groupId => settingsOf(groupId).deadLetterTopic !== topic)
+  #groupsOf({ topicPartition: { topic }, topicId, isReadOnly }: Partition): readonly string[] {
+    if (isReadOnly) return []
+    return this.#queueTopics.readersOf(topicId).filter(groupId => {
+      const { hasDeadLetters, deadLetterTopic } = this.#shares.settingsOf(groupId)
+      return hasDeadLetters && deadLetterTopic !== topic
+    })
   }
 
   async #poll(partition: Partition, hold: Hold): Promise<void> {

@@ -36,7 +36,7 @@ export function configuredGroups({ metadata }: Pick<ShareParts, 'metadata'>): st
 }
 
 /** Returns a lookup function. The lookup gives the same object until the metadata or the broker's settings change. */
-export function shareSettings(parts: ShareParts): (groupId: string) => ShareSettings {
+export function shareSettings(parts: Pick<ShareParts, 'config' | 'metadata'>): (groupId: string) => ShareSettings {
   const configOf = groupConfigs(parts.config, parts.metadata)
   const cache = new WeakMap<GroupConfig, ShareSettings>()
   // Cache the last result, because one request looks up the same group many times.

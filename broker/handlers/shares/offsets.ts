@@ -55,12 +55,10 @@ async function failureToStoreFinished(
 ) {
   for (const { topicName, partitions } of topics) {
     const topicId = metadata.image.topicsByName.get(topicName)?.topicId ?? ''
-    for (const { partitionIndex: partition, finished } of partitions.filter(each => each.finished.length > 0)) {
-      const { errorCode, errorMessage } = await storeFinished(
-        shareState.persister,
-        { groupId, topicId, partition },
-        finished
-      )
+    for (const { partitionIndex: partition, finished, delayed } of partitions) {
+      if (finished.length + delayed.length === 0) continue
+      const key = { groupId, topicId, partition }
+      const { errorCode, errorMessage } = await storeFinished(shareState.persister, key, finished, delayed)
       if (errorCode !== ErrorCode.NONE) return { errorCode, errorMessage }
     }
   }

@@ -40,7 +40,8 @@ no restart. Only moldau can do this. On Apache Kafka, stop the members first.
 The members of a share group must always be stopped first.
 
 A queue that goes back to a time keeps its unfinished jobs from before that
-time. Any other seek counts the unfinished jobs that it discards.
+time. One that skips to a time keeps only those that are not yet due. Each seek
+counts the unfinished jobs that it discards.
 
 Examples:
   moldau group seek billing --to 2026-12-18T09:00

@@ -1,5 +1,6 @@
 // Several real brokers in this JavaScript process, to test programs against broker failures. They use real sockets on
 // free ports and real files. stop() ends the brokers and removes their temporary directory.
+
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,6 +8,7 @@ import { inspect } from 'node:util'
 import type { KafkaConfig } from 'kafkajs'
 import { createLogger, type LogLevel } from '../../../broker/runtime/logger.ts'
 import { pause } from '../../pause.ts'
+import { announceClock } from '../../queue/broker-clocks.ts'
 import { removeTemporaryDirectory } from '../../temporary-directory.ts'
 import { freePorts } from '../processes/free-ports.ts'
 import { becomesInSync, type PartitionsOfNode } from '../processes/in-sync.ts'
@@ -21,6 +23,7 @@ import { InProcessNode } from './node.ts'
 import { type Access, accessTo, createTopicsIn, type Inspection, inspectionOf, registerSchemasIn } from './records.ts'
 import { REGISTRY_DEFAULTS, type ServedRegistry, serveRegistryOf } from './registry.ts'
 import { type Faults, RequestFaults } from './request-faults.ts'
+import { runRetention } from './retention.ts'
 
 export interface StartClusterOptions {
   /** From 1 to 9; the default is 3. */
@@ -154,6 +157,10 @@ function runningCluster({ nodes, links, faults, dataClock, registry, stop }: Par
     return found
   }
   const clients = new KafkaClients(nodes.flatMap(each => each.broker ?? []))
+  const withdrawClock = announceClock(
+    nodes.map(each => each.bootstrap),
+    () => dataClock.nowMs()
+  )
   let isOver = false
   return {
     bootstrap: nodes.map(each => each.bootstrap).join(','),
@@ -163,7 +170,7 @@ function runningCluster({ nodes, links, faults, dataClock, registry, stop }: Par
     faults,
     async advance(time) {
       dataClock.advance(durationOf(time))
-      await Promise.all(nodes.map(each => each.broker?.services.catalog.deleteOldSegments()))
+      await Promise.all(nodes.map(each => each.broker && runRetention(each.broker)))
     },
     nodes,
     node,
@@ -186,6 +193,7 @@ function runningCluster({ nodes, links, faults, dataClock, registry, stop }: Par
     heal: () => links.heal(),
     async stop() {
       isOver = true
+      withdrawClock()
       await clients.disconnect()
       await registry.close()
       await stop()

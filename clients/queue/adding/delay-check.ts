@@ -1,12 +1,14 @@
 // Refuses delayed jobs that would run early, or that retention could delete before they are due.
 import { MoldauError } from '../../../protocol/failure.ts'
 import { notBeforeOf } from '../../../protocol/not-before.ts'
+import { keptMsOf } from '../../../protocol/retention-forecast.ts'
 import { ageText } from '../../admin/quantities.ts'
 import { brokerViews } from '../../admin/queue-settings.ts'
 import { ofTopic, settingsOf } from '../../remote/configs.ts'
 import { unlessDenied } from '../../remote/denied.ts'
 import type { Remote } from '../../remote/remote.ts'
 import type { OutgoingRecord } from '../../remote/writer.ts'
+import { brokerNowMs } from '../broker-clocks.ts'
 import type { QueueOptions } from '../options.ts'
 import { namingOptions, SETTING_OF_OPTION } from '../policy.ts'
 
@@ -45,7 +47,7 @@ export class DelayCheck {
   }
 
   async #check(records: readonly OutgoingRecord[]): Promise<void> {
-    const nowMs = Date.now()
+    const nowMs = brokerNowMs(this.#o)
     for (const { topic, headers } of records) {
       const delayMs = (notBeforeOf(headers ?? []) || 0) - nowMs
       if (delayMs <= 0) continue
@@ -63,8 +65,7 @@ export class DelayCheck {
     const [settings] = await unlessDenied(settingsOf(this.#remote, [ofTopic(topic)]), [])
     if (settings === undefined) this.#denied.add(topic)
     const values = new Map(settings?.map(each => [each.name, each.value]))
-    const retentionMs = Number(values.get('retention.ms') ?? -1)
-    return retentionMs >= 0 && values.get('cleanup.policy')?.includes('delete') ? retentionMs : Number.POSITIVE_INFINITY
+    return keptMsOf(name => values.get(name))
   }
 }
 

@@ -4,6 +4,7 @@
 import type { GroupOffsets, PartitionCoverage, TopicCoverage } from '../../../../protocol/calls/store.ts'
 import { ResourceType } from '../../../../protocol/constants.ts'
 import { listed } from '../../../../protocol/listing.ts'
+import { expiredEnd, keptMsOf } from '../../../../protocol/retention-forecast.ts'
 import type { Offset, TimestampMs } from '../../../../protocol/types.ts'
 import type { RestoredTopic } from '../../../../replication/controller/restore.ts'
 import type { MetadataImage } from '../../../../replication/metadata/image.ts'
@@ -124,14 +125,16 @@ function planTopic(found: FoundTopic, cluster: SavedCluster, context: Context): 
     settings[MIN_ISR] = String(replicationFactor)
     notes.add(`${MIN_ISR} is lowered to ${replicationFactor}`, name)
   }
-  const retentionMs = Number(settings['retention.ms'] ?? cluster.defaults['retention.ms'])
-  const expires = retentionMs >= 0 && policiesOf({ ...found, settings }, cluster).includes('delete')
-  const coverageAt = (limitMs: number) => found.partitions.map((each, index) => coverageOf(found, each, index, limitMs))
-  let partitions = coverageAt(expires ? nowMs - retentionMs : Number.NEGATIVE_INFINITY)
+  const coverageWith = (keptMs: number) =>
+    found.partitions.map((each, index) => coverageOf(found, each, index, { nowMs, keptMs }))
+  const policy = policiesOf({ ...found, settings }, cluster).join()
+  let partitions = coverageWith(
+    keptMsOf(key => (key === 'cleanup.policy' ? policy : (settings[key] ?? cluster.defaults[key])))
+  )
   if (partitions.some(each => each.expiredOffset > each.startOffset)) {
     if (context.keepsExpired) {
       settings['retention.ms'] = '-1'
-      partitions = coverageAt(Number.NEGATIVE_INFINITY)
+      partitions = coverageWith(Number.POSITIVE_INFINITY)
       notes.add('retention.ms is set to -1, which keeps the expired records', name)
     } else
       notes.add(
@@ -181,7 +184,7 @@ function coverageOf(
   { kind }: FoundTopic,
   found: FoundPartition,
   partition: number,
-  limitMs: TimestampMs
+  { nowMs, keptMs }: { nowMs: TimestampMs; keptMs: number }
 ): PartitionCoverage {
   const { segments, newest, tail, startOffset } = found
   const endOffset =
@@ -194,7 +197,6 @@ function coverageOf(
     maxTimestamp: maxTimestamp < 0 ? tail.snapshot.takenMs : maxTimestamp
   }))
   const ranges = [...segments, ...(ofTail ?? [])]
-  const kept = ranges.find(each => each.maxTimestamp >= limitMs)
   return {
     partition,
     startOffset,
@@ -202,7 +204,7 @@ function coverageOf(
     sizeInBytes: ranges.reduce((sum, each) => sum + each.sizeInBytes, 0),
     newestRecordMs: ranges.length === 0 ? null : ranges.reduce((max, each) => Math.max(max, each.maxTimestamp), 0),
     uploadedMs: tail?.snapshot.takenMs ?? (newest && Math.floor(newest.uploadedMs)),
-    expiredOffset: Math.max(startOffset, kept?.baseOffset ?? endOffset)
+    expiredOffset: Math.max(startOffset, expiredEnd(ranges, endOffset, nowMs, keptMs))
   }
 }
 

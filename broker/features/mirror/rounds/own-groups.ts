@@ -114,7 +114,12 @@ export async function shareGroupOf(
         groupedBy(moved, each => each.topic),
         ([topicName, some]) => ({
           topicName,
-          partitions: some.map(each => ({ partitionIndex: each.partition, startOffset: each.offset, finished: [] }))
+          partitions: some.map(each => ({
+            partitionIndex: each.partition,
+            startOffset: each.offset,
+            finished: [],
+            delayed: []
+          }))
         })
       )
       const begun = await o.groups.ask(ShareGroup, groupId, true, (group, context) =>

@@ -1,8 +1,10 @@
 // Stores and reads ranges of finished records for tools. A leader sees them when it next loads the state.
+import type { StateBatch } from '../../../../protocol/cluster/share-state.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import type { Persister, SharePartitionKey, StateResult } from '../../../coordination/share-persister.ts'
 
+const AVAILABLE = 0
 const ACKNOWLEDGED = 2
 const ARCHIVED = 4
 
@@ -12,27 +14,29 @@ interface Finished {
   readonly to: Offset
 }
 
+type Delayed = Finished & Pick<StateBatch, 'deliveryCount' | 'notBeforeMs' | 'isOwnDelay'>
+
 export async function storeFinished(
   persister: Persister,
   key: SharePartitionKey,
-  ranges: readonly Finished[]
+  ranges: readonly Finished[],
+  delayed: readonly Delayed[] = []
 ): Promise<StateResult> {
   const summary = await persister.summary(key)
   if (summary.errorCode !== ErrorCode.NONE) return summary
   const { stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount } = summary
   const count = ranges.reduce((sum, { from, to }) => sum + to - from, 0)
+  const states = [
+    ...ranges.map(({ from, to }) => ({ from, to, deliveryState: ACKNOWLEDGED, deliveryCount: 1 })),
+    ...delayed.map(each => ({ ...each, deliveryState: AVAILABLE }))
+  ].sort((a, b) => a.from - b.from)
   return await persister.write(key, {
     stateEpoch,
     leaderEpoch,
     startOffset,
     // The request may be a repeated one. The leader corrects the count with its first write.
     deliveryCompleteCount: Math.min(2 ** 31 - 1, Math.max(deliveryCompleteCount, count)),
-    stateBatches: ranges.map(({ from, to }) => ({
-      firstOffset: from,
-      lastOffset: to - 1,
-      deliveryState: ACKNOWLEDGED,
-      deliveryCount: 1
-    }))
+    stateBatches: states.map(({ from, to, ...state }) => ({ firstOffset: from, lastOffset: to - 1, ...state }))
   })
 }
 

@@ -1,11 +1,10 @@
 // The routes for the single jobs and dead letters of a group.
+
 import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
+import { hasSchedules } from '../../../admin/queue-settings.ts'
 import { leaderViews } from '../../../admin/queue-status.ts'
-import { ofGroup, settingsOf } from '../../../remote/configs.ts'
-import { unlessDenied } from '../../../remote/denied.ts'
 import { knownGroup } from '../../../remote/groups.ts'
-import type { Remote } from '../../../remote/remote.ts'
 import { shareOffsets } from '../../../remote/share-offsets.ts'
 import { DeadLetterList, JOB_STATES, JobList, JobPlace, RetryResult } from '../../contract/jobs.ts'
 import { listedDeadLetters } from '../jobs/dead-letter-list.ts'
@@ -78,9 +77,3 @@ export const jobRoutes: readonly Route[] = [
       listedDeadLetters(cluster, params.group, limit, filter)
   })
 ]
-
-/** A caller who may not read the setting is shown the schedules that the producers have asked for. */
-async function hasSchedules(remote: Remote, group: string): Promise<boolean> {
-  const [settings] = await unlessDenied(settingsOf(remote, [ofGroup(group)], ['moldau.share.not.before.enable']), [])
-  return settings?.[0]?.value?.trim().toLowerCase() !== 'false'
-}

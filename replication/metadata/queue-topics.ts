@@ -1,0 +1,22 @@
+// The topics that a share group may read, as entries in the metadata log (feature-state.ts). Only a group whose partitions
+// need attention while it has no member has an entry. Without one, such a group may read any topic.
+import type { Uuid } from '../../protocol/types.ts'
+import { QUEUE_STATE } from './feature-state.ts'
+import type { MetadataImage } from './image.ts'
+import { LISTS_QUEUE_TOPICS, nodeWithout } from './programs.ts'
+
+/** More ids would not fit into an entry. */
+export const QUEUE_TOPICS_MAX = 1000
+
+/** The sorted topic ids by group id. */
+export const queueTopicsTable = QUEUE_STATE.table<readonly Uuid[]>('topics')
+
+/** A null removes the entry. */
+export interface QueueStep {
+  readonly entries: readonly (readonly [groupId: string, topicIds: readonly Uuid[] | null])[]
+}
+
+/** An older coordinator would let a group read a topic without listing it. */
+export function areQueueTopicsListed(image: MetadataImage): boolean {
+  return nodeWithout(LISTS_QUEUE_TOPICS, image, []) === null
+}
