@@ -53,3 +53,6 @@ export const COMPATIBILITY_LEVELS = [
   'FORWARD_TRANSITIVE',
   'FULL_TRANSITIVE'
 ] as const
+
+/** The share group with this suffix stores which dead letters of a group have been redriven or dismissed. */
+export const REDRIVE_SUFFIX = '.redrive'

@@ -29,3 +29,20 @@ export function expiredEnd(
 ): Offset {
   return segments.find(each => !hasExpiredAt(nowMs, each.maxTimestamp, keptMs))?.baseOffset ?? endOffset
 }
+
+export const RETENTION_LIMITS = ['retention.ms', 'retention.bytes'] as const
+
+/** The settings with which a new topic keeps records as long as the topics that have the settings `others`, and never
+ *  for less than its defaults. Beside an unknown default, only an unlimited retention is certain to be longer. */
+export function raisedRetention(
+  others: readonly { readonly name: string; readonly value: string | null }[],
+  defaultOf: (name: (typeof RETENTION_LIMITS)[number]) => string | null | undefined
+): { name: string; value: string }[] {
+  const limitOf = (text: string | null): number => (Number(text) < 0 ? Number.POSITIVE_INFINITY : Number(text))
+  return RETENTION_LIMITS.flatMap(name => {
+    const values = others.flatMap(each => (each.name === name && each.value !== null ? each.value : []))
+    const [longest] = values.sort((a, b) => limitOf(b) - limitOf(a) || 0)
+    const usual = limitOf(defaultOf(name) ?? String(Number.MAX_VALUE))
+    return longest !== undefined && limitOf(longest) > usual ? { name, value: longest } : []
+  })
+}

@@ -1,17 +1,20 @@
 // Reads how far a group has consumed each of its partitions, for the metrics of groups.
+import { REDRIVE_SUFFIX, ResourceType } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { Refusal } from '../groups/assigned/context.ts'
 import { ShareGroup } from '../groups/share/group.ts'
+import type { ListedTopic } from '../groups/share/state.ts'
 import type { Services } from '../handlers/base/services.ts'
 import { systemClock } from '../runtime/clock.ts'
 
-type Sources = Pick<Services, 'groups' | 'shareState'>
+type Sources = Pick<Services, 'groups' | 'shareState' | 'metadata'>
 
 /**
  * The timeout for reading a share group's start offsets. Offsets that arrive after the timeout are left out, so that
  * /metrics responds even while a share coordinator is unavailable.
  */
 const START_OFFSETS_MS = 2000
+const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
 
 export interface Position {
   readonly topic: string
@@ -29,19 +32,38 @@ export async function committedOffsets(groupId: string, { groups }: Sources): Pr
   )
 }
 
-export function startOffsets(groupId: string, sources: Sources): Promise<Position[]> {
+export async function startOffsets(groupId: string, sources: Sources): Promise<Position[]> {
+  const { groups } = sources
+  const topics = await groups.ask(ShareGroup, groupId, false, (group, context) => group.existingTopics(context.topics))
+  return topics instanceof Refusal ? [] : await storedStarts(groupId, topics, sources)
+}
+
+/** How far the dead letters of a share group have been redriven or dismissed. */
+export async function redriveOffsets(groupId: string, sources: Sources): Promise<Position[]> {
+  const { image } = sources.metadata
+  const topic = image.topicsByName.get(image.configs(ResourceType.GROUP, groupId).get(DEAD_LETTER_TOPIC) ?? '')
+  if (topic === undefined) return []
+  const listed = { topicId: topic.topicId, topicName: topic.name, partitions: [...topic.partitions.keys()] }
+  const starts = await storedStarts(groupId + REDRIVE_SUFFIX, [listed], sources)
+  return starts.map(each => ({ ...each, offset: Math.max(0, each.offset) }))
+}
+
+function storedStarts(groupId: string, topics: readonly ListedTopic[], sources: Sources): Promise<Position[]> {
   const found: Position[] = []
   return new Promise((resolve, reject) => {
     const timer = systemClock.after(START_OFFSETS_MS, () => resolve([...found]))
-    collectStartOffsets(groupId, sources, found)
+    collectStartOffsets(groupId, topics, sources, found)
       .finally(() => timer.cancel())
       .then(() => resolve(found), reject)
   })
 }
 
-async function collectStartOffsets(groupId: string, { groups, shareState }: Sources, found: Position[]): Promise<void> {
-  const topics = await groups.ask(ShareGroup, groupId, false, (group, context) => group.existingTopics(context.topics))
-  if (topics instanceof Refusal) return
+async function collectStartOffsets(
+  groupId: string,
+  topics: readonly ListedTopic[],
+  { shareState }: Sources,
+  found: Position[]
+): Promise<void> {
   const reading = topics.flatMap(({ topicId, topicName, partitions }) =>
     partitions.map(async index => {
       const summary = await shareState.persister.summary({ groupId, topicId, partition: index })

@@ -14,7 +14,7 @@ import type { Partition } from '../partitions/partition/partition.ts'
 import { systemClock } from '../runtime/clock.ts'
 import { inSlices } from '../runtime/slices.ts'
 import { escaped, metricOf } from './exposition.ts'
-import { committedOffsets, type Position, startOffsets } from './group-positions.ts'
+import { committedOffsets, type Position, redriveOffsets, startOffsets } from './group-positions.ts'
 import { troublePieces } from './group-troubles.ts'
 
 export type GroupSources = Pick<
@@ -27,6 +27,8 @@ interface Group {
   readonly isQueue: boolean
   readonly members: number
   readonly offsets: readonly Committed[]
+  /** Of a share group, by the partitions of its dead-letter topic. */
+  readonly deadLetters: readonly Committed[]
   readonly troubles: readonly Trouble[]
   readonly isExcused: boolean
 }
@@ -73,7 +75,7 @@ export class GroupMetrics {
     const { groups } = sources.groups.listGroups({ statesFilter: [], typesFilter: [] })
     await inSlices(systemClock, groups, group => reading.push(groupOf(group, sources)))
     const committed = await Promise.all(reading)
-    const remote = committed.flatMap(each => each.offsets).filter(each => each.lag === null)
+    const remote = committed.flatMap(each => [...each.offsets, ...each.deadLetters]).filter(each => each.lag === null)
     const ids = groups.map(each => each.groupId)
     const [ends, verdicts] = await Promise.all([remoteEndOffsets(remote, openLink), verdictsOf(ids, sources, openLink)])
     for (const each of remote) {
@@ -135,13 +137,18 @@ function waitAtMost(ms: number, work: Promise<unknown>): Promise<unknown> {
 }
 
 async function groupOf({ groupId: id, groupType }: ListedGroup, sources: GroupSources): Promise<Group> {
-  const positions = await (groupType === 'share' ? startOffsets : committedOffsets)(id, sources)
+  const [positions, redriven] = await Promise.all(
+    groupType === 'share'
+      ? [startOffsets(id, sources), redriveOffsets(id, sources)]
+      : [committedOffsets(id, sources), []]
+  )
   const offsets = positions.flatMap(each => measured(id, each, sources) ?? [])
   return {
     id,
     isQueue: groupType === 'share',
     members: sources.groups.sizeOf(id),
     offsets,
+    deadLetters: redriven.flatMap(each => measured(id, each, sources, 'expired too') ?? []),
     troubles: [],
     isExcused: false
   }
@@ -160,7 +167,12 @@ function withVerdict(group: Group, verdict: Verdict | undefined, sources: GroupS
   return { ...group, troubles, isExcused, offsets: [...group.offsets, ...further] }
 }
 
-function measured(groupId: string, position: Position, sources: GroupSources): Committed | null {
+function measured(
+  groupId: string,
+  position: Position,
+  sources: GroupSources,
+  counts: 'retained' | 'expired too' = 'retained'
+): Committed | null {
   const { topic: name, index, offset, finished } = position
   const topic = sources.metadata.image.topicsByName.get(name)
   const registered = topic?.partitions[index]
@@ -168,12 +180,13 @@ function measured(groupId: string, position: Position, sources: GroupSources): C
   const partition = sources.partitions.get(topic.topicId, index)
   // If this broker leads a partition and has not opened its log, the partition was never used and is empty.
   const end = partition?.highWatermark ?? (registered.leader === sources.nodeId ? 0 : null)
+  const start = counts === 'retained' ? (partition?.logStartOffset ?? 0) : 0
   return {
     ...position,
     labels: `consumergroup="${escaped(groupId)}",topic="${name}",partition="${index}"`,
     leaderId: registered.leader,
     isCommitted: true,
-    lag: end === null ? null : Math.max(0, end - Math.max(offset + finished, partition?.logStartOffset ?? 0)),
+    lag: end === null ? null : Math.max(0, end - Math.max(offset + finished, start)),
     partition,
     lagSeconds: null
   }
@@ -254,6 +267,15 @@ export function* groupPieces(groups: readonly Group[]): Generator<string> {
     },
     groups.flatMap(each => (each.isQueue ? each.offsets : [])),
     ({ labels, offset }) => `{${labels}} ${offset}\n`
+  )
+  yield* metricOf(
+    {
+      name: 'moldau_share_dead_letters',
+      type: 'gauge',
+      help: "Records in the group's dead-letter topic that have been neither redriven nor dismissed, also if they have expired."
+    },
+    groups.flatMap(each => each.deadLetters).filter(each => each.lag !== null),
+    ({ labels, lag }) => `{${labels}} ${lag}\n`
   )
   yield* troublePieces(groups)
 }

@@ -188,6 +188,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Dead letters of group {{ $labels.consumergroup }} cannot be written. The broker's log gives the reason.
+      - alert: MoldauDeadLettersWaiting
+        expr: sum by (job, namespace, consumergroup, topic) (moldau_share_dead_letters) > 0 unless on (job, namespace, consumergroup) moldau_group_alerts_disabled
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Dead letters of group {{ $labels.consumergroup }} wait in {{ $labels.topic }}, or have expired there. Run `moldau group redrive` or `moldau group dismiss`.
       - alert: MoldauQueueRecordsFail
         expr: sum by (job, namespace, consumergroup, topic) (increase(moldau_share_events_total{event="exhausted"}[15m])) > 0 unless on (job, namespace, consumergroup) moldau_group_alerts_disabled
         labels: { severity: warning }

@@ -1,4 +1,5 @@
 // Finds the dead-letter topic of a group, and the dead letters that have not been redriven yet.
+import { REDRIVE_SUFFIX } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
 import type { Gap } from '../ranges.ts'
@@ -15,6 +16,8 @@ export interface DeadLetterStatus {
   readonly topic: string | null
   /** The number of dead letters that have not been redriven yet; null if the number cannot be determined. */
   readonly pending: number | null
+  /** The number of those that were deleted before they were redriven or dismissed. Missing if there are none. */
+  readonly expired?: number
 }
 
 export interface PendingSpan extends TopicPartition {
@@ -22,18 +25,19 @@ export interface PendingSpan extends TopicPartition {
   readonly to: Offset
   /** The dead letters in between that were redriven on their own. */
   readonly skipped: readonly Gap[]
+  /** The number of dead letters before `from` that were deleted while they waited. */
+  readonly expired: number
 }
 
 export const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
-const PROGRESS_SUFFIX = '.redrive'
 
 /** Returns the name of the share group whose start offsets store the redrive progress of `group`. A consumer group is
  *  not used for this, because a consumer group's committed offsets expire, and the next redrive would then send
  *  everything again. */
-export const progressGroupOf = (group: string): string => group + PROGRESS_SUFFIX
+export const progressGroupOf = (group: string): string => group + REDRIVE_SUFFIX
 
 export const isProgressGroup = ({ group, type }: { group: string; type: string }): boolean =>
-  type === 'share' && group.endsWith(PROGRESS_SUFFIX)
+  type === 'share' && group.endsWith(REDRIVE_SUFFIX)
 
 /** `type` is that of the group. */
 export async function deadLetterTopicOf(remote: Remote, group: string, type = 'share'): Promise<string | null> {
@@ -54,8 +58,12 @@ export async function deadLetterStatus(
   const info = (await topicsOf(remote, null)).find(each => each.name === topic)
   const isReadable = info?.partitions.every(each => each.leader >= 0)
   const spans = info && isReadable ? await unlessDenied(pendingSpans(remote, group, info), null) : null
-  return { topic, pending: spans === null ? null : offsetCount(spans) }
+  const expired = expiredCount(spans ?? [])
+  return { topic, pending: spans === null ? null : offsetCount(spans), ...(expired > 0 && { expired }) }
 }
+
+export const expiredCount = (spans: readonly PendingSpan[]): number =>
+  spans.reduce((sum, each) => sum + each.expired, 0)
 
 export function offsetCount(spans: readonly (Gap & { readonly skipped?: readonly Gap[] })[]): number {
   return spans.reduce((sum, { from, to, skipped = [] }) => sum + to - from - offsetCount(skipped), 0)
@@ -77,8 +85,11 @@ export async function pendingSpans(remote: Remote, group: string, info: TopicInf
     partitions.map(partition => ({ topic, partition }))
   )
   return bounds.map(({ partition, start, end }) => {
-    const { offset = start, finished } = progress.get(partition) ?? {}
-    return { topic, partition, to: end, ...progressAt(Math.min(end, Math.max(start, offset)), finished ?? []) }
+    const { offset = 0, finished = [] } = progress.get(partition) ?? {}
+    const { from, skipped } = progressAt(Math.max(0, offset), finished)
+    const before = skipped.map(each => ({ from: Math.min(start, each.from), to: Math.min(start, each.to) }))
+    const expired = offsetCount([{ from: Math.min(start, from), to: start, skipped: before }])
+    return { topic, partition, to: end, expired, ...progressAt(Math.min(end, Math.max(start, offset)), finished) }
   })
 }
 

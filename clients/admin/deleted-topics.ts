@@ -17,6 +17,7 @@ export interface Undeletion extends DeletedName {
   readonly newName?: string | undefined
   readonly acceptsLoss?: boolean | undefined
   readonly allowsNewReaders?: boolean | undefined
+  readonly keepsExpired?: boolean | undefined
 }
 
 type AnyBroker = Pick<Requests, 'any'>
@@ -29,8 +30,11 @@ export function undeleteTopic(remote: AnyBroker, wanted: Undeletion): Promise<Un
   return askAboutDeleted(remote, 'undelete', wanted, permissionsToUndelete(wanted))
 }
 
-export function previewUndeletion(remote: AnyBroker, wanted: Undeletion): Promise<UndeleteAnswers['preview']> {
-  return askAboutDeleted(remote, 'preview', wanted, permissionsToUndelete(wanted))
+export async function previewUndeletion(remote: AnyBroker, wanted: Undeletion): Promise<UndeleteAnswers['preview']> {
+  const preview = await askAboutDeleted(remote, 'preview', wanted, permissionsToUndelete(wanted))
+  if (wanted.keepsExpired && preview.expired === undefined)
+    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker cannot keep expired records; upgrade it')
+  return preview
 }
 
 function permissionsToUndelete({ name, newName = name }: Undeletion): string {

@@ -1,14 +1,18 @@
 // Deletes a group or its offsets, or changes its settings. Enabling dead letters changes settings of both the group and
 // the dead-letter topic.
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ignoreFailure, MoldauError } from '../../protocol/failure.ts'
 import { deleteShareGroupOffsets } from '../../protocol/messages/delete-share-group-offsets.ts'
+import { RETENTION_LIMITS, raisedRetention } from '../../protocol/retention-forecast.ts'
 import { alterSettings, ofGroup, ofTopic, settingsOf } from '../remote/configs.ts'
 import { unlessDenied } from '../remote/denied.ts'
 import { removeOffsets } from '../remote/group-offsets.ts'
 import type { GroupInfo } from '../remote/group-types.ts'
 import { type Position, positionsOf, requestGroupDeletion } from '../remote/groups.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
+import { shareOffsets } from '../remote/share-offsets.ts'
+import { requestCreation } from '../remote/topic-changes.ts'
 import { topicsOf } from '../remote/topics.ts'
 import { DEAD_LETTER_TOPIC } from './dead-letters.ts'
 import type { TopicChoice } from './partitions/choice.ts'
@@ -21,7 +25,8 @@ export interface GroupChange {
   /** Enables dead letters with this topic. If the string is empty, the topic name is the cluster's dead-letter prefix
    *  followed by the group's name. */
   readonly deadLetterTopic?: string | undefined
-  /** A new dead-letter topic accepts the largest records of these topics. */
+  /** A new dead-letter topic accepts the largest records of these topics, and keeps them as long. By default, they
+   *  are the group's. */
   readonly topics?: readonly string[]
 }
 
@@ -106,7 +111,7 @@ export async function configureGroup(remote: Remote, group: string, change: Grou
   // Validates the settings first, so that an invalid value or a missing permission fails before a topic is created.
   await alterSettings(remote, ofGroup(group), given.set, given.unset, { validateOnly: true })
   const topic = deadLetterTopic === undefined ? null : await checkedTopicName(remote, group, deadLetterTopic)
-  const lines = topic === null ? [] : [await prepareTopic(remote, topic, change.topics ?? [])]
+  const lines = topic === null ? [] : [await prepareTopic(remote, topic, group, change.topics)]
   const { set, unset } =
     topic === null ? given : splitChanges({ [COPY]: 'true', ...settings, [DEAD_LETTER_TOPIC]: topic })
   await alterSettings(remote, ofGroup(group), set, unset)
@@ -128,21 +133,37 @@ async function checkedTopicName(remote: Remote, group: string, name: string): Pr
   )
 }
 
-/** Empty if the limits of the topics are unknown. */
-async function sizeLimitFor(remote: Remote, topics: readonly string[]): Promise<{ name: string; value: string }[]> {
-  if (topics.length === 0) return []
-  const found = (await settingsOf(remote, topics.map(ofTopic), [MAX_BYTES]).catch(ignoreFailure)) ?? []
-  const largest = Math.max(...found.flat().map(each => Number(each.value)))
-  return largest > 0 ? [{ name: MAX_BYTES, value: String(Math.min(largest + ADDED_BYTES, 2 ** 31 - 1)) }] : []
+/** The limits under which the new topic accepts the records of all sources, and keeps them as long. Unknown ones are
+ *  omitted. */
+async function limitsFor(
+  remote: Remote,
+  name: string,
+  sources: readonly string[]
+): Promise<{ name: string; value: string }[]> {
+  if (sources.length === 0) return []
+  const names = [MAX_BYTES, ...RETENTION_LIMITS]
+  const found = ((await settingsOf(remote, sources.map(ofTopic), names).catch(ignoreFailure)) ?? []).flat()
+  const largest = Math.max(...found.map(each => (each.name === MAX_BYTES ? Number(each.value) : 0)))
+  const size = largest > 0 ? [{ name: MAX_BYTES, value: String(Math.min(largest + ADDED_BYTES, 2 ** 31 - 1)) }] : []
+  const own = found.filter(each => each.isSetHere)
+  if (!own.some(each => each.name !== MAX_BYTES)) return size
+  // Only the response to a creation has the defaults without a permission for the brokers' settings.
+  const topics = [{ name, numPartitions: 1, replicationFactor: 1 }]
+  const [trial] = await requestCreation(remote, { topics, validateOnly: true })
+  return [...size, ...raisedRetention(own, key => trial?.configs?.find(each => each.name === key)?.value)]
 }
 
-async function prepareTopic(remote: Remote, name: string, sources: readonly string[]): Promise<string> {
-  if ((await topicsOf(remote, null)).some(each => each.name === name)) {
+async function prepareTopic(remote: Remote, name: string, group: string, given?: readonly string[]): Promise<string> {
+  const topics = await topicsOf(remote, null)
+  if (topics.some(each => each.name === name)) {
     await alterSettings(remote, ofTopic(name), TOPIC_SETTINGS, [])
     return `allowed dead letters in topic ${name}`
   }
   const replicas = Math.min(REPLICAS, (await remote.metadata([])).brokers.length)
-  const settings = [...TOPIC_SETTINGS, ...(await sizeLimitFor(remote, sources))]
+  const read = given ?? (await shareOffsets(remote, group).catch(ignoreFailure))?.map(each => each.topic) ?? []
+  // A group that has not started yet may read any topic.
+  const sources = read.length > 0 ? read : topics.map(each => each.name).filter(each => !each.startsWith('_'))
+  const settings = [...TOPIC_SETTINGS, ...(await limitsFor(remote, name, [...new Set(sources)]))]
   const [created] = await createEach(remote, [{ name, partitions: 1, replicas, settings }])
   // Workers that start together all try to create the topic.
   if (created?.error && created.error.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS) throw created.error

@@ -13,7 +13,7 @@ import { type DeadLetter, originalHeaders } from './dead-letter.ts'
 export interface Recovered {
   readonly letter: DeadLetter
   /** Null if the record cannot be sent back. */
-  readonly content: Pick<LogRecord, 'key' | 'value' | 'headers'> | null
+  readonly content: LogRecord | null
   /** True if the content was taken from the copy in the dead letter. */
   readonly isCopy: boolean
 }

@@ -18,6 +18,7 @@ import { type DeadLetter, deadLetterOf } from './dead-letter.ts'
 import { foundDeadLetterTopics } from './dead-letter-search.ts'
 import {
   deadLetterTopicOf,
+  expiredCount,
   offsetCount,
   type PendingSpan,
   pendingSpans,
@@ -27,10 +28,13 @@ import {
 import { partitionsOf } from './group-positions.ts'
 import { plural } from './quantities.ts'
 import { type Recovered, recover } from './redrive-originals.ts'
+import { headersWithOrigin } from './replay-copy.ts'
 import { matcherFor, type Search } from './replay-plan.ts'
 
 export interface RedriveOptions {
   readonly dryRun?: boolean | undefined
+  /** Marks the dead letters as done, and sends nothing. */
+  readonly dismisses?: boolean | undefined
   /** The maximum number of dead letters. */
   readonly max?: number | undefined
   /** The dead-letter topic. By default, that of the group. */
@@ -42,6 +46,8 @@ export interface RedriveOptions {
   readonly examplesMax?: number | undefined
   /** Called for each selected dead letter, also in a dry run. */
   readonly onLetter?: (id: string, recovered: Recovered) => Promise<void>
+  /** Called before the first record is sent to a topic that other groups read. */
+  readonly onOtherReaders?: (note: string) => Promise<void>
   /** Ends the redrive after its current step. */
   readonly signal?: AbortSignal
 }
@@ -64,6 +70,8 @@ export interface RedriveResult {
   fromCopies: number
   /** Dead letters that were skipped because their record cannot be sent back. */
   unavailable: number
+  /** Only with `dismisses`. */
+  dismissed?: number
   /** The records in the dead-letter topic that are left for another run. */
   remaining: number
   /** The first dead letters. */
@@ -73,6 +81,7 @@ export interface RedriveResult {
 }
 
 export const STEP_RECORDS = 500
+const GROUP_HEADER = 'moldau.redrive.group'
 const EXAMPLES_MAX = 10
 const EXAMPLE_BYTES = 40
 /** The maximum size of the set that detects duplicate dead letters of the same record. */
@@ -116,7 +125,9 @@ class Redrive {
   readonly #o: RedriveOptions
   readonly #result: RedriveResult
   readonly #seen = new Set<string>()
-  readonly #targetTopics = new Set<string>()
+  /** The other groups that read each topic to which records are sent. */
+  readonly #readers = new Map<string, readonly string[]>()
+  #expired = 0
   #groupPartitions: ReadonlySet<string> = new Set()
   /** Null in a dry run. */
   #writer: RecordWriter | null = null
@@ -127,36 +138,39 @@ class Redrive {
     this.#group = info.group
     this.#unknownIds = new Set(options.ids)
     this.#o = options
-    const counts = { sent: 0, fromCopies: 0, unavailable: 0, remaining: 0 }
+    const counts = { sent: 0, fromCopies: 0, unavailable: 0, remaining: 0, ...(options.dismisses && { dismissed: 0 }) }
     this.#result = { isChanged: !options.dryRun, deadLetterTopic, ...counts, examples: [], notes: [] }
   }
 
   async run(): Promise<RedriveResult> {
     const [info] = await topicsOf(this.#remote, [this.#result.deadLetterTopic])
-    const spans = (await pendingSpans(this.#remote, this.#group, info as TopicInfo)).filter(each => each.from < each.to)
+    const all = await pendingSpans(this.#remote, this.#group, info as TopicInfo)
+    const spans = all.filter(each => each.from < each.to || each.expired > 0)
+    this.#expired = expiredCount(all)
     const read =
       this.#info.type === 'share'
         ? await shareOffsets(this.#remote, this.#group)
         : partitionsOf(this.#info, await positionsOf(this.#remote, this.#info))
     this.#groupPartitions = new Set(read.map(keyOf))
     // Writes with compression, because a large record may fit the topic's size limit only when compressed.
-    if (!this.#o.dryRun) this.#writer = await RecordWriter.open(this.#remote, { compression: 'gzip' })
+    if (!this.#o.dryRun && !this.#o.dismisses)
+      this.#writer = await RecordWriter.open(this.#remote, { compression: 'gzip' })
     for (const span of spans) this.#result.remaining += offsetCount([await this.#sendSpan(span)])
     if (this.#unknownIds.size > 0 && this.#stepSize > 0) {
       const what = `group ${this.#group} has no waiting dead letter ${[...this.#unknownIds].join(', ')}`
-      throw new MoldauError(
-        'ERR_UNKNOWN_NAME',
-        `${what}; ${plural(this.#o.dryRun ? 0 : this.#result.sent, 'other')} sent`
-      )
+      const { sent, dismissed } = this.#result
+      const others = plural(this.#o.dryRun ? 0 : (dismissed ?? sent), 'other')
+      throw new MoldauError('ERR_UNKNOWN_NAME', `${what}; ${others} ${this.#o.dismisses ? 'dismissed' : 'sent'}`)
     }
-    this.#result.notes.push(...(await this.#notes()))
+    this.#result.notes.push(...this.#notes())
     return this.#result
   }
 
   /** The number of dead letters that the next step may handle. */
   get #stepSize(): number {
     const { max = Number.POSITIVE_INFINITY, signal } = this.#o
-    return signal?.aborted ? 0 : Math.min(STEP_RECORDS, max - this.#result.sent - this.#result.unavailable)
+    const { sent, unavailable, dismissed = 0 } = this.#result
+    return signal?.aborted ? 0 : Math.min(STEP_RECORDS, max - sent - unavailable - dismissed)
   }
 
   get #isSelective(): boolean {
@@ -185,7 +199,8 @@ class Redrive {
             'ERR_TOO_LARGE',
             'too many scattered dead letters have been sent; redrive the others without a filter'
           )
-        await this.#sendStep(span.partition, step)
+        if (this.#o.dismisses) this.#dismiss(span.partition, step)
+        else await this.#sendStep(span.partition, step)
         await this.#storeProgress(left)
       } while (letters.length > 0)
     }
@@ -253,16 +268,41 @@ class Redrive {
   async #sendStep(letterPartition: number, letters: readonly DeadLetter[]): Promise<void> {
     // Anybody who can write to some topic can make it look like the dead-letter topic of a consumer group.
     if (this.#info.type !== 'share' && this.#o.from === undefined && !this.#o.dryRun) await this.#refuseCopies(letters)
+    await this.#findReaders(letters)
     for await (const recovered of recover(this.#remote, letters, this.#groupPartitions)) {
       this.#count(letterPartition, recovered)
       await this.#o.onLetter?.(idOf(letterPartition, recovered.letter.record.offset), recovered)
       if (recovered.content === null) continue
-      const { topic, partition } = recovered.letter
-      const { key, value, headers } = recovered.content
-      this.#targetTopics.add(topic)
+      const { topic, partition, offset } = recovered.letter
+      const { key, value } = recovered.content
+      const kept = headersWithOrigin(topic, partition, { ...recovered.content, offset })
+      const headers = [
+        ...kept.filter(each => each.key !== GROUP_HEADER),
+        { key: GROUP_HEADER, value: Buffer.from(this.#group) }
+      ]
       await this.#writer?.write({ topic, partition, key, value, headers })
     }
     await this.#writer?.flush()
+  }
+
+  async #findReaders(letters: readonly DeadLetter[]): Promise<void> {
+    const targets = letters.filter(each => this.#groupPartitions.has(keyOf(each)) && !this.#readers.has(each.topic))
+    if (targets.length === 0) return
+    const groups = (await listedGroups(this.#remote)).filter(each => each.group !== this.#group)
+    for (const topic of new Set(targets.map(each => each.topic))) {
+      const others = groups.filter(each => each.committed.some(at => at.topic === topic)).map(each => each.group)
+      this.#readers.set(topic, others)
+      if (others.length === 0 || this.#o.dryRun) continue
+      const hint = `the copies have the header ${GROUP_HEADER}, by which they can skip them`
+      await this.#o.onOtherReaders?.(
+        `other groups read ${topic}, and get these records again: ${others.join(', ')}; ${hint}`
+      )
+    }
+  }
+
+  #dismiss(letterPartition: number, letters: readonly DeadLetter[]): void {
+    this.#result.dismissed! += letters.length
+    for (const letter of letters) this.#addExample(letterPartition, letter, letter.record)
   }
 
   async #refuseCopies(letters: readonly DeadLetter[]): Promise<void> {
@@ -274,11 +314,16 @@ class Redrive {
   }
 
   #count(letterPartition: number, { letter, content, isCopy }: Recovered): void {
-    const { topic, partition, offset, deliveries, reason, record } = letter
     const result = this.#result
     if (content === null) result.unavailable++
     else result.sent++
     if (isCopy) result.fromCopies++
+    this.#addExample(letterPartition, letter, content)
+  }
+
+  #addExample(letterPartition: number, letter: DeadLetter, content: Recovered['content']): void {
+    const { topic, partition, offset, deliveries, reason, record } = letter
+    const result = this.#result
     if (result.examples.length === (this.#o.examplesMax ?? EXAMPLES_MAX)) return
     const value = content === null ? null : (content.value?.toString('utf8', 0, EXAMPLE_BYTES) ?? '')
     const key = content?.key?.toString('utf8', 0, EXAMPLE_BYTES) ?? null
@@ -286,16 +331,14 @@ class Redrive {
     result.examples.push({ id, failedMs: record.timestamp, topic, partition, offset, deliveries, reason, key, value })
   }
 
-  async #notes(): Promise<readonly string[]> {
+  #notes(): readonly string[] {
     const { sent, fromCopies, unavailable, remaining, deadLetterTopic } = this.#result
     const notes: string[] = []
     if (sent > 0) {
-      const others = (await listedGroups(this.#remote))
-        .filter(each => each.group !== this.#group && each.committed.some(({ topic }) => this.#targetTopics.has(topic)))
-        .map(each => each.group)
+      const others = [...new Set([...this.#readers.values()].flat())]
       const names = others.length === 0 ? '' : `: ${others.join(', ')}`
       notes.push(
-        `Every other group that reads ${[...this.#targetTopics].join(' or ')} sees these records again${names}.`
+        `Every other group that reads ${[...this.#readers.keys()].join(' or ')} sees these records again${names}.`
       )
     }
     if (fromCopies > 0) {
@@ -306,6 +349,7 @@ class Redrive {
         `Skipped, because the record is no longer in the group's topics: ${plural(unavailable, 'dead letter')}.`
       )
     }
+    if (this.#expired > 0) notes.push(`Expired or deleted while they waited: ${plural(this.#expired, 'dead letter')}.`)
     if (remaining > 0) notes.push(`Left in ${deadLetterTopic} for the next redrive: ${plural(remaining, 'record')}.`)
     return notes
   }

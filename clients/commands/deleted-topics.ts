@@ -26,6 +26,7 @@ export const PURGE_NOTE =
 interface UndeleteFlags extends ConnectionFlags, OutputFlags {
   readonly dryRun?: boolean
   readonly keepOrder?: boolean
+  readonly keepExpired?: boolean
   readonly as?: string
   readonly id?: string
   readonly replace?: boolean
@@ -43,6 +44,7 @@ export function defineUndelete(command: Command): void {
       'take the place of a topic that has the name, and append its records; clients can keep running'
     )
     .addOption(keepOrderOption())
+    .option('--keep-expired', 'set retention.ms=-1 if the topic has expired records')
     .option('--dry-run', 'only show which records would be missing, repeated or reordered')
     .option('--as <NAME>', 'recover the topic under this name')
     .option('--id <ID>', "an id from 'topic list --deleted' (default: the last deleted topic of that name)")
@@ -89,6 +91,7 @@ async function undelete(name: string, flags: UndeleteFlags): Promise<void> {
     newName: flags.as,
     replaces: flags.replace,
     keepsOrder: flags.keepOrder,
+    keepsExpired: flags.keepExpired,
     ignoresSpace: flags.ignoreSpace,
     acceptsLoss: flags.acceptLoss,
     allowsNewReaders: flags.allowNewReaders
@@ -96,7 +99,8 @@ async function undelete(name: string, flags: UndeleteFlags): Promise<void> {
   await withRemote(flags, async remote => {
     if (flags.dryRun) return printForecast(await forecastUndelete(remote, wanted), isJson)
     // The undelete reports a refusal itself, and also works with a broker that has no dry run.
-    const expected = flags.replace ? await forecastUndelete(remote, wanted).catch(ignoreFailure) : undefined
+    const planning = forecastUndelete(remote, wanted)
+    const expected = await (flags.keepExpired ? planning : planning.catch(ignoreFailure))
     for (const line of effectLines(expected?.effects ?? [])) note(line)
     const done = await watchedUntilSignal(watch => undeleteOrReplace(remote, wanted, watch))
     if (isJson) return printJson({ isChanged: true, ...expected, ...done })

@@ -67,7 +67,8 @@ export const COMMANDS = {
       /** For `copies` and `facts`: how far the broker must have read the metadata. */
       metadataEnd: i64,
       /** ReplacementDetails, as JSON. */
-      details: bytes.tag(0, 0)
+      details: bytes.tag(0, 0),
+      keepsExpired: bool.tag(1, 0)
     }).tag(1060, 0),
     results: { undeleteResponse: packedOutcome.tag(1060, 0) }
   },

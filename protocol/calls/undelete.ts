@@ -1,7 +1,7 @@
 // What tools, brokers and the controller tell each other about deleted topics that can still be undeleted.
 
 import type { BrokerId, LeaderEpoch, Offset, TimestampMs, Uuid } from '../types.ts'
-import type { ReplacementAnswers } from './replacement.ts'
+import type { PartitionRange, ReplacementAnswers } from './replacement.ts'
 
 export interface Deleter {
   readonly principal: string
@@ -35,6 +35,8 @@ export interface SoftDeletedCopy {
   readonly lastEpoch: LeaderEpoch
   readonly endOffset: Offset
   readonly transactions: readonly OpenTransaction[]
+  /** What retention deletes as soon as the topic is back. */
+  readonly expired?: Omit<PartitionRange, 'partition'>
 }
 
 /** It holds only for the process that has given it. */
@@ -55,6 +57,8 @@ export interface SoftDeletedPositions {
 
 export interface UndeletePreview {
   readonly ends: readonly Offset[]
+  /** Missing before 0.7.0. */
+  readonly expired?: readonly PartitionRange[]
   readonly settings: Readonly<Record<string, string>>
   readonly groups: readonly SoftDeletedPositions[]
   readonly notes: readonly string[]

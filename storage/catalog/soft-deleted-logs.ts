@@ -6,6 +6,7 @@ import path from 'node:path'
 import { crc32 } from 'node:zlib'
 import type { SoftDeletedCopy } from '../../protocol/calls/undelete.ts'
 import { ignoreFailure, MoldauError } from '../../protocol/failure.ts'
+import type { AgedSegment } from '../../protocol/retention-forecast.ts'
 import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { DiskSpace } from '../files/disk-space.ts'
 import { type Files, isOutOfSpace, syncFile } from '../files/files.ts'
@@ -28,6 +29,8 @@ const FACTS_SPACE_BYTES = 3 * 4096
 
 export interface SoftDeletedFacts extends LogOffsets, Pick<SoftDeletedCopy, 'lastEpoch' | 'transactions'> {
   readonly bytes: number
+  /** Those that are newer than all before them. Missing if a release before 0.7.0 has deleted the topic. */
+  readonly segments?: readonly AgedSegment[]
 }
 
 interface SoftDeletedLogsParts {
@@ -150,6 +153,12 @@ export class SoftDeletedLogs {
     const { producers, logEndOffset: endOffset } = log
     const { baseOffset, sizeInBytes } = log.state.segments.active
     const writers = producers.firstUndecidedOffset === undefined ? [] : [...producers.unpacked()]
+    const segments: AgedSegment[] = []
+    for (let at = 0; at < log.state.segments.count; at++) {
+      const each = log.state.segments.at(at)!
+      if (each.sizeInBytes > 0 && each.largestTimestamp > (segments.at(-1)?.maxTimestamp ?? Number.NEGATIVE_INFINITY))
+        segments.push({ baseOffset: each.baseOffset, maxTimestamp: each.largestTimestamp })
+    }
     return {
       startOffset: log.state.recordedStart ?? log.logStartOffset,
       highWatermark: Math.min(endOffset, this.#o.checkpoints.highWatermarkOf(log.name)),
@@ -157,6 +166,7 @@ export class SoftDeletedLogs {
       active: { baseOffset, sizeInBytes },
       lastEpoch: log.epochs.epochForOffset(endOffset - 1) ?? -1,
       bytes: log.sizeInBytes,
+      segments,
       transactions: writers
         .filter(each => each.currentTxnFirstOffset >= 0)
         .map(each => ({ producerId: each.producerId, firstOffset: each.currentTxnFirstOffset }))

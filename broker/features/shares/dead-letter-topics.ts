@@ -3,7 +3,9 @@
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { recordCount } from '../../../protocol/records/batch.ts'
-import type { BrokerId } from '../../../protocol/types.ts'
+import { raisedRetention } from '../../../protocol/retention-forecast.ts'
+import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
+import { inheritedText } from '../../config/log-settings.ts'
 import { topicSettings } from '../../config/settings/topics.ts'
 import { linkTo } from '../../controller/links.ts'
 import type { PeerLink } from '../../net/peers.ts'
@@ -35,18 +37,18 @@ export class DeadLetterTopics {
     this.#parts = parts
   }
 
-  async destination(topic: string, sourceIndex: number): Promise<Destination | string> {
+  async destination(topic: string, source: TopicPartition): Promise<Destination | string> {
     const { config, metadata } = this.#parts
     const prefix = config.get(PREFIX)
     if (!topic.startsWith(prefix)) return `the name must begin with "${prefix}" (${PREFIX})`
-    const failure = metadata.image.topicsByName.has(topic) ? null : await this.#create(topic)
+    const failure = metadata.image.topicsByName.has(topic) ? null : await this.#create(topic, source.topic)
     const found = metadata.image.topicsByName.get(topic)
     if (found === undefined) return failure ?? 'the topic is being created'
     const overrides = metadata.topicConfigs(topic)
     if (!topicSettings[ENABLE].read(overrides.get(ENABLE) ?? 'false')) return `the topic needs ${ENABLE}=true`
     const { maxMessageBytes: maxBatchBytes, schemaChecks } = config.logConfig(overrides)
     if (schemaChecks !== undefined) return 'the topic validates schemas, and a dead letter need not have one'
-    return { topic, index: sourceIndex % found.partitions.length, maxBatchBytes }
+    return { topic, index: source.partition % found.partitions.length, maxBatchBytes }
   }
 
   /** Returns null when the batch is committed. */
@@ -69,12 +71,16 @@ export class DeadLetterTopics {
     for (const link of this.#links.values()) link.close()
   }
 
-  async #create(name: string): Promise<string | null> {
-    const { config, channel } = this.#parts
+  async #create(name: string, source: string): Promise<string | null> {
+    const { config, channel, metadata } = this.#parts
     if (!config.get(AUTO_CREATE)) return `the topic does not exist; create it with ${ENABLE}=true`
+    const ofSource = Array.from(metadata.topicConfigs(source), ([name, value]) => ({ name, value }))
+    const retention = raisedRetention(ofSource, key => inheritedText(key, each => config.textOf(each)))
     const { topics } = await channel.createTopics({
       timeoutMs: COMMIT_TIMEOUT_MS,
-      topics: [{ name, numPartitions: -1, replicationFactor: -1, configs: [{ name: ENABLE, value: 'true' }] }]
+      topics: [
+        { name, numPartitions: -1, replicationFactor: -1, configs: [{ name: ENABLE, value: 'true' }, ...retention] }
+      ]
     })
     return failureOf(topics[0])
   }

@@ -95,10 +95,7 @@ export class DeadLetters {
   /** Returns the reason for a failure, or null. */
   async #sendAll(window: Window): Promise<string | null> {
     const { partition, deadLetterTopics, settings } = this.#o
-    const destination = await deadLetterTopics.destination(
-      settings().deadLetterTopic,
-      partition.topicPartition.partition
-    )
+    const destination = await deadLetterTopics.destination(settings().deadLetterTopic, partition.topicPartition)
     if (typeof destination === 'string') return destination
     const failure = await this.#write(destination, this.#failedLetters(window), written => {
       for (const { offset } of written) deadLettered(window, offset)

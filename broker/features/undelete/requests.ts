@@ -1,12 +1,14 @@
 // Lists, undeletes and purges soft-deleted topics. The caller's permissions on the names have been checked.
 
 import { CLUSTER_NAME } from '../../../protocol/acls.ts'
+import type { PartitionRange } from '../../../protocol/calls/replacement.ts'
 import { finalName, isStagedName } from '../../../protocol/calls/replacement.ts'
 import { lastOfNameNote, type UndeleteAnswers } from '../../../protocol/calls/undelete.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { softDeletionRefusal } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
 import { purgeableIds } from '../../../replication/controller/undelete/steps.ts'
 import { decideUndelete } from '../../../replication/controller/undelete/undelete.ts'
+import { LISTS_QUEUE_TOPICS, nodeWithout } from '../../../replication/metadata/programs.ts'
 import {
   aclsOfTopic,
   isSoftDeleted,
@@ -95,9 +97,10 @@ async function undelete(
     return { name, topicId: request.topicId, notes: [] }
   const { softDeleted, notes } = chosenTopic(o, request, check)
   const { topicId, leaderEpoch } = softDeleted
-  const { acceptsLoss } = request
+  const { acceptsLoss, keepsExpired } = request
   const reports = await allCopies(o, topicId, acceptsLoss)
-  const ofPartitions = await takeStep(o, { kind: 'undelete', topicId, leaderEpoch, name, acceptsLoss, reports })
+  const step = { topicId, leaderEpoch, name, acceptsLoss, keepsExpired, reports }
+  const ofPartitions = await takeStep(o, { kind: 'undelete', ...step })
   await o.partitions.settled()
   return { name, topicId, notes: [...ofPartitions, ...notes] }
 }
@@ -113,17 +116,23 @@ async function preview(
   const { topicId } = softDeleted
   const [reports, positions] = await Promise.all([allCopies(o, topicId, false), allPositions(o, topicId)])
   const { image } = o.metadata
-  const step = { ...softDeleted, name: request.newName ?? request.name, acceptsLoss: request.acceptsLoss, reports }
+  const { acceptsLoss, keepsExpired } = request
+  const step = { ...softDeleted, name: request.newName ?? request.name, acceptsLoss, keepsExpired, reports }
   const { response } = decideUndelete(image, step, { voters: [] })
   if (response.refusal !== null || !isSoftDeleted(image, topicId))
     throw new MoldauError('ERR_REQUEST_FAILED', response.refusal ?? 'it has just been undeleted')
   if (!areOfAllBrokers(o, positions)) notes.push('a broker has not reported its groups, so they are not considered')
   const ends = new Array<number>(softDeleted.partitionCount).fill(0)
-  for (const { partition, endOffset } of reports.flatMap(each => each.copies))
+  const expired = new Map<number, PartitionRange>()
+  for (const { partition, endOffset, expired: range } of reports.flatMap(each => each.copies)) {
     ends[partition] = Math.max(ends[partition] ?? 0, endOffset)
+    if (range && !keepsExpired && range.to > (expired.get(partition)?.to ?? 0))
+      expired.set(partition, { partition, ...range })
+  }
   const own = Object.fromEntries(softDeletedDetailsOf(image, topicId).settings)
   return {
     ends,
+    expired: [...expired.values()].sort((a, b) => a.partition - b.partition),
     settings: { 'cleanup.policy': own['cleanup.policy'] ?? o.config.textOf('log.cleanup.policy') ?? '' },
     groups: positions.flat().filter(each => isVisible(each.groupId)),
     notes: [...response.notes, ...notes]
@@ -142,6 +151,10 @@ function chosenTopic(
     const advice = softDeletionRefusal(o.metadata.image, []) ?? "see 'moldau topic list --deleted'"
     throw new MoldauError('ERR_UNKNOWN_NAME', `there is no such soft-deleted topic; ${advice}`)
   }
+  // The same release has added both.
+  const older =
+    request.keepsExpired && nodeWithout(LISTS_QUEUE_TOPICS, o.metadata.image, [...o.metadata.image.controllers.keys()])
+  if (older) throw new MoldauError('ERR_REQUEST_FAILED', `--keep-expired needs 0.7.0 on all nodes; upgrade ${older}`)
   if (check) checkReaders(o, softDeleted, name, check.maySeeAcls)
   if (check && isStagedName(name)) checkReaders(o, softDeleted, finalName(name), check.maySeeAcls)
   return { softDeleted, notes: request.topicId === null && named.length > 1 ? [lastOfNameNote(named.length)] : [] }

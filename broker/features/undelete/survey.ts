@@ -5,12 +5,19 @@ import type { PartitionRange } from '../../../protocol/calls/replacement.ts'
 import type { CopiesReport, SoftDeletedCopy, UndeleteAnswers } from '../../../protocol/calls/undelete.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
+import { expiredEnd, keptMsOf } from '../../../protocol/retention-forecast.ts'
 import type { BrokerId, Offset, Uuid } from '../../../protocol/types.ts'
 import { isActive } from '../../../replication/controller/decision.ts'
 import { PAUSED_WRITES, pausesOf } from '../../../replication/metadata/replacements.ts'
-import { isSoftDeleted } from '../../../replication/metadata/soft-deleted-topics.ts'
+import {
+  isSoftDeleted,
+  softDeletedDetailsOf,
+  softDeletedTopicOf
+} from '../../../replication/metadata/soft-deleted-topics.ts'
 import type { Catalog } from '../../../storage/catalog/catalog.ts'
+import type { SoftDeletedFacts } from '../../../storage/catalog/soft-deleted-logs.ts'
 import { severalAtOnce } from '../../../storage/files/limiter.ts'
+import { inheritedText } from '../../config/log-settings.ts'
 import { linkTo } from '../../controller/links.ts'
 import { whenShown } from '../../controller/shown.ts'
 import { ownPositions } from './group-positions.ts'
@@ -41,6 +48,7 @@ export async function ownCopies(
   await o.partitions.softDeletedLogsClosed()
   const copies: SoftDeletedCopy[] = []
   const damaged: number[] = []
+  const expiryOf = expiryIn(o, topicId)
   for (const member of o.catalog.online) {
     const { parts, directoryId } = member
     if (parts.softDeleted.withoutRoom.has(topicId))
@@ -54,11 +62,25 @@ export async function ownCopies(
         return
       }
       const { lastEpoch, endOffset, transactions } = facts
-      copies.push({ partition, directoryId, lastEpoch, endOffset, transactions })
+      copies.push({ partition, directoryId, lastEpoch, endOffset, transactions, ...expiryOf(facts) })
     })
   }
   if (!isSoftDeleted(o.metadata.image, topicId)) throw new MoldauError('ERR_UNKNOWN_NAME', 'it is no longer retained')
   return { brokerId: o.nodeId, brokerEpoch, copies, damaged }
+}
+
+function expiryIn(o: UndeleteParts, topicId: Uuid): (facts: SoftDeletedFacts) => Pick<SoftDeletedCopy, 'expired'> {
+  const { image } = o.metadata
+  const softDeleted = softDeletedTopicOf(image, topicId)
+  if (softDeleted === null) return () => ({})
+  const own = new Map(softDeletedDetailsOf(image, topicId).settings)
+  const keptMs = keptMsOf(name => own.get(name) ?? inheritedText(name, key => o.config.textOf(key)))
+  const whole = [{ baseOffset: 0, maxTimestamp: softDeleted.deletedMs }]
+  return ({ startOffset: from, endOffset, segments = whole }) => {
+    // A tiered log may have no local segment, or newer ones than those in the store.
+    const to = expiredEnd(segments.length > 0 ? segments : whole, endOffset, o.dataClock.nowMs(), keptMs)
+    return to > Math.max(from, segments[0]?.baseOffset ?? 0) ? { expired: { from, to } } : {}
+  }
 }
 
 async function quarantine(member: Catalog, topicId: Uuid, partition: number): Promise<void> {

@@ -122,7 +122,7 @@ function failingKeys(group: string, { blockedKeys }: ConfiguredQueue): Finding[]
       level: 'warning',
       text: `${job}, and blocks ${plural(backlog, 'job')} of ${key === null ? 'its key' : `key ${key}`}${more}`,
       advice:
-        "look for the error in the workers' logs; the key continues when this job succeeds, is rejected or has used its last attempt"
+        "fix the cause of the job's error; the key continues when this job succeeds, is rejected or has used its last attempt"
     }
   ]
 }

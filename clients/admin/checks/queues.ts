@@ -6,19 +6,16 @@ import { unlessDenied } from '../../remote/denied.ts'
 import { groupNames } from '../../remote/groups.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { shareOffsets } from '../../remote/share-offsets.ts'
-import { offsetsAt, type TopicInfo, topicsOf } from '../../remote/topics.ts'
+import { type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { commandText } from '../../shell-command.ts'
 import { foundDeadLetterTopics } from '../dead-letter-search.ts'
-import { deadLetterTopicOf, isProgressGroup, offsetCount, pendingSpans } from '../dead-letters.ts'
+import { deadLetterTopicOf, expiredCount, isProgressGroup, offsetCount, pendingSpans } from '../dead-letters.ts'
 import { isExcused } from '../group-troubles/verdicts.ts'
 import { plural } from '../quantities.ts'
 import { brokerViews, configuredQueue, ORDER, PAUSED } from '../queue-settings.ts'
 import type { QueueStatus } from '../queue-status.ts'
 import { aboutGroup, type Finding } from './finding.ts'
 import { ignoredSettings, queueFindings } from './queue-findings.ts'
-
-/** Dead letters are reported only if one of them is younger than this, because some are never meant to be redriven. */
-const RECENT_MS = 86_400_000
 
 export async function checkQueues(remote: Remote): Promise<readonly Finding[]> {
   // Groups are listed only if the cluster has had any, because that needs a response from every broker.
@@ -78,19 +75,19 @@ async function piledUp(
   const topic = await deadLetterTopicOf(remote, group, type)
   const info = topics.find(each => each.name === topic)
   if (info === undefined) return []
-  const spans = (await pendingSpans(remote, group, info)).filter(each => each.from < each.to)
-  const timestamp = Date.now() - RECENT_MS
-  const recent = await offsetsAt(
-    remote,
-    spans.map(({ topic, partition }) => ({ topic, partition, timestamp }))
-  )
-  if (recent.every(each => each.offset < 0)) return []
+  const spans = await pendingSpans(remote, group, info)
   const count = offsetCount(spans)
-  return [
-    {
-      level: 'warning',
-      text: `${plural(count, 'dead letter')} ${count === 1 ? 'waits' : 'wait'} in ${topic}, where group ${group} puts the records that have failed`,
-      advice: `'${commandText(['group', 'redrive'], [group], ['--dry-run'])}' shows them; fix the cause before you redrive them`
-    }
-  ]
+  const expired = expiredCount(spans)
+  const dismiss = `'${commandText(['group', 'dismiss'], [group])}'`
+  const waiting: Finding = {
+    level: 'warning',
+    text: `${plural(count, 'dead letter')} ${count === 1 ? 'waits' : 'wait'} in ${topic}, where group ${group} puts the records that have failed`,
+    advice: `'${commandText(['group', 'redrive'], [group], ['--dry-run'])}' shows them; fix the cause before you redrive them, or give them up with ${dismiss}`
+  }
+  const lost: Finding = {
+    level: 'warning',
+    text: `${plural(expired, 'dead letter')} of group ${group} expired or got deleted in ${topic} without a redrive`,
+    advice: `raise retention.ms of that topic if it is too short; ${dismiss} or the next redrive ends this warning`
+  }
+  return [...(count > 0 ? [waiting] : []), ...(expired > 0 ? [lost] : [])]
 }

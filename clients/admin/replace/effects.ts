@@ -1,6 +1,8 @@
 // Predicts which records a recovery leaves out, repeats or reorders. It names every range that may be affected, so it
 // must agree with copy.ts, groups.ts and skips.ts.
+
 import type { PartitionRange } from '../../../protocol/calls/replacement.ts'
+import { RETENTION_LIMITS } from '../../../protocol/retention-forecast.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { plural } from '../quantities.ts'
 import { type Offsets, possiblyMissed } from './positions.ts'
@@ -50,9 +52,9 @@ export interface Situation {
   readonly readers: readonly Reader[]
   readonly resumptions: Resumptions
   readonly keepsOrder: boolean
+  readonly hasOneBroker: boolean
 }
 
-export const RETENTION_SETTINGS = ['retention.ms', 'retention.bytes']
 const NOT_SAVED = 'deleted before a snapshot had them; transactions that were open there are left out too'
 
 export const compacts = (settings: Situation['presentSettings']): boolean =>
@@ -85,11 +87,15 @@ function effect(kind: Effect['kind'], records: Affected | null, reason: string, 
   return { kind, group: reader?.group ?? null, records, reason }
 }
 
+export function expiredEffect(range: PartitionRange): Effect {
+  return effect('missing', inRecovered(range), 'expired; see --keep-expired')
+}
+
 function* ofRecords({ recovered, present, keyless }: Situation): Generator<Effect> {
   const { source, isOfPresent, partitions, softDeletedFrom } = recovered
   for (const { partition, from: to } of partitions)
     yield effect('missing', inRecovered({ partition, from: 0, to }), 'deleted before this snapshot; see --at')
-  for (const each of recovered.expired) yield effect('missing', inRecovered(each), 'expired; see --keep-expired')
+  yield* recovered.expired.map(expiredEffect)
   for (const each of recovered.gaps) yield effect('missing', inRecovered(each), NOT_SAVED)
   for (const { partition, from, to } of recovered.undecided ?? []) {
     const copiedFrom = isOfPresent ? Math.max(present[partition]!.from, softDeletedFrom[partition] ?? 0) : to
@@ -117,7 +123,7 @@ function* ofRecords({ recovered, present, keyless }: Situation): Generator<Effec
 
 function* ofSettings({ recovered: { settings, wasCompacted }, presentSettings }: Situation): Generator<Effect> {
   const limitOf = (text = '-1'): number => (Number(text) < 0 ? Number.POSITIVE_INFINITY : Number(text))
-  for (const key of RETENTION_SETTINGS) {
+  for (const key of RETENTION_LIMITS) {
     if (!(key in settings) || limitOf(presentSettings[key]) >= limitOf(settings[key])) continue
     yield effect('missing', null, `records that expire before they are copied, under ${key}=${presentSettings[key]}`)
   }
@@ -129,7 +135,7 @@ function* ofSettings({ recovered: { settings, wasCompacted }, presentSettings }:
     )
 }
 
-function* ofProducers({ recovered, present }: Situation): Generator<Effect> {
+function* ofProducers({ recovered, present, hasOneBroker }: Situation): Generator<Effect> {
   if (present.length === 0 || recovered.isOfPresent) return
   yield effect('repeated', null, 'sends that were stored but not acknowledged at the deletion, and were retried')
   const { length } = recovered.partitions
@@ -137,7 +143,8 @@ function* ofProducers({ recovered, present }: Situation): Generator<Effect> {
   const change = `the topic goes from ${present.length} to ${plural(length, 'partition')}`
   const clients = 'for other partitioners, for acks=0, and for the waiting sends of clients other than kafkajs'
   yield effect('reordered', null, `${change}; keys are divided as by kafkajs and Java, and can be misplaced ${clients}`)
-  const stock = 'in a cluster, stop the producers that use stock kafkajs'
+  if (hasOneBroker) return
+  const stock = 'stop the producers that use stock kafkajs'
   if (present.length > 1)
     yield effect('reordered', null, `${stock}: they use the former partitions for up to 5 minutes`)
   else
@@ -160,8 +167,9 @@ function* ofGroupAfterDeletion(situation: Situation, reader: Reader): Generator<
     if (from === undefined || from >= to) continue
     behind.add(partition)
     const unread = inRecovered({ partition, from, to })
-    const when = recovered.source === 'snapshot' ? 'after the snapshot' : 'without a commit'
-    yield effect('repeated', unread, `those that it has handled ${when}`, reader)
+    // A deleted topic keeps the last commit, after which a group continues as after any restart.
+    if (recovered.source === 'snapshot')
+      yield effect('repeated', unread, 'those that it has handled after the snapshot', reader)
     if (isDividedAnew ? present.some(each => hasRead(each.partition)) : hasRead(partition))
       yield effect('reordered', unread, 'it gets these after records of the present topic', reader)
   }

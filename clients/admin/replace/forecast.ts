@@ -2,13 +2,14 @@
 
 import { type PartitionRange, stagedName } from '../../../protocol/calls/replacement.ts'
 import type { SoftDeletedPositions } from '../../../protocol/calls/undelete.ts'
+import { RETENTION_LIMITS } from '../../../protocol/retention-forecast.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import type { Bounds } from '../../ranges.ts'
 import { settingsOf } from '../../remote/configs.ts'
 import { unlessDenied } from '../../remote/denied.ts'
 import { readSpans } from '../../remote/reader.ts'
 import type { Remote } from '../../remote/remote.ts'
-import { compacts, type Effect, effectsOf, RETENTION_SETTINGS, type Recovered } from './effects.ts'
+import { compacts, type Effect, effectsOf, type Recovered } from './effects.ts'
 import { readersOf, resumptionsOf } from './readers.ts'
 
 export interface Planned {
@@ -31,7 +32,8 @@ export async function forecast(remote: Remote, planned: Planned): Promise<Effect
   const resumptions = await resumptionsOf(remote, name, readers, { starts, sinceMs })
   const mayLackKeys = compacts(recovered.settings) && !compacts(presentSettings)
   const keyless = mayLackKeys ? await rangesWithoutKeys(remote, name, present) : []
-  return effectsOf({ recovered, present, presentSettings, keyless, readers, resumptions, keepsOrder })
+  const hasOneBroker = (await remote.metadata([])).brokers.length === 1
+  return effectsOf({ recovered, present, presentSettings, keyless, readers, resumptions, keepsOrder, hasOneBroker })
 }
 
 export function unfinishedNote(name: string): string {
@@ -39,7 +41,7 @@ export function unfinishedNote(name: string): string {
 }
 
 export async function decidingSettings(remote: Remote, name: string): Promise<Record<string, string>> {
-  const [settings = []] = await settingsOf(remote, [{ type: 'topic', name }], ['cleanup.policy', ...RETENTION_SETTINGS])
+  const [settings = []] = await settingsOf(remote, [{ type: 'topic', name }], ['cleanup.policy', ...RETENTION_LIMITS])
   return Object.fromEntries(settings.map(each => [each.name, each.value ?? '']))
 }
 

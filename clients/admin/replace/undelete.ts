@@ -8,7 +8,7 @@ import { topicsOf } from '../../remote/topics.ts'
 import { deletedTopics, previewUndeletion, type Undeletion, undeleteTopic } from '../deleted-topics.ts'
 import { judgeSpace, surveySpace } from '../store/disk-demand.ts'
 import type { Watch } from '../store/jobs.ts'
-import type { Effect, Recovered } from './effects.ts'
+import { type Effect, expiredEffect, type Recovered } from './effects.ts'
 import { forecast, unfinishedNote } from './forecast.ts'
 import { boundsOfAll, type Replaced, replaceTopic } from './replace.ts'
 import { Requests } from './requests.ts'
@@ -34,13 +34,16 @@ export interface UndeleteForecast {
 /** Rejects if `undeleteOrReplace` would. Changes nothing. */
 export async function forecastUndelete(remote: Remote, wanted: Wanted): Promise<UndeleteForecast> {
   const { newName: name = wanted.name, replaces, keepsOrder } = wanted
-  if (!replaces && !(name === wanted.name && (await isUnused(remote, name).catch(ignoreFailure))))
-    return { effects: [], notes: (await previewUndeletion(remote, wanted)).notes }
+  if (!replaces && !(name === wanted.name && (await isUnused(remote, name).catch(ignoreFailure)))) {
+    const { expired = [], notes } = await previewUndeletion(remote, wanted)
+    return { effects: expired.map(expiredEffect), notes }
+  }
   if (replaces && !wanted.ignoresSpace) await checkSpace(remote, name)
   const { present, staged } = await new Requests(remote, { ...wanted, name }).inspect()
   if (staged !== null) return { effects: [], notes: [unfinishedNote(name)] }
   if (wanted.topicId === undefined) lastDeleted((await deletedTopics(remote)).filter(each => each.name === wanted.name))
-  const { ends, settings, groups, notes } = await previewUndeletion(remote, { ...wanted, newName: stagedName(name) })
+  const preview = await previewUndeletion(remote, { ...wanted, newName: stagedName(name) })
+  const { ends, expired = [], settings, groups, notes } = preview
   const partitions = ends.map((to, partition) => ({ partition, from: 0, to }))
   const recovered: Recovered = {
     source: 'deleted',
@@ -48,7 +51,7 @@ export async function forecastUndelete(remote: Remote, wanted: Wanted): Promise<
     partitions,
     settings,
     gaps: [],
-    expired: [],
+    expired,
     softDeletedFrom: []
   }
   const bounds = await boundsOfAll(remote, name, present?.partitionCount ?? 0)

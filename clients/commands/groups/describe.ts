@@ -138,13 +138,14 @@ function printQueue({ group, type, members, partitions }: GroupReport, queue: Qu
   if (queue.blockedKeys.length > 0) printBlockedKeys(queue.blockedKeys)
 }
 
-function deadLettersText(group: string, { topic, pending }: DeadLetterStatus): string {
+function deadLettersText(group: string, { topic, pending, expired }: DeadLetterStatus): string {
   if (topic === null)
     return `off; '${commandText(['group', 'configure'], [group], ['--dead-letters'])}' keeps failed records`
   if (pending === null) return `in ${topic}`
+  const lost = expired === undefined ? '' : `, and ${expired} expired without a redrive`
   return pending === 0
-    ? `none in ${topic}`
-    : `${pending} in ${topic}; '${commandText(['group', 'redrive'], [group], ['--dry-run'])}' shows them`
+    ? `none in ${topic}${lost}`
+    : `${pending} in ${topic}${lost}; '${commandText(['group', 'redrive'], [group], ['--dry-run'])}' shows them`
 }
 
 function printRanges(ranges: readonly QueueRange[], members: readonly GroupMember[]): void {

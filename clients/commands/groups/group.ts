@@ -25,7 +25,7 @@ import { defineConfigure } from './configure.ts'
 import { defineDeleteOffsets } from './delete-offsets.ts'
 import { defineDescribe } from './describe.ts'
 import { definePause, defineResume } from './pause.ts'
-import { defineRedrive } from './redrive.ts'
+import { defineDismiss, defineRedrive } from './redrive.ts'
 import { defineSeek } from './seek.ts'
 
 type Flags = ConnectionFlags & OutputFlags & { readonly type?: GroupType }
@@ -47,6 +47,7 @@ export function define(command: Command): void {
   definePause(command.command('pause'))
   defineResume(command.command('resume'))
   defineRedrive(command.command('redrive'))
+  defineDismiss(command.command('dismiss'))
 }
 
 async function list(flags: Flags): Promise<void> {

@@ -1,10 +1,12 @@
-// moldau group redrive: sends the dead letters of a group or queue back to their topics.
+// moldau group redrive and dismiss: send the dead letters of a group or queue back to their topics, or give them up.
+
 import type { Command } from 'commander'
 import { andMore } from '../../../protocol/listing.ts'
 import { plural } from '../../admin/quantities.ts'
 import { type RedriveResult, redrive } from '../../admin/redrive.ts'
 import { Filter } from '../../records/filter/filter.ts'
 import { RecordDecoder } from '../../schemas/decoder.ts'
+import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
 import { type OutputFlags, withConnection, withOutput, withRemote } from '../base/connection-flags.ts'
 import { interrupts } from '../base/interrupt.ts'
 import { note, printable, printJson, printLine, printTable } from '../base/print.ts'
@@ -12,7 +14,7 @@ import { parseCount, parsed, parsedList } from '../base/record-flags.ts'
 import { type RegistryFlags, registryFor, withRegistryFlag } from '../base/registry-flags.ts'
 import { addFilter, FilterReport } from '../records/filter-flags.ts'
 
-interface Flags extends RegistryFlags, OutputFlags {
+interface Flags extends RegistryFlags, OutputFlags, ConfirmFlags {
   readonly dryRun?: boolean
   readonly number?: number
   readonly from?: string
@@ -22,16 +24,35 @@ interface Flags extends RegistryFlags, OutputFlags {
 
 const HELP = `
 Each record is appended to its partition again, with its original key, value and
-headers. So every other group that reads the topic sees it again too.
+headers. So every other group that reads the topic sees it again too. Those are
+named first, and the header moldau.redrive.group tells them whose record it is.
 
 The dead letters stay in their topic. The share group GROUP.redrive stores which
 of them were sent, so a second or an interrupted run continues from there.`
 
+const DISMISS_HELP = `
+The dead letters stay in their topic, but no redrive sends them, and no warning
+or alert counts them. 'moldau group seek GROUP.redrive --to start' undoes this
+and all redrives.`
+
 export function defineRedrive(command: Command): void {
-  withOutput(withRegistryFlag(withConnection(command)))
+  withSelection(command, 'sent')
     .description('Send the dead letters of a group or queue back to their topics.')
+    .addHelpText('after', HELP)
+    .action((group: string, flags: Flags) => run(group, flags, false))
+}
+
+export function defineDismiss(command: Command): void {
+  withSelection(command, 'dismissed')
+    .description('Give up dead letters that will never succeed.')
+    .addHelpText('after', DISMISS_HELP)
+    .action((group: string, flags: Flags) => run(group, flags, true))
+}
+
+function withSelection(command: Command, verb: string): Command {
+  return withOutput(withRegistryFlag(withConnection(command)))
     .argument('<GROUP>')
-    .option('--dry-run', 'only show what would be sent')
+    .option('--dry-run', `only show what would be ${verb}`)
     .option('-n, --number <N>', 'at most this many dead letters', parsed('--number', parseCount))
     .option('--filter <FILTER>', 'only dead letters that match, as in consume; may be repeated', addFilter)
     .option(
@@ -40,18 +61,29 @@ export function defineRedrive(command: Command): void {
       parsedList('--id', text => text.split(','))
     )
     .option('--from <TOPIC>', "the dead-letter topic (default: the group's)")
-    .addHelpText('after', HELP)
-    .action(run)
+    .addOption(yesOption())
 }
 
-async function run(group: string, flags: Flags): Promise<void> {
-  const interrupt = interrupts()
+async function run(group: string, flags: Flags, dismisses: boolean): Promise<void> {
   const { dryRun, number: max, from, id: ids } = flags
   const filter = new Filter(flags.filter ?? [])
+  if (dismisses && !dryRun && ids === undefined && max === undefined && filter.isEmpty)
+    await confirm(flags, () => ({ lines: [], question: `Dismiss all dead letters of ${group}?` }))
+  const interrupt = interrupts()
+  const onOtherReaders = async (text: string): Promise<void> => {
+    note(`moldau: ${printable(text)}`)
+    // The question is asked between two steps, where Ctrl-C need not wait for anything.
+    const exit = (): never => process.exit(interrupt.exitCode)
+    interrupt.signal.addEventListener('abort', exit)
+    await confirm(flags, () => ({ lines: [], question: 'Send them?' }))
+    interrupt.signal.removeEventListener('abort', exit)
+  }
   const result = await withRemote(flags, async remote => {
     const search = { filter, decoder: new RecordDecoder(await registryFor(remote, flags)) }
     return await redrive(remote, group, {
       dryRun,
+      dismisses,
+      onOtherReaders,
       max,
       examplesMax: dryRun ? max : undefined,
       from,
@@ -66,16 +98,19 @@ async function run(group: string, flags: Flags): Promise<void> {
   if (interrupt.exitCode !== null) process.exitCode = interrupt.exitCode
 }
 
-function printResult({ isChanged, deadLetterTopic, sent, unavailable, examples, notes }: RedriveResult): void {
+function printResult(result: RedriveResult): void {
+  const { isChanged, deadLetterTopic, sent, unavailable, dismissed, examples, notes } = result
   if (!isChanged && examples.length > 0) {
     const cells = examples.map(({ topic, partition, offset, deliveries, reason, value, id }) => {
       return [printable(topic), partition, offset, deliveries, printable(reason), value && printable(value), id]
     })
     printTable(['TOPIC', 'PARTITION', 'OFFSET', 'DELIVERIES', 'REASON', 'VALUE', 'ID'], cells)
-    const more = sent + unavailable - examples.length
+    const more = (dismissed ?? sent + unavailable) - examples.length
     if (more > 0) printLine(andMore(more))
   }
-  printLine(`${isChanged ? 'sent' : 'would send'} ${plural(sent, 'record')} back from ${deadLetterTopic}`)
+  if (dismissed !== undefined)
+    printLine(`${isChanged ? 'dismissed' : 'would dismiss'} ${plural(dismissed, 'dead letter')} in ${deadLetterTopic}`)
+  else printLine(`${isChanged ? 'sent' : 'would send'} ${plural(sent, 'record')} back from ${deadLetterTopic}`)
   for (const line of notes) printLine(line)
   if (!isChanged) note('nothing was changed')
 }

@@ -21,7 +21,8 @@ export const Undeletion = Type.Object(
     topicId: Type.Optional(
       Type.String({ maxLength: 64, description: 'By default, the last deleted topic of that name' })
     ),
-    as: Type.Optional(Type.String({ maxLength: 249, description: 'Another name' }))
+    as: Type.Optional(Type.String({ maxLength: 249, description: 'Another name' })),
+    keepExpired: Type.Optional(Type.Boolean({ description: 'Sets retention.ms=-1 if the topic has expired records' }))
   },
   { additionalProperties: false }
 )

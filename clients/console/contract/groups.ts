@@ -8,7 +8,8 @@ export const REDRIVE_MAX = 10_000
 const DeadLetters = Type.Object(
   {
     topic: nullable(Type.String()),
-    pending: nullable(count('Dead letters that have not been redriven yet'))
+    pending: nullable(count('Dead letters that have not been redriven yet')),
+    expired: Type.Optional(count('Dead letters that were deleted before a redrive'))
   },
   { description: 'For a share group, null without DescribeConfigs on it' }
 )
@@ -228,6 +229,7 @@ export const RedriveResult = Type.Object({
   sent: count('Records that were sent back, or would be in a dry run'),
   fromCopies: count('Records that were sent from the copy in their dead letter, because the original was deleted'),
   unavailable: count('Dead letters whose record cannot be sent back'),
+  dismissed: Type.Optional(count('Dead letters that were given up, or would be in a dry run')),
   remaining: count('Records in the dead-letter topic that are left for the next request'),
   examples: Type.Array(
     Type.Object({

@@ -1,5 +1,6 @@
 // Finds the contents of a field in a record.
 import type { LogRecord } from '../../../protocol/records/records.ts'
+import { deadLetterOf } from '../../admin/dead-letter.ts'
 import type { Decodings } from '../../schemas/decoder.ts'
 import type { Field } from './syntax.ts'
 
@@ -42,6 +43,10 @@ export class RecordFields {
         return headers.filter(each => each.key === field.name).map(headerContent)
       case 'any':
         return [...this.#wholes('key'), ...this.#wholes('value'), ...headers.map(headerContent)]
+      case 'reason': {
+        const text = deadLetterOf(this.record)?.reason
+        return text === undefined ? [] : [{ text, type: 'text' }]
+      }
       case 'partition':
         return [{ text: String(this.#partition), type: 'number' }]
       default:

@@ -2,7 +2,7 @@
 import { editDistance } from '../../../protocol/edit-distance.ts'
 import { cited, type Field, FilterRefusal, type Operand } from './syntax.ts'
 
-const ROOTS = ['key', 'value', 'header', 'any', 'partition', 'offset', 'timestamp'] as const
+const ROOTS = ['key', 'value', 'header', 'any', 'partition', 'offset', 'timestamp', 'reason'] as const
 /** Word processors and chats replace straight quotes by curved ones. */
 const QUOTES: Readonly<Record<string, string>> = { '"': '"', "'": "'", '“': '”', '‘': '’' }
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', '\\': '\\', '*': '*' }

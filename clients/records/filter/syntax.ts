@@ -5,7 +5,7 @@ import { MoldauError } from '../../../protocol/failure.ts'
 export type Field = { readonly typed: string } & (
   | { readonly root: 'key' | 'value'; readonly path: readonly string[] }
   | { readonly root: 'header'; readonly name: string }
-  | { readonly root: 'any' | 'partition' | 'offset' | 'timestamp' }
+  | { readonly root: 'any' | 'partition' | 'offset' | 'timestamp' | 'reason' }
 )
 
 export interface Operand {

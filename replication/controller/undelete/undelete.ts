@@ -43,6 +43,8 @@ export interface Undelete {
   readonly leaderEpoch: LeaderEpoch
   readonly name: string
   readonly acceptsLoss: boolean
+  /** Ends the retention by age if records have expired. */
+  readonly keepsExpired?: boolean
   readonly reports: readonly CopiesReport[]
 }
 
@@ -68,6 +70,9 @@ const NAMED_MAX = 10
 const UNDECIDED = 'a transaction that was open at the deletion has not ended yet'
 const FEWER_REPLICAS = 'it has fewer replicas, because a broker was removed from the cluster'
 const WITHOUT_FILES = 'empty, with no files on the disk; that is normal if nothing was ever written to it'
+const EXPIRED =
+  'records are past their retention.ms, and are deleted right after the undelete; --keep-expired keeps them'
+const KEPT = 'retention.ms is set to -1, which keeps the expired records'
 
 export function refusedStep(refusal: string): Decision<UndeleteOutcome> {
   return { records: [], response: { refusal, notes: [] } }
@@ -109,6 +114,11 @@ export function decideUndelete(
   const risks = linesOf(remarks.filter(each => each.isRisk))
   if (risks.length > 0 && !step.acceptsLoss)
     return refusedStep(`${risks.join('; ')}; try again later, or discard those records with --accept-loss`)
+  const expired = step.reports.flatMap(each => each.copies).filter(each => each.expired !== undefined)
+  const settings = new Map(details.settings)
+  if (expired.length > 0 && step.keepsExpired) settings.set('retention.ms', '-1')
+  for (const { partition: index } of expired.sort((a, b) => a.partition - b.partition))
+    remarks.push({ index, text: step.keepsExpired ? KEPT : EXPIRED, isRisk: false })
   const make = recordFor(image)
   const resource = { resourceType: ResourceType.TOPIC, resourceName: name }
   const isTakeover = name !== softDeleted.name || nameReusedEntry(topicId).read(image) !== null
@@ -117,7 +127,7 @@ export function decideUndelete(
     ...(isTakeover ? takeoverRecords(image, step, leaderEpoch, rules.voters) : []),
     ...ofStore,
     make('TopicRecord', { name, topicId }),
-    ...details.settings.map(([key, value]) => make('ConfigRecord', { ...resource, name: key, value })),
+    ...Array.from(settings, ([key, value]) => make('ConfigRecord', { ...resource, name: key, value })),
     ...partitions.flatMap(each => each.records)
   ]
   return { records, response: { refusal: null, notes: linesOf(remarks) } }

@@ -10,6 +10,7 @@ import { LoopTurns } from '../../../broker/runtime/loop-turns.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { alterShareGroupOffsets } from '../../../protocol/messages/alter-share-group-offsets.ts'
 import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
+import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
@@ -18,7 +19,7 @@ import { shareGroupHeartbeat } from '../../../protocol/messages/share-group-hear
 import { shows } from '../../harness/shows.ts'
 import { eventually, until } from '../../harness/waiting.ts'
 import { type TestBroker, worldOf } from '../broker-fixture.ts'
-import { GROUP, queueOf } from '../features/shares/fixture.ts'
+import { GROUP, NAME, queueOf } from '../features/shares/fixture.ts'
 import { producerOn, worldWithTopics } from '../transactions/fixture.ts'
 import { commit } from './commit.ts'
 
@@ -285,6 +286,24 @@ test('quantiles of a histogram are interpolated within its buckets', t => {
   t.equal(quantile(0.75, [1, 2, 4], [4, 0, 4, 0]), 3)
   t.equal(quantile(0.99, [1, 2, 4], [0, 0, 0, 3]), 4, 'the last bound at most')
   t.end()
+})
+
+test('dead letters are counted until they are redriven, also after their deletion', async t => {
+  const { world, admin } = await queueOf(t, { [NAME]: 'dlq.jobs' })
+  const seek = (groupId: string, topicName: string, startOffset: number) => {
+    const request = { groupId, topics: [{ topicName, partitions: [{ partitionIndex: 0, startOffset }] }] }
+    return until(async () => (await admin.send(alterShareGroupOffsets, 0, request)).errorCode === 0)
+  }
+  await admin.send(findCoordinator, 2, { key: GROUP })
+  await world.create('dlq.jobs')
+  await seek(GROUP, 'jobs', 0)
+  await world.produce('dlq.jobs', [{ value: 'a' }, { value: 'b' }, { value: 'c' }])
+  const name = `moldau_share_dead_letters{consumergroup="${GROUP}",topic="dlq.jobs",partition="0"}`
+  t.equal((await metricsOf(world)).get(name), 3)
+  await seek(`${GROUP}.redrive`, 'dlq.jobs', 1)
+  const topics = [{ name: 'dlq.jobs', partitions: [{ partitionIndex: 0, offset: 3 }] }]
+  await admin.send(deleteRecords, 2, { topics, timeoutMs: 10_000 })
+  t.equal((await metricsOf(world)).get(name), 2)
 })
 
 test('the metrics of groups cover consumer groups and share groups', async t => {

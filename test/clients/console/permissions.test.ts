@@ -42,6 +42,7 @@ const INPUTS: Readonly<Record<string, { body?: object; query?: Record<string, st
   'POST /api/groups/{group}/seek': { body: { to: 'end' } },
   'PATCH /api/groups/{group}': { body: { deadLetterTopic: '' } },
   'POST /api/groups/{group}/redrive': { body: {} },
+  'POST /api/groups/{group}/dismiss': { body: {} },
   'POST /api/groups/{group}/retry': { body: { topic: 'orders', partition: 0, offset: 0 } },
   'POST /api/replays': { body: REPLAY },
   'PATCH /api/brokers/{broker}': { body: { settings: { 'log.retention.ms': '1h' } } },

@@ -7,6 +7,7 @@ import { configureGroup } from '../../../clients/admin/group-changes.ts'
 import { groupReport } from '../../../clients/admin/group-report.ts'
 import { redrive, STEP_RECORDS } from '../../../clients/admin/redrive.ts'
 import type { RunningBroker } from '../../../clients/index.ts'
+import { alterSettings, ofTopic, settingsOf } from '../../../clients/remote/configs.ts'
 import { storeOffsets } from '../../../clients/remote/group-offsets.ts'
 import { setShareOffsets } from '../../../clients/remote/share-offsets.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
@@ -68,9 +69,77 @@ test('a redrive restores key, value and headers, and sends each dead letter once
     shows(t, await redrive(stage.remote, 'orders', { max: 1 }), { sent: 1, remaining: 1 })
     shows(t, await redrive(stage.remote, 'orders', {}), { sent: 1, remaining: 0 })
     shows(t, await redrive(stage.remote, 'orders', {}), { sent: 0 })
-    const contents = (await broker.records('orders')).map(({ key, value, headers }) => ({ key, value, headers }))
+    const records = await broker.records('orders')
+    const contents = records.map(({ key, value, headers }) => ({
+      key,
+      value,
+      headers: headers.filter(each => !each.key.startsWith('moldau.re'))
+    }))
     t.strictSame(contents.slice(2), contents.slice(0, 2))
+    shows(t, Object.fromEntries(records[3]!.headers.map(each => [each.key, String(each.value)])), {
+      'moldau.replay.topic': 'orders',
+      'moldau.replay.offset': '1',
+      'moldau.redrive.group': 'orders'
+    })
   }))
+
+test('other readers are named before the first record is sent', t =>
+  withQueue(t, ['a'], async (stage, broker) => {
+    await writeLetters(stage, [{ offset: '0' }])
+    await setShareOffsets(stage.remote, 'audit', [{ topic: 'orders', partition: 0, offset: 0 }])
+    const onOtherReaders = (note: string) => Promise.reject(new Error(note))
+    await t.rejects(redrive(stage.remote, 'orders', { onOtherReaders }), /get these records again: audit;/)
+    t.equal((await broker.records('orders')).length, 1)
+    shows(t, await run(broker, ['group', 'redrive', 'orders']), { code: 0, err: /again: audit;/, out: /sent 1 record/ })
+  }))
+
+test('dismissed dead letters are neither sent nor reported, and can be chosen by their reason', t =>
+  withQueue(t, ['a', 'b'], async (stage, broker) => {
+    await writeLetters(stage, [
+      { offset: '0', message: 'fetch failed' },
+      { offset: '1', message: 'no such customer' }
+    ])
+    const dismiss = (...flags: string[]) => run(broker, ['group', 'dismiss', 'orders', ...flags])
+    shows(t, await dismiss('--dry-run'), { out: /would dismiss 2 dead letters/ })
+    shows(t, await dismiss('--filter', 'reason~customer'), { code: 0, out: /dismissed 1 dead letter in dlq.orders/ })
+    shows(t, await redrive(stage.remote, 'orders', {}), { sent: 1, remaining: 0 })
+    t.equal((await broker.records('orders')).map(each => each.text).join(''), 'aba')
+    t.strictSame(await checkQueues(stage.remote), [])
+  }))
+
+test('dead letters are reported however old they are, and after their expiry until a dismissal', t =>
+  withQueue(t, [], async (stage, broker) => {
+    await writeLetters(stage, [{ offset: '0' }, { offset: '1' }, { offset: '2' }])
+    await redrive(stage.remote, 'orders', { ids: ['0@1'], dismisses: true })
+    await broker.advance('8d')
+    t.strictSame(await deadLetterStatus(stage.remote, 'orders'), { topic: 'dlq.orders', pending: 0, expired: 2 })
+    shows(t, await checkQueues(stage.remote), [{ level: 'warning', text: /2 dead letters of group orders expired/ }])
+    shows(t, await run(broker, ['group', 'describe', 'orders']), { out: /and 2 expired without a redrive/ })
+    shows(t, await redrive(stage.remote, 'orders', { dismisses: true }), { notes: [/Expired .* 2 dead letters/] })
+    t.strictSame(await checkQueues(stage.remote), [])
+  }))
+
+test("a new dead-letter topic keeps records as long as the group's topics, and at least for the default", async t => {
+  const broker = await startBroker({ settings: QUEUE_SETTINGS, topics: ['brief:1', 'monthly:1'] })
+  t.teardown(() => broker.stop())
+  await Stage.use(broker.bootstrap, 'orders', async ({ remote }) => {
+    const retentionOf = async (group: string, topics?: string[]) => {
+      await configureGroup(remote, group, { deadLetterTopic: '', ...(topics && { topics }) })
+      return (await settingsOf(remote, [ofTopic(`dlq.${group}`)], ['retention.ms']))[0]![0]!.value
+    }
+    const set = (topic: string, value: string) =>
+      alterSettings(remote, ofTopic(topic), [{ name: 'retention.ms', value }], [])
+    await set('brief', '1000')
+    await set('monthly', '2592000000')
+    t.equal(await retentionOf('a', ['brief']), '604800000')
+    t.equal(await retentionOf('b', ['brief', 'monthly']), '2592000000')
+    t.equal(await retentionOf('not-started'), '2592000000')
+    await set('brief', '-1')
+    await setShareOffsets(remote, 'started', [{ topic: 'monthly', partition: 0, offset: 0 }])
+    t.equal(await retentionOf('started'), '2592000000')
+    t.equal(await retentionOf('c', ['monthly', 'brief']), '-1')
+  })
+})
 
 test('dead letters that were chosen by a filter or an id are not sent a second time', t =>
   withQueue(t, ['a', 'b', 'c', 'd'], async (stage, broker) => {

@@ -198,6 +198,11 @@ const SCENES: readonly Scene[] = [
     },
     fires: ['MoldauQueueLostJobs']
   },
+  {
+    name: 'dead letters that wait',
+    first: { 'moldau_share_dead_letters{consumergroup="mail",topic="dlq.mail",partition="0"}': always(2) },
+    fires: ['MoldauDeadLettersWaiting']
+  },
   { name: 'a queue without free locks', first: { [stall('locks')]: always(301) }, fires: ['MoldauQueueStalled'] },
   { name: 'a queue without memory', first: { [stall('memory')]: always(61) }, fires: ['MoldauQueueStalled'] },
   {

@@ -31,7 +31,7 @@ export const deletedTopicRoutes: readonly Route[] = [
     body: Undeletion,
     response: Undeleted,
     handle: async ({ params, body }, cluster) => {
-      const wanted = { name: params.topic, topicId: body.topicId, newName: body.as }
+      const wanted = { name: params.topic, topicId: body.topicId, newName: body.as, keepsExpired: body.keepExpired }
       const { name, notes } = await undeleteOrReplace(await cluster.remote(), wanted)
       return { topic: name, notes: [...notes] }
     }

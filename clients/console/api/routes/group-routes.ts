@@ -157,6 +157,25 @@ export const groupRoutes: readonly Route[] = [
       const search = { filter: filterOf(filters), decoder: cluster.schemas.decoder }
       return await redrive(await cluster.remote(), params.group, { max: REDRIVE_MAX, ...options, search })
     }
+  }),
+  route({
+    method: 'POST',
+    url: '/api/groups/:group/dismiss',
+    summary: 'Give up dead letters of a group, so that no redrive sends them and no warning counts them',
+    needs:
+      'Describe on group {group} and DescribeConfigs on it, and Read on group {group}.redrive and on the dead-letter topic',
+    params: Named,
+    body: RedriveRequest,
+    response: RedriveResult,
+    handle: async ({ params, body: { filters, ...options } }, cluster) => {
+      const search = { filter: filterOf(filters), decoder: cluster.schemas.decoder }
+      return await redrive(await cluster.remote(), params.group, {
+        max: REDRIVE_MAX,
+        ...options,
+        search,
+        dismisses: true
+      })
+    }
   })
 ]
 

@@ -46,6 +46,9 @@ function Value({ setting }: { setting: Setting }) {
   const { value, unit, isSecret, source } = setting
   if (value === null)
     return <span class="muted">{source === 'default' ? 'not set' : isSecret ? 'secret' : 'hidden'}</span>
+  // Unlike an explicit 0, it leaves the backoff to the workers.
+  if (setting.name === 'moldau.share.retry.backoff.ms' && source === 'default')
+    return <span class="muted">that of each worker</span>
   if (value === '') return <span class="muted">empty</span>
   const amount = amountText(setting)
   return (

@@ -26,9 +26,11 @@ interface Props {
   readonly pending: number
   /** Null if the user may not redrive. */
   readonly redrive: ((selection: Selection) => void) | null
+  /** Null if the user may not dismiss. */
+  readonly dismiss: ((selection: Selection) => void) | null
 }
 
-export function DeadLetterTable({ group, pending, redrive }: Props) {
+export function DeadLetterTable({ group, pending, redrive, dismiss }: Props) {
   const [typed, setTyped] = useState('')
   const [filter, setFilter] = useState('')
   const filters = filtersOf(filter)
@@ -49,6 +51,12 @@ export function DeadLetterTable({ group, pending, redrive }: Props) {
     record && (
       <button class="small" onClick={() => redrive({ ids: [id] })}>
         Redrive
+      </button>
+    )
+  const dismissal = ({ id }: DeadLetter) =>
+    dismiss && (
+      <button class="small" onClick={() => dismiss({ ids: [id] })}>
+        Dismiss
       </button>
     )
   const rows = data?.deadLetters ?? []
@@ -76,7 +84,17 @@ export function DeadLetterTable({ group, pending, redrive }: Props) {
       {rows.length > 0 && (
         <Table
           label="Dead letters"
-          columns={[...COLUMNS, { name: '', cell: button }]}
+          columns={[
+            ...COLUMNS,
+            {
+              name: '',
+              cell: each => (
+                <>
+                  {button(each)} {dismissal(each)}
+                </>
+              )
+            }
+          ]}
           rows={rows}
           keyOf={each => each.id}
         />

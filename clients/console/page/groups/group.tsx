@@ -25,7 +25,12 @@ const REFRESH_MS = 3000
 /** The permissions on further topics of a group are not asked for, to keep the URL short. */
 const TOPICS_ASKED = 20
 
-type Action = 'seek' | 'delete' | 'retries' | 'pause' | { readonly redrive: Selection }
+type Action =
+  | 'seek'
+  | 'delete'
+  | 'retries'
+  | 'pause'
+  | { readonly action: 'redrive' | 'dismiss'; readonly selection: Selection }
 
 interface PartProps {
   readonly data: Group
@@ -57,8 +62,10 @@ export function GroupPage({ group, bootstrap }: { group: string; bootstrap: stri
         {data === null ? error === null && <Loading /> : <Details data={data} may={may} open={setDialog} />}
       </OutageContext.Provider>
       {data !== null && data.type !== 'classic' && (
-        <section>
-          <h2>Settings</h2>
+        <details class="folded" open={data.type !== 'share'}>
+          <summary>
+            <h2>Settings</h2>
+          </summary>
           <Settings
             owner={{ type: 'group', name: group }}
             settings={data.settings}
@@ -66,11 +73,11 @@ export function GroupPage({ group, bootstrap }: { group: string; bootstrap: stri
             bootstrap={bootstrap}
             reload={reload}
           />
-        </section>
+        </details>
       )}
       {data !== null && dialog === 'retries' && <RetriesDialog data={data} bootstrap={bootstrap} onClose={close} />}
       {data !== null && dialog !== null && typeof dialog === 'object' && (
-        <RedriveDialog data={data} selection={dialog.redrive} bootstrap={bootstrap} onClose={close} />
+        <RedriveDialog data={data} {...dialog} bootstrap={bootstrap} onClose={close} />
       )}
       {data !== null && dialog === 'pause' && <PauseDialog data={data} bootstrap={bootstrap} onClose={close} />}
       {dialog === 'seek' && (
@@ -85,21 +92,30 @@ function topicsOf(data: Group | null): readonly string[] {
   return [...new Set(data?.partitions.map(each => each.topic))].slice(0, TOPICS_ASKED)
 }
 
+function mayDismiss({ group, deadLetters }: Group, may: May): boolean {
+  const topic = deadLetters?.topic
+  return Boolean(topic && may.topic(topic, 'READ') && may.group(`${group}.redrive`, 'READ'))
+}
+
 function mayRedrive(data: Group, may: May): boolean {
-  const topic = data.deadLetters?.topic
-  if (!topic || !may.topic(topic, 'READ') || !may.group(`${data.group}.redrive`, 'READ')) return false
+  if (!mayDismiss(data, may)) return false
   const topics = topicsOf(data)
   if (topics.length === 0) return may.someTopic('WRITE')
   return topics.some(each => may.topic(each, 'READ') && may.topic(each, 'WRITE'))
 }
 
 function Actions({ data, may, open }: PartProps) {
-  const { group, queue, members } = data
+  const { group, queue, members, deadLetters } = data
   const topics = topicsOf(data)
   const mayRead = topics.length === 0 ? may.someTopic('READ') : topics.some(each => may.topic(each, 'READ'))
   return (
     <>
-      {mayRedrive(data, may) && <button onClick={() => open({ redrive: {} })}>Redrive dead letters</button>}
+      {mayRedrive(data, may) && (
+        <button onClick={() => open({ action: 'redrive', selection: {} })}>Redrive dead letters</button>
+      )}
+      {mayDismiss(data, may) && Boolean(deadLetters?.pending || deadLetters?.expired) && (
+        <button onClick={() => open({ action: 'dismiss', selection: {} })}>Dismiss dead letters</button>
+      )}
       {queue && may.group(group, 'ALTER_CONFIGS') && (
         <button onClick={() => open('pause')}>{queue.isPaused ? 'Resume' : 'Pause'}</button>
       )}
@@ -117,7 +133,8 @@ function Actions({ data, may, open }: PartProps) {
 function Details({ data, may, open }: PartProps) {
   const { group, queue, deadLetters } = data
   const pending = (deadLetters?.topic && may.topic(deadLetters.topic, 'READ') && deadLetters.pending) || 0
-  const redrive = mayRedrive(data, may) ? (selection: Selection) => open({ redrive: selection }) : null
+  const redrive = mayRedrive(data, may) ? (selection: Selection) => open({ action: 'redrive', selection }) : null
+  const dismiss = mayDismiss(data, may) ? (selection: Selection) => open({ action: 'dismiss', selection }) : null
   const progress = { ...data, isPaused: queue?.isPaused === true }
   return (
     <>
@@ -153,7 +170,7 @@ function Details({ data, may, open }: PartProps) {
       </dl>
       <Charts data={data} />
       {queue !== null && <Jobs data={data} may={may} />}
-      {pending > 0 && <DeadLetterTable group={group} pending={pending} redrive={redrive} />}
+      {pending > 0 && <DeadLetterTable group={group} pending={pending} redrive={redrive} dismiss={dismiss} />}
       <section>
         <h2>Partitions</h2>
         {queue === null ? <Partitions data={data} /> : <QueuePartitions queue={queue} />}

@@ -88,7 +88,7 @@ function DeadLetters({ deadLetters }: Pick<Queue, 'deadLetters'>) {
         – <small>needs DescribeConfigs</small>
       </>
     )
-  const { topic, pending } = deadLetters
+  const { topic, pending, expired } = deadLetters
   if (topic === null)
     return (
       <>
@@ -100,6 +100,7 @@ function DeadLetters({ deadLetters }: Pick<Queue, 'deadLetters'>) {
       {count(pending)}{' '}
       <small>
         in <a href={linkTo(['topics', topic])}>{topic}</a>
+        {expired !== undefined && `, and ${count(expired)} expired without a redrive`}
       </small>
     </>
   )

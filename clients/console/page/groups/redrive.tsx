@@ -1,11 +1,11 @@
-// The dialog that sends dead letters back to their topics, after a preview.
+// The dialog that sends dead letters back to their topics, or dismisses them, after a preview.
 import { useEffect, useState } from 'preact/hooks'
 import type { Group, RedriveResult } from '../../contract/groups.ts'
 import { pathOf } from '../../contract/paths.ts'
 import { ActionDialog, ListStatus } from '../components/forms.tsx'
 import { type Column, Table, useAction } from '../components/ui.tsx'
 import { request } from '../state/api.ts'
-import { plural } from '../text/format.ts'
+import { capital, plural } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
 import { placeText } from './job-cells.tsx'
 
@@ -18,6 +18,7 @@ export interface Selection {
 interface Props {
   readonly data: Group
   readonly selection: Selection
+  readonly action: 'redrive' | 'dismiss'
   readonly bootstrap: string
   readonly onClose: () => void
 }
@@ -30,29 +31,32 @@ const COLUMNS: readonly Column<Example>[] = [
   { name: 'Value', isMinor: true, cell: each => (each.value === null ? 'unavailable' : <code>{each.value}</code>) }
 ]
 
-export function RedriveDialog({ data: { group, type, deadLetters }, selection, bootstrap, onClose }: Props) {
+export function RedriveDialog({ data: { group, type, deadLetters }, selection, action, bootstrap, onClose }: Props) {
   // No setting names the topic of a consumer group, so the user confirms the one of the preview.
   const [from] = useState(type === 'share' ? undefined : (deadLetters?.topic ?? undefined))
   const [result, setResult] = useState<RedriveResult | null>(null)
   const preview = useAction()
   const send = async (body: object): Promise<void> => {
-    setResult(await request('POST', pathOf('group', group, '/redrive'), { ...selection, from, ...body }))
+    setResult(await request('POST', pathOf('group', group, `/${action}`), { ...selection, from, ...body }))
   }
   useEffect(() => void preview.run(() => send({ dryRun: true })), [group])
   // The limit keeps the redrive from sending more records than the preview has announced.
-  const max = result === null ? 0 : result.sent + result.unavailable
+  const max = result === null ? 0 : (result.dismissed ?? result.sent + result.unavailable)
+  const verb = capital(action)
+  // A dismissal also ends the report of expired dead letters.
+  const hasWork = max > 0 || (result !== null && action === 'dismiss' && (deadLetters?.expired ?? 0) > 0)
   const isDone = result?.isChanged === true
   return (
     <ActionDialog
-      title={`Redrive dead letters of ${group}`}
-      verb={isDone ? 'Close' : `Redrive ${plural(result?.sent ?? 0, 'record')}`}
-      isIncomplete={!isDone && max === 0}
-      command={commandLine(bootstrap, ['group', 'redrive', group], {
+      title={`${verb} dead letters of ${group}`}
+      verb={isDone ? 'Close' : `${verb} ${plural(result?.dismissed ?? result?.sent ?? 0, 'record')}`}
+      isIncomplete={!isDone && !hasWork}
+      command={commandLine(bootstrap, ['group', action, group], {
         '--id': selection.ids,
         '--filter': selection.filters,
         '--from': from
       })}
-      action={async () => (isDone ? onClose() : await send({ max }))}
+      action={async () => (isDone ? onClose() : await send({ max: Math.max(1, max) }))}
       onClose={onClose}
     >
       <ListStatus data={result} error={preview.error} />
@@ -66,8 +70,10 @@ export function RedriveDialog({ data: { group, type, deadLetters }, selection, b
   )
 }
 
-function Result({ result: { isChanged, sent, notes, examples } }: { result: RedriveResult }) {
-  const summary = isChanged ? `Sent ${plural(sent, 'record')} back.` : 'Nothing has changed yet.'
+function Result({ result: { isChanged, sent, dismissed, notes, examples } }: { result: RedriveResult }) {
+  const done =
+    dismissed === undefined ? `Sent ${plural(sent, 'record')} back.` : `Dismissed ${plural(dismissed, 'record')}.`
+  const summary = isChanged ? done : 'Nothing has changed yet.'
   return (
     <>
       <p class={isChanged ? 'notice ok' : 'notice'} role="status">

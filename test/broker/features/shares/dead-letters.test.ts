@@ -18,6 +18,7 @@ test('records that are rejected or reach the delivery limit are copied to a new 
     { ...COPYING, 'share.delivery.count.limit': '2' },
     'errors.deadletterqueue.auto.create.topics.enable=true'
   )
+  await world.set(ResourceType.TOPIC, 'jobs', 'retention.ms', '-1')
   const a = await worker('a')
   const headers = ['trace', '__dlq.errors.group'].map(key => ({ key, value: Buffer.from('old') }))
   await world.produce('jobs', [{ key: 'k', value: 'rejected', headers }, { value: 'exhausted' }], {
@@ -28,6 +29,7 @@ test('records that are rejected or reach the delivery limit are copied to a new 
   t.equal(await a.take(a.acknowledging(1, 1, RELEASE)), '1-1#2')
   t.equal(await a.take(a.acknowledging(1, 1, RELEASE)), '')
   shows(t, await eventually(view, each => each.startOffset === 2), { rejected: 1, exhausted: 1, deadLettered: 2 })
+  t.equal(world.broker.services.metadata.topicConfigs('dlq.jobs').get('retention.ms'), '-1')
   const letters = await lettersOf(world)
   t.strictSame(
     letters[0]?.headers.filter(each => String(each.value) === 'old').map(each => each.key),
