@@ -140,7 +140,7 @@ function instantText(value: bigint, digits: number): string | undefined {
   return text && `${text}.${String(fraction).padStart(digits, '0')}`
 }
 
-const INSTANT = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d)?(\.\d{1,9})?(Z|([+-])([01]\d|2[0-3]):?([0-5]\d))?$/
+const INSTANT = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d)?(\.\d{1,9})?(Z|([+-])([01]\d|2[0-3])(?::?([0-5]\d))?)?$/
 
 function instantOf(text: string, digits: number, hasZone: boolean): bigint | undefined {
   const [, day, minute, seconds, fraction, zone, sign, zoneHours = 0, zoneMinutes = 0] = INSTANT.exec(text) ?? []

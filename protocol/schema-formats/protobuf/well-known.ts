@@ -35,6 +35,10 @@ function attempt<T>(action: () => T): T | undefined {
 const isWrongDay = (text: string): boolean =>
   /^\d{4}-/.test(text) && !attempt(() => new Date(text.slice(0, 10)).toISOString().startsWith(text.slice(0, 10)))
 
+/** PostgreSQL writes `2026-01-31 12:00:00+00`. */
+const asRfc3339 = (text: string): string =>
+  text.replace(/^(\d{4}-\d\d-\d\d) /, '$1T').replace(/T[\d:.]+[+-]\d\d$/, '$&:00')
+
 /** In seconds. */
 const YEARS_1_TO_9999 = [-62_135_596_800, 253_402_300_799] as const
 const WITHIN_10000_YEARS = [-315_576_000_000, 315_576_000_000] as const
@@ -52,7 +56,7 @@ function time(schema: DescMessage, expected: string, [first, last]: readonly [nu
     },
     fields(json) {
       if (typeof json !== 'string' || isWrongDay(json)) return undefined
-      const parsed = attempt(() => fromJson(schema, json) as Timestamp)
+      const parsed = attempt(() => fromJson(schema, asRfc3339(json)) as Timestamp)
       return parsed && object({ seconds: numberOf(parsed.seconds), nanos: numberOf(parsed.nanos) })
     }
   }

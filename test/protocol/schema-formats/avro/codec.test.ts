@@ -253,3 +253,8 @@ test('for any bytes, a check agrees with decoding, and the JSON is valid', async
   fc.assert(property, { numRuns })
   t.ok(values > numRuns / 20)
 })
+
+test("PostgreSQL's times are timestamps", async t => {
+  const schema = logical('long', 'timestamp-millis')
+  t.strictSame(encoded(schema, '"2026-12-18 09:00:00.123+01"'), encoded(schema, '"2026-12-18T08:00:00.123Z"'))
+})

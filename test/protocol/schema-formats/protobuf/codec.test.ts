@@ -184,3 +184,8 @@ test('depth and size have limits', async t => {
     'as JSON, the record has more than'
   )
 })
+
+test("PostgreSQL's times are timestamps", async t => {
+  const codec = codecOf('Timestamp at = 1;')
+  t.equal(codec.decode(codec.encode('{"at":"2026-12-18 09:00:00.123+01"}')), '{"at":"2026-12-18T08:00:00.123Z"}')
+})
