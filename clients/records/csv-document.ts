@@ -1,12 +1,12 @@
 // Reads CSV with a header as records: each row becomes a JSON object. Cells stay text unless the user says otherwise,
 // because the meaning of 007, 1.234 or 01/02/2026 cannot be told from the file.
-import { Readable } from 'node:stream'
-import { CsvError, type Options, parse } from 'csv-parse'
+import { CsvError, type Options, type Parser, parse } from 'csv-parse'
 import { isFailure } from '../../protocol/failure.ts'
 import { SchemaError } from '../../protocol/schema-formats/base/format.ts'
 import { type Json, parseJson, printJson } from '../../protocol/schema-formats/base/json-tree.ts'
-import { type Document, plainRecord } from './document.ts'
+import { type Document, plainRecord, type Text } from './document.ts'
 import { invalid, type TypedRecord } from './json-line.ts'
+import { MAX_LINE_BYTES } from './lines.ts'
 
 export interface CsvOptions {
   readonly separator?: string
@@ -17,10 +17,11 @@ export interface CsvOptions {
 
 interface Table {
   /** From the header on. */
-  readonly bytes: Buffer
+  readonly text: Text
   readonly headerRow: number
   /** The header has spaces after its separators, so those of the cells are no data either. */
   readonly isPadded: boolean
+  readonly hasQuotedHeader: boolean
 }
 
 interface Row {
@@ -29,45 +30,94 @@ interface Row {
 }
 
 const SEPARATORS = [',', ';', '\t', '|']
-const CHUNK_BYTES = 64 * 1024
+const FOR_ALL_ROWS = {
+  record_delimiter: ['\r\n', '\n', '\r'],
+  relax_column_count: true,
+  max_record_size: MAX_LINE_BYTES
+}
+const AFTER_LINE_BREAK = /(?<=\n|\r(?!\n))/
 const NUMBER_OR_DATE = /^[-+]?\d[\d.,:/TZ +-]*$/
 const TITLE_ADVICE = 'if a title precedes the header, give --header-row'
 
-export async function csvDocument(text: string, options: CsvOptions): Promise<Document> {
-  const { table, declared } = findTable(text, options.headerRow)
-  if (table.bytes.length === 0) throw invalid('the input has no header row')
+export async function csvDocument(text: Text, options: CsvOptions): Promise<Document> {
+  const { table, declared } = await findTable(text, options.headerRow)
   const given = options.separator ?? declared
   const delimiter = given === undefined ? await detectSeparators(table) : [given]
-  const names = await headerOf(table, delimiter)
+  const header = await headerOf(table, delimiter)
+  const names = withIndexName(header)
   checkHeader(names, table.headerRow, options)
+  const dialect = await dialectOf(table, delimiter)
   return {
     unit: 'row',
     async *entries() {
-      for await (const { number, cells } of rowsOf(table, { delimiter })) {
-        if (number > table.headerRow) yield { number, parse: () => recordOf(names, cells, options) }
+      for await (const { number, cells } of rowsOf(table, dialect)) {
+        if (number > table.headerRow) yield { number, parse: () => recordOf(header, names, cells, options) }
       }
     }
   }
 }
 
 /** Skips empty rows before the header, and the line `sep=;`, which declares the separator for Excel. */
-function findTable(text: string, firstRow = 1): { table: Table; declared: string | undefined } {
+async function findTable(text: Text, firstRow = 1): Promise<{ table: Table; declared: string | undefined }> {
   let declared: string | undefined
   let headerRow = 1
   let start = 0
-  let isPadded = false
-  for (const [whole, line = ''] of text.matchAll(/([^\r\n]*)(?:\r\n?|\n|$)/g)) {
+  for await (const whole of linesIn(text)) {
+    const line = whole.replace(/\r?\n$|\r$/, '')
     const separator = /^"?sep=(.)"?$/i.exec(line)?.[1]
     if (separator === undefined && headerRow >= firstRow && /[^\s,;|"]/.test(line)) {
       const separators = line.replace(/"[^"]*"/g, 'x').match(/[,;\t|]./g)
-      isPadded = separators?.every(each => each.endsWith(' ')) ?? false
-      break
+      const isPadded = separators?.every(each => each.endsWith(' ')) ?? false
+      const table = { text: () => textFrom(text, start), headerRow, isPadded, hasQuotedHeader: line.includes('"') }
+      return { table, declared }
     }
     declared ??= separator
     start += whole.length
     headerRow++
   }
-  return { table: { bytes: Buffer.from(text.slice(start)), headerRow, isPadded }, declared }
+  throw invalid('the input has no header row')
+}
+
+/** With their line breaks. */
+async function* linesIn(text: Text): AsyncGenerator<string> {
+  let rest = ''
+  for await (const chunk of text()) {
+    rest += chunk
+    if (rest.length > MAX_LINE_BYTES) throw invalid(`a line has more than ${MAX_LINE_BYTES} bytes`)
+    if (!/[\r\n]/.test(chunk)) continue
+    const lines = rest.split(AFTER_LINE_BREAK)
+    rest = lines.pop() as string
+    yield* lines
+  }
+  yield* rest.split(AFTER_LINE_BREAK)
+}
+
+async function* textFrom(text: Text, start: number): AsyncGenerator<string> {
+  let at = 0
+  for await (const chunk of text()) {
+    if (at + chunk.length > start) yield chunk.slice(Math.max(0, start - at))
+    at += chunk.length
+  }
+}
+
+/** Spreadsheets quote cells between tabs as in CSV, but databases and scripts write quotes as they are. One file comes
+ *  from one program, so a single quote that breaks the rules decides for all cells. */
+async function dialectOf(table: Table, delimiter: string[]): Promise<Options> {
+  if (delimiter.join() !== '\t' || table.hasQuotedHeader) return { delimiter }
+  try {
+    for await (const _ of rowsOf(table, { delimiter }));
+    return { delimiter }
+  } catch (error) {
+    if (!isFailure(error)) throw error
+    return { delimiter, quote: false }
+  }
+}
+
+/** pandas and R write the index as a first column without a name. It gets the name that `reset_index()` would give it. */
+function withIndexName(header: readonly string[]): readonly string[] {
+  const [first, ...others] = header
+  if (first !== '' || others.includes('')) return header
+  return [others.includes('index') ? 'level_0' : 'index', ...others]
 }
 
 /** For a header of one column it returns all separators, so that the rows below a title are refused. */
@@ -77,7 +127,7 @@ async function detectSeparators(table: Table): Promise<string[]> {
   if (inHeader.length === 1) return inHeader
   if (inHeader.length === 0 && (await headerOf(table, SEPARATORS)).length <= 1) return SEPARATORS
   const inAllRows: string[] = []
-  for (const each of inHeader) if (await hasColumns(table, { delimiter: each })) inAllRows.push(each)
+  for (const each of inHeader) if (await hasColumns(table, await dialectOf(table, [each]))) inAllRows.push(each)
   if (inAllRows.length === 1) return inAllRows
   const choices = (inHeader.length > 0 ? inHeader : SEPARATORS).map(each => JSON.stringify(each))
   throw invalid(`the separator is ambiguous: it could be ${choices.join(' or ')}; give --separator`)
@@ -104,23 +154,30 @@ async function headerOf(table: Table, delimiter: string[]): Promise<string[]> {
 }
 
 /** Omits empty rows, but counts them, as a spreadsheet does. */
-async function* rowsOf({ bytes, headerRow, isPadded }: Table, options: Options): AsyncGenerator<Row> {
-  const parser = parse({ ...options, record_delimiter: ['\r\n', '\n', '\r'], relax_column_count: true, trim: isPadded })
+async function* rowsOf({ text, headerRow, isPadded }: Table, options: Options): AsyncGenerator<Row> {
+  const parser = parse({ ...options, ...FOR_ALL_ROWS, trim: isPadded })
+  feed(parser, text).catch(error => parser.destroy(error))
   let number = headerRow
   try {
-    for await (const cells of Readable.from(chunksOf(bytes)).pipe(parser) as AsyncIterable<string[]>) {
+    for await (const cells of parser as AsyncIterable<string[]>) {
       if (cells.some(each => each.trim() !== '')) yield { number, cells }
       number++
     }
   } catch (error) {
     if (!(error instanceof CsvError)) throw error
-    const problem = error.code === 'CSV_QUOTE_NOT_CLOSED' ? 'a quote is not closed' : 'a quote is inside a cell'
+    const isOpen = error.code === 'CSV_QUOTE_NOT_CLOSED' || error.code === 'CSV_MAX_RECORD_SIZE'
+    const problem = isOpen ? 'a quote is not closed' : 'a quote is inside a cell'
     throw invalid(`row ${headerRow + parser.info.records}: ${problem}; write 5" disk as "5"" disk"`)
   }
 }
 
-function* chunksOf(bytes: Buffer): Generator<Buffer> {
-  for (let at = 0; at < bytes.length; at += CHUNK_BYTES) yield bytes.subarray(at, at + CHUNK_BYTES)
+/** `pipe` would go on writing after the option `to` has ended the parser. */
+async function feed(parser: Parser, text: Text): Promise<void> {
+  for await (const chunk of text()) {
+    if (!parser.writable) return
+    await new Promise(resolve => parser.write(chunk, resolve))
+  }
+  parser.end()
 }
 
 function checkHeader(
@@ -137,19 +194,25 @@ function checkHeader(
   if (unknown !== undefined) throw invalid(`there is no column "${unknown}"; row ${row} has ${JSON.stringify(names)}`)
 }
 
-function recordOf(names: readonly string[], cells: readonly string[], options: CsvOptions): TypedRecord {
+function recordOf(
+  header: readonly string[],
+  names: readonly string[],
+  cells: readonly string[],
+  options: CsvOptions
+): TypedRecord {
   const { keyField, jsonColumns } = options
   if (cells.length !== names.length) {
     const advice = cells.length > names.length ? `; put a cell with a separator in quotes, or ${TITLE_ADVICE}` : ''
     throw invalid(`the number of its cells is ${cells.length}, but the header has ${names.length}${advice}`)
   }
-  if (names.length > 1 && cells.every((cell, index) => cell.trim() === names[index]))
+  if (names.length > 1 && cells.every((cell, index) => cell.trim() === header[index]))
     throw invalid('it repeats the header')
   const fields = new Map<string, Json>()
   for (const [index, cell] of cells.entries()) {
     const name = names[index]!
+    if (header[index] === '' && cell.trim() === '') continue
     if (name !== '') fields.set(name, jsonColumns?.includes(name) ? jsonIn(cell, name) : cell)
-    else if (cell.trim() !== '') throw invalid(`column ${index + 1} has no name; name it, or ${TITLE_ADVICE}`)
+    else throw invalid(`column ${index + 1} has no name; name it, or ${TITLE_ADVICE}`)
   }
   const key = keyField === undefined ? null : cells[names.indexOf(keyField)]!
   if (key === '') throw invalid(`it has no "${keyField}" for the key`)

@@ -1,13 +1,16 @@
-// Input of `moldau produce` that is held in memory, so that all of it can be checked before any of it is written.
-import { isUtf8 } from 'node:buffer'
-import { MoldauError } from '../../protocol/failure.ts'
+// Input of `moldau produce` that is read several times, so that all of it can be checked before any of it is written.
+import { TextDecoder } from 'node:util'
 import { invalid, type TypedRecord } from './json-line.ts'
+import type { RepeatableInput } from './repeatable-input.ts'
+import { withoutByteOrderMark } from './text-input.ts'
+
+const NOT_UTF8 = 'the input is not UTF-8 text; save it as UTF-8'
 
 export interface Document {
   /** What the numbers of the entries count. */
   readonly unit: 'row' | 'item'
   /** Each call starts again. Throws ERR_INVALID_RECORD with the place of a syntax error. */
-  entries(): Iterable<Entry> | AsyncIterable<Entry>
+  entries(): AsyncIterable<Entry>
 }
 
 export interface Entry {
@@ -16,21 +19,33 @@ export interface Entry {
   parse(): TypedRecord
 }
 
-const DOCUMENT_MIB_MAX = 256
+/** Each call starts again. */
+export type Text = () => AsyncIterable<string>
 
-export async function wholeText(chunks: AsyncIterable<Buffer>): Promise<string> {
-  const parts: Buffer[] = []
-  let size = 0
-  for await (const chunk of chunks) {
-    parts.push(chunk)
-    size += chunk.length
-    if (size > DOCUMENT_MIB_MAX * 2 ** 20)
-      throw new MoldauError('ERR_TOO_LARGE', `the input exceeds ${DOCUMENT_MIB_MAX} MiB; split it, or pipe JSON lines`)
+/** Reads the input once, so that a wrong encoding is reported before the errors that follow from it. */
+export async function textIn(input: RepeatableInput, signal: AbortSignal): Promise<Text> {
+  async function* text(): AsyncGenerator<string> {
+    const decoder = new TextDecoder('utf-8', { fatal: true })
+    for await (const chunk of withoutByteOrderMark(input.chunks())) {
+      signal.throwIfAborted()
+      yield decoded(decoder, chunk)
+    }
+    decoded(decoder)
   }
-  const bytes = Buffer.concat(parts)
-  // Zeros are valid UTF-8, but mean UTF-16 without a byte order mark.
-  if (!isUtf8(bytes) || bytes.includes(0)) throw invalid('the input is not UTF-8 text; save it as UTF-8')
-  return bytes.toString()
+  for await (const chunk of text()) {
+    // Zeros are valid UTF-8, but mean UTF-16 without a byte order mark.
+    if (chunk.includes('\0')) throw invalid(NOT_UTF8)
+  }
+  return text
+}
+
+/** A call without a chunk ends the input. */
+function decoded(decoder: TextDecoder, chunk?: Buffer): string {
+  try {
+    return decoder.decode(chunk, { stream: chunk !== undefined })
+  } catch {
+    throw invalid(NOT_UTF8)
+  }
 }
 
 export function plainRecord(key: string | null, value: string): TypedRecord {

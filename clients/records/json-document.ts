@@ -2,7 +2,7 @@
 import { SchemaError } from '../../protocol/schema-formats/base/format.ts'
 import { isObject, type Json, jsonItems, printJson } from '../../protocol/schema-formats/base/json-tree.ts'
 import type { Side } from '../../protocol/schema-formats/base/wire.ts'
-import { type Document, plainRecord } from './document.ts'
+import { type Document, plainRecord, type Text } from './document.ts'
 import { invalid, parseJsonLine, type TypedRecord } from './json-line.ts'
 
 export interface JsonOptions {
@@ -14,14 +14,18 @@ export interface JsonOptions {
 const RECORD_FIELD = /^((decoded)?(key|value)|headers)$/i
 
 /** Whether the first line of an input begins an array or an object of several lines. */
-export function beginsDocument(line: Buffer): boolean {
-  const text = line.toString().trim()
+export function beginsDocument(line: string): boolean {
+  const text = line.trim()
   return text.startsWith('[') || (text.startsWith('{') && /[{[,]$/.test(text))
 }
 
 /** `asJson` are the sides that a schema will encode. */
-export function jsonDocument(text: string, { values, keyField }: JsonOptions, asJson: readonly Side[]): Document {
-  const areValues = values || keyField !== undefined || isArrayOfValues(text)
+export async function jsonDocument(
+  text: Text,
+  { values, keyField }: JsonOptions,
+  asJson: readonly Side[]
+): Promise<Document> {
+  const areValues = values || keyField !== undefined || (await isArrayOfValues(text))
   const parse = (item: Json): TypedRecord => {
     if (!areValues) return parseJsonLine(Buffer.from(printJson(item)), asJson)
     if (item === null) throw invalid('it is null; a record without a value is {"key": "...", "value": null}')
@@ -30,24 +34,27 @@ export function jsonDocument(text: string, { values, keyField }: JsonOptions, as
   }
   return {
     unit: 'item',
-    *entries() {
+    async *entries() {
       let number = 0
-      for (const item of itemsOf(text)) yield { number: ++number, parse: () => parse(item) }
+      for await (const item of itemsOf(text)) yield { number: ++number, parse: () => parse(item) }
     }
   }
 }
 
-function isArrayOfValues(text: string): boolean {
-  if (!/^\s*\[/.test(text)) return false
-  for (const item of itemsOf(text)) {
+async function isArrayOfValues(text: Text): Promise<boolean> {
+  for await (const chunk of text()) {
+    if (/^\s*\[/.test(chunk)) break
+    if (/\S/.test(chunk)) return false
+  }
+  for await (const item of itemsOf(text)) {
     if (isObject(item) && [...item.keys()].some(name => RECORD_FIELD.test(name))) return false
   }
   return true
 }
 
-function* itemsOf(text: string): Generator<Json> {
+async function* itemsOf(text: Text): AsyncGenerator<Json> {
   try {
-    yield* jsonItems(text)
+    yield* jsonItems(text())
   } catch (error) {
     throw error instanceof SchemaError ? invalid(`no valid JSON: ${error.message}`) : error
   }

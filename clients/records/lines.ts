@@ -9,13 +9,15 @@ const CR = 0x0d
 const [SPACE, TAB] = Buffer.from(' \t')
 /** The default of socket.request.max.bytes. A longer line is refused, because brokers with this default would not
  *  accept it. */
-const MAX_LINE_BYTES = 104_857_600
+export const MAX_LINE_BYTES = 104_857_600
 
 /** Yields the lines of each chunk, without their line breaks (LF or CRLF). A last line without a line break is
- *  included. But if the signal has ended the reading, that last line is omitted, because it may be incomplete. */
+ *  included. But if the signal has ended the reading, that last line is omitted, because it may be incomplete.
+ *  A caller that has begun to read the stream passes all its `chunks`. */
 export async function* linesOf(
   stream: Readable,
-  signal: AbortSignal
+  signal: AbortSignal,
+  chunks: AsyncIterable<Buffer> = withoutByteOrderMark(stream)
 ): AsyncGenerator<readonly Buffer[], void, undefined> {
   const stop = (): void => {
     stream.destroy()
@@ -25,7 +27,7 @@ export async function* linesOf(
   let parts: Buffer[] = []
   let bytes = 0
   try {
-    for await (const chunk of withoutByteOrderMark(stream)) {
+    for await (const chunk of chunks) {
       const lines: Buffer[] = []
       let from = 0
       for (let end = chunk.indexOf(LF); end >= 0; end = chunk.indexOf(LF, from)) {

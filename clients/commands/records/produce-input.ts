@@ -1,11 +1,14 @@
 // The input of `produce`: lines, which are written as they arrive, or a document in CSV or JSON.
+import { open } from 'node:fs/promises'
 import { addAbortSignal, type Readable } from 'node:stream'
 import { type Command, Option } from 'commander'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { unreadableFile } from '../../input-file.ts'
 import type { CsvOptions } from '../../records/csv-document.ts'
-import { type Document, wholeText } from '../../records/document.ts'
+import { type Document, textIn } from '../../records/document.ts'
 import { beginsDocument, type JsonOptions, jsonDocument } from '../../records/json-document.ts'
-import { isBlank, linesOf } from '../../records/lines.ts'
+import { linesOf, MAX_LINE_BYTES } from '../../records/lines.ts'
+import { type RepeatableInput, repeatableFile, spooled } from '../../records/repeatable-input.ts'
 import { withoutByteOrderMark } from '../../records/text-input.ts'
 import { parsed } from '../base/record-flags.ts'
 import { encodedSides, type SchemaFlags } from './produce-schemas.ts'
@@ -18,7 +21,8 @@ export interface InputFlags extends SchemaFlags, CsvOptions, JsonOptions {
 
 export type Lines = AsyncIterable<readonly Buffer[]>
 
-const NEWLINE = Buffer.from('\n')
+export type Source = Readable | RepeatableInput
+type OpenDocument = Document & Pick<RepeatableInput, 'close'>
 
 export function withDocumentFlags(command: Command): Command {
   const ofCsv = (flag: string, argument: string, description: string, parse: (text: string) => unknown): Option =>
@@ -56,36 +60,65 @@ function parseRow(text: string): number {
   throw new MoldauError('ERR_USAGE', `'${text}' is not a row; the first row is 1`)
 }
 
-export async function openInput(stream: Readable, flags: InputFlags, signal: AbortSignal): Promise<Lines | Document> {
-  if (flags.csv || flags.values || flags.keyField !== undefined || flags.file !== undefined) {
-    const text = await wholeText(withoutByteOrderMark(addAbortSignal(signal, stream)))
-    if (!flags.csv) return jsonDocument(text, flags, encodedSides(flags))
-    return await (await import('../../records/csv-document.ts')).csvDocument(text, flags)
+/** Opens the file of --csv or --json. The command does this first, so that a wrong name needs no broker. */
+export async function openDocumentFile(path: string): Promise<Source> {
+  try {
+    const file = await open(path)
+    const stats = await file.stat()
+    // Reading gives the error of this system.
+    if (stats.isDirectory()) await file.readFile()
+    // A pipe has no size, and neither have the files of /proc.
+    return stats.isFile() && stats.size > 0 ? repeatableFile(file, stats.size) : file.createReadStream()
+  } catch (error) {
+    throw unreadableFile(path, '--file', error, 'ERR_USAGE')
   }
-  const rest = linesOf(stream, signal)
-  if (!flags.json) return rest
-  const { first, lines } = await peek(rest)
-  if (first === undefined || !beginsDocument(first)) return lines
-  return jsonDocument(await wholeText(joined(lines)), flags, encodedSides(flags))
 }
 
-/** `first` is the first line that is not blank. `lines` are all of them. */
-async function peek(rest: ReturnType<typeof linesOf>): Promise<{ first: Buffer | undefined; lines: Lines }> {
-  const read: (readonly Buffer[])[] = []
-  let first: Buffer | undefined
-  while (first === undefined) {
+export async function openInput(source: Source, flags: InputFlags, signal: AbortSignal): Promise<Lines | OpenDocument> {
+  if ('chunks' in source) return await documentIn(source, flags, signal)
+  if (flags.csv || flags.values || flags.keyField !== undefined || flags.file !== undefined)
+    return await documentIn(await spooled(addAbortSignal(signal, source)), flags, signal)
+  if (!flags.json) return linesOf(source, signal)
+  const { head, chunks } = await peek(addAbortSignal(signal, source))
+  if (beginsDocument(head)) return await documentIn(await spooled(chunks), flags, signal)
+  return linesOf(source, signal, chunks)
+}
+
+async function documentIn(input: RepeatableInput, flags: InputFlags, signal: AbortSignal): Promise<OpenDocument> {
+  try {
+    const text = await textIn(input, signal)
+    const document = flags.csv
+      ? await (await import('../../records/csv-document.ts')).csvDocument(text, flags)
+      : await jsonDocument(text, flags, encodedSides(flags))
+    return { ...document, close: input.close }
+  } catch (error) {
+    await input.close()
+    throw error
+  }
+}
+
+/** `head` is the first line that is not blank, or only its start if it begins an array, which may be the whole input.
+ *  `chunks` are all of the input, as UTF-8. */
+async function peek(stream: Readable): Promise<{ head: string; chunks: AsyncIterable<Buffer> }> {
+  const rest = withoutByteOrderMark(stream)
+  const read: Buffer[] = []
+  let head = ''
+  while (head.length <= MAX_LINE_BYTES) {
     const next = await rest.next()
     if (next.done) break
     read.push(next.value)
-    first = next.value.find(line => !isBlank(line))
+    const text = head === '' ? next.value.toString().trimStart() : next.value.toString()
+    const isArray = head === '' && text.startsWith('[')
+    head += text.split('\n', 1)[0]
+    if (isArray || text.includes('\n')) break
   }
-  async function* all(): Lines {
-    yield* read
-    yield* rest
+  async function* all(): AsyncGenerator<Buffer> {
+    try {
+      yield* read
+      yield* rest
+    } finally {
+      await rest.return()
+    }
   }
-  return { first, lines: all() }
-}
-
-async function* joined(chunks: Lines): AsyncGenerator<Buffer> {
-  for await (const lines of chunks) yield Buffer.concat(lines.flatMap(line => [line, NEWLINE]))
+  return { head, chunks: all() }
 }

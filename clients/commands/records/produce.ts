@@ -1,7 +1,6 @@
 // moldau produce: writes records from standard input or a file, and prints how many the cluster has acknowledged.
 
 import { fstatSync } from 'node:fs'
-import { Readable } from 'node:stream'
 import { setImmediate } from 'node:timers/promises'
 import type { ReadStream } from 'node:tty'
 import { type Command, Option } from 'commander'
@@ -9,6 +8,7 @@ import { decodeText } from '../../../broker/config/sources/file-text.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { CODECS, type Codec } from '../../../protocol/records/batch.ts'
 import type { RecordHeader } from '../../../protocol/records/records.ts'
+import { type ExpiryCheck, expiryCheck, retentionSettings } from '../../admin/expiry-check.ts'
 import { readInputFile } from '../../input-file.ts'
 import type { Document } from '../../records/document.ts'
 import { parseJsonLine, type TypedRecord } from '../../records/json-line.ts'
@@ -22,7 +22,15 @@ import { interrupts } from '../base/interrupt.ts'
 import { hint, note } from '../base/print.ts'
 import { Progress, progressText, recordsText } from '../base/progress.ts'
 import { parsed, parsedList } from '../base/record-flags.ts'
-import { checkDocumentFlags, type InputFlags, type Lines, openInput, withDocumentFlags } from './produce-input.ts'
+import {
+  checkDocumentFlags,
+  type InputFlags,
+  type Lines,
+  openDocumentFile,
+  openInput,
+  type Source,
+  withDocumentFlags
+} from './produce-input.ts'
 import { copiedIdWarning, type EncodeRecord, encodedSides, recordEncoder, withSchemaFlags } from './produce-schemas.ts'
 
 interface Flags extends InputFlags {
@@ -37,6 +45,12 @@ interface Flags extends InputFlags {
 /** Returns null for a line that is skipped. */
 type LineParser = (line: Buffer) => OutgoingRecord | null
 type Complete = (record: TypedRecord) => OutgoingRecord
+
+interface Target {
+  readonly writer: RecordWriter
+  readonly encode: EncodeRecord
+  readonly checkExpiry: ExpiryCheck
+}
 
 /** In a Windows console, Node.js knows no key that ends the input. */
 const FINISH_KEY = process.platform === 'win32' ? 'Ctrl-C' : 'Ctrl-D'
@@ -114,18 +128,22 @@ function parsePartition(text: string): number {
 }
 
 async function produce(topic: string | null, flags: Flags): Promise<void> {
-  const file = flags.file === undefined ? null : readInputFile(flags.file, '--file', 'ERR_USAGE')
+  const source = await sourceOf(flags)
   const interrupt = interrupts()
   const acknowledged = await withRemote(flags, async remote => {
     if (topic !== null) await checkTopic(remote, topic, flags.partition)
     const hasSchema = topic !== null && encodedSides(flags).length > 0
     const encode: EncodeRecord = hasSchema ? await recordEncoder(remote, topic, flags) : record => record
     const writer = await RecordWriter.open(remote, { compression: flags.compression })
-    if (file === null || flags.csv || flags.json) {
-      const stream = file === null ? process.stdin : Readable.from([file])
-      await writeInput(writer, stream, topic, encode, flags, interrupt.signal)
+    if (!Buffer.isBuffer(source)) {
+      const checkExpiry = expiryCheck({
+        settingsOf: name => retentionSettings(remote, name),
+        remedy: 'omit the field "timestamp"',
+        warn: text => note(`moldau: warning: ${text}`)
+      })
+      await writeInput({ writer, encode, checkExpiry }, source, topic, flags, interrupt.signal)
     } else {
-      const value = flags.schema === undefined ? file : Buffer.from(decodeText(file, `--file ${flags.file}`).text)
+      const value = flags.schema === undefined ? source : Buffer.from(decodeText(source, `--file ${flags.file}`).text)
       await writer.write(encode({ topic: topic as string, ...sameForAll(flags), value }))
       await writer.flush()
     }
@@ -133,6 +151,12 @@ async function produce(topic: string | null, flags: Flags): Promise<void> {
   })
   note(`${recordsText(acknowledged)} acknowledged`)
   if (interrupt.exitCode !== null) process.exit(interrupt.exitCode)
+}
+
+/** A Buffer is the value of the only record. */
+async function sourceOf({ file, csv, json }: Flags): Promise<Source | Buffer> {
+  if (file === undefined) return process.stdin
+  return csv || json ? await openDocumentFile(file) : readInputFile(file, '--file', 'ERR_USAGE')
 }
 
 /** Checks the topic before any input is read, so that no input is lost if the name is wrong. */
@@ -147,10 +171,9 @@ async function checkTopic(remote: Remote, name: string, partition: number | unde
 }
 
 async function writeInput(
-  writer: RecordWriter,
-  stream: Readable,
+  target: Target,
+  source: Source,
   topic: string | null,
-  encode: EncodeRecord,
   flags: Flags,
   signal: AbortSignal
 ): Promise<void> {
@@ -158,19 +181,18 @@ async function writeInput(
     note(`type one record per line; press ${FINISH_KEY} to finish`)
   if (flags.keySeparator === ',' || flags.keySeparator === ';')
     hint('a header and quotes are stored as they are; for CSV, use --csv --key-field NAME')
-  const input = await openInput(stream, flags, signal).catch(error => {
+  const input = await openInput(source, flags, signal).catch(error => {
     if (signal.aborted) return null
-    throw located(error, null, writer)
+    throw located(error, null, target.writer)
   })
   if (input === null) return
-  if (!('entries' in input)) return await writeLines(writer, input, parserFor(topic, flags), encode, flags)
-  const complete = completer(topic, flags)
-  await writeDocument(writer, input, record => encode(complete(record)), signal)
+  if (!('entries' in input)) return await writeLines(target, input, parserFor(topic, flags), flags)
+  await writeDocument(target, input, completer(topic, flags), signal).finally(input.close)
 }
 
-/** Converts every entry twice, because the records would take several times the memory of the text. */
+/** Reads and converts every entry twice, so that memory does not grow with the input. */
 async function writeDocument(
-  writer: RecordWriter,
+  { writer, encode, checkExpiry }: Target,
   document: Document,
   complete: Complete,
   signal: AbortSignal
@@ -183,14 +205,16 @@ async function writeDocument(
         if (number % ENTRIES_PER_TURN === 0) await setImmediate()
         if (signal.aborted) break
         current = number
-        const record = complete(parse())
+        const record = encode(complete(parse()))
         if (pass === 'write') await writer.write({ ...record, origin: number })
+        else await checkExpiry(record.topic, record.timestamp)
         current = null
       }
       if (signal.aborted) break
     }
     await writer.flush()
   } catch (error) {
+    if (signal.aborted && error === signal.reason) return await writer.flush()
     await writer.flush().catch(() => {})
     const at = error instanceof RefusedRecord ? (error.origin ?? current) : current
     throw located(error, at === null ? null : `${document.unit} ${at}`, writer)
@@ -207,10 +231,9 @@ function located(error: unknown, place: string | null, { acknowledged }: RecordW
 }
 
 async function writeLines(
-  writer: RecordWriter,
+  { writer, encode, checkExpiry }: Target,
   chunks: Lines,
   parse: LineParser,
-  encode: EncodeRecord,
   flags: Flags
 ): Promise<void> {
   const input = process.stdin as ReadStream & { readonly bytesRead: number }
@@ -233,7 +256,9 @@ async function writeLines(
         if (number === 1 && line.length === 1 && line.toString() === '[')
           note('moldau: warning: each line is a record; for a JSON array, use --json')
         const record = isJson && isBlank(line) ? null : parse(line)
-        if (record !== null) await writer.write({ ...encode(record), origin: number })
+        if (record === null) continue
+        if (flags.json) await checkExpiry(record.topic, record.timestamp)
+        await writer.write({ ...encode(record), origin: number })
       }
     }
     await writer.flush()

@@ -19,6 +19,9 @@ export const JSON_DEPTH_MAX = 256
 export const isObject = (value: Json | undefined): value is JsonObject => value instanceof Map
 export const isArray = (value: Json | undefined): value is readonly Json[] => Array.isArray(value)
 
+/** More than a broker accepts, and less than half of the longest string. */
+const ITEM_LENGTH_MAX = 2 ** 27
+
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
 const WORDS = [
   ['true', true],
@@ -32,9 +35,19 @@ export function parseJson(text: string, { allowsComments = false } = {}): Json {
   return new Parser(text, allowsComments).whole()
 }
 
-/** Parses the elements of an array one at a time, or else the values that follow each other in the text. */
-export function jsonItems(text: string): Iterable<Json> {
-  return new Parser(text, false).items()
+/** Parses the elements of an array one at a time, or else the values that follow each other in the text. Only the current
+ *  item is held in memory. */
+export async function* jsonItems(chunks: AsyncIterable<string>): AsyncGenerator<Json> {
+  const parser = new Parser('', false)
+  let more = ''
+  for await (const chunk of chunks) {
+    more += chunk
+    // An incomplete item is parsed again from its start, so the text must double for the work to stay linear.
+    if (more.length < parser.unreadLength) continue
+    yield* parser.items(more, false)
+    more = ''
+  }
+  yield* parser.items(more, true)
 }
 
 /** Without blanks. */
@@ -47,9 +60,15 @@ export function printJson(value: Json): string {
 }
 
 class Parser {
-  readonly #text: string
+  #text: string
   readonly #allowsComments: boolean
   #at: number
+  /** Where `#text` begins in the whole text. */
+  #origin = { line: 1, column: 1 }
+  /** Whether the text has ended within a string. */
+  #isInString = false
+  #hasItems = false
+  #isArray = false
 
   constructor(text: string, allowsComments: boolean) {
     this.#text = text
@@ -63,15 +82,41 @@ class Parser {
     return value
   }
 
-  *items(): Generator<Json> {
-    if (!this.#takes('[')) {
-      while (this.#peek() !== undefined) yield this.#value(0)
-    } else if (!this.#takes(']')) {
-      do yield this.#value(1)
-      while (this.#takes(','))
-      if (!this.#takes(']')) this.#expected("',' or ']'")
+  get unreadLength(): number {
+    return this.#text.length - this.#at
+  }
+
+  /** Appends `more` to the text, and yields the items that are complete. */
+  *items(more: string, isLast: boolean): Generator<Json> {
+    if (this.unreadLength > ITEM_LENGTH_MAX) this.#fail('an item is too large, or does not end')
+    this.#origin = this.#place()
+    this.#text = this.#text.slice(this.#at) + more
+    this.#at = 0
+    this.#isInString = false
+    const mayBeCut = (): boolean => !isLast && (this.#isInString || this.unreadLength < 'false'.length)
+    for (;;) {
+      const start = this.#at
+      let item: Json | undefined
+      try {
+        item = this.#item()
+      } catch (error) {
+        if (!mayBeCut()) throw error
+      }
+      if (mayBeCut() || item === undefined) {
+        this.#at = start
+        return
+      }
+      this.#hasItems = true
+      yield item
     }
-    if (this.#peek() !== undefined) this.#expected('the end')
+  }
+
+  /** Undefined at the end. */
+  #item(): Json | undefined {
+    if (!this.#hasItems) this.#isArray = this.#takes('[')
+    if (!this.#isArray) return this.#peek() === undefined ? undefined : this.#value(0)
+    if (!this.#takes(']')) return !this.#hasItems || this.#takes(',') ? this.#value(1) : this.#expected("',' or ']'")
+    return this.#peek() === undefined ? undefined : this.#expected('the end')
   }
 
   #value(depth: number): Json {
@@ -112,7 +157,8 @@ class Parser {
     const text = this.#text
     let end = this.#at + 1
     while (end < text.length && text[end] !== '"') end += text[end] === '\\' ? 2 : 1
-    if (end >= text.length) this.#fail('a string does not end')
+    this.#isInString = end >= text.length
+    if (this.#isInString) this.#fail('a string does not end')
     try {
       const value = JSON.parse(text.slice(this.#at, end + 1)) as string
       this.#at = end + 1
@@ -154,9 +200,18 @@ class Parser {
     )
   }
 
-  #fail(problem: string): never {
+  #place(): { readonly line: number; readonly column: number } {
     const lines = this.#text.slice(0, this.#at).split('\n')
-    throw new SchemaError(`line ${lines.length}, column ${(lines.at(-1) as string).length + 1}: ${problem}`)
+    const { line, column } = this.#origin
+    return {
+      line: line + lines.length - 1,
+      column: (lines.length === 1 ? column : 1) + (lines.at(-1) as string).length
+    }
+  }
+
+  #fail(problem: string): never {
+    const { line, column } = this.#place()
+    throw new SchemaError(`line ${line}, column ${column}: ${problem}`)
   }
 }
 

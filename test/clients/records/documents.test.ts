@@ -6,8 +6,12 @@ import { type InputFlags, openInput } from '../../../clients/commands/records/pr
 import { parseJsonLine } from '../../../clients/records/json-line.ts'
 
 /** Each record as `KEY VALUE`. */
-async function read(text: string | Buffer, flags: Partial<InputFlags>): Promise<string[]> {
-  const input = await openInput(Readable.from([Buffer.from(text)]), flags as InputFlags, new AbortController().signal)
+async function read(text: string | Buffer, flags: Partial<InputFlags>, chunkBytes = 65_536): Promise<string[]> {
+  const bytes = Buffer.from(text)
+  const chunks = Array.from({ length: Math.ceil(bytes.length / chunkBytes) }, (_, at) =>
+    bytes.subarray(at * chunkBytes, (at + 1) * chunkBytes)
+  )
+  const input = await openInput(Readable.from(chunks), flags as InputFlags, new AbortController().signal)
   assert('entries' in input)
   const records: string[] = []
   for await (const entry of input.entries()) {
@@ -68,6 +72,48 @@ test('JSON holds records or values, whose numbers keep their digits', async t =>
   await t.rejects(json('[{"key":"a","vaule":2}]'), /unknown field "vaule"/)
   await t.rejects(json('[null]'), /it is null/)
   await t.rejects(json('[1]\n[2]'), /line 2, column 1: expected the end/)
+})
+
+test('the index of pandas is a field, and an empty first column is none', async t => {
+  t.strictSame(await csv(',a\n0,x', { keyField: 'index' }), ['0 {"index":"0","a":"x"}'])
+  t.strictSame(await csv('\tindex\n2026-12-18\tx'), ['null {"level_0":"2026-12-18","index":"x"}'])
+  t.strictSame(await csv(',a\n,x'), ['null {"a":"x"}'])
+  await t.rejects(csv(',Sales,\na,b,c\n1,2,3'), /column 1 has no name/)
+})
+
+test('between tabs, quotes are data unless all of them follow the rules of CSV', async t => {
+  t.strictSame(await csv('a\tb\n"x"\t5" disk'), [String.raw`null {"a":"\"x\"","b":"5\" disk"}`])
+  t.strictSame(await csv('a\tb\n1\t{"c": "d"}', { jsonColumns: ['b'] }), ['null {"a":"1","b":{"c":"d"}}'])
+  t.strictSame(await csv('a\tb\n"x\ty"\t"5"" disk"'), [String.raw`null {"a":"x\ty","b":"5\" disk"}`])
+  await t.rejects(csv('"a"\t"b"\n"x"\t5" disk'), /^row 2: a quote is inside a cell/)
+})
+
+test('records and errors do not depend on where the chunks of the input end', async t => {
+  const outcome = (...args: Parameters<typeof read>) => read(...args).catch(error => error.message)
+  const cases: [string, Partial<InputFlags>, string[] | string][] = [
+    [
+      ' \n[12345.5e+10, false, "é\\"", {"a": [null]}]  ',
+      { json: true },
+      ['null 12345.5e+10', 'null false', 'null é"', 'null {"a":[null]}']
+    ],
+    ['123456 7\n"x"', { values: true }, ['null 123456', 'null 7', 'null x']],
+    [
+      '[1,\n22222222, 33333333, {"a" 1}, 444444]',
+      { json: true },
+      `no valid JSON: line 2, column 26: expected ':', but found "1"`
+    ],
+    ['[1, "abcdefgh', { json: true }, 'no valid JSON: line 1, column 5: a string does not end'],
+    ['\r\nsep=;\r\nä;b\r\n1;"x\r\ny"', { csv: true }, ['null {"ä":"1","b":"x\\r\\ny"}']],
+    ['\r\n\r\na,b\r\n1,"2', { csv: true }, 'row 4: a quote is not closed; write 5" disk as "5"" disk"']
+  ]
+  for (const [text, flags, expected] of cases) {
+    const sizes = Array.from(text, (_, at) => at + 1)
+    t.strictSame(
+      await Promise.all(sizes.map(size => outcome(text, flags, size))),
+      sizes.map(() => expected),
+      text
+    )
+  }
 })
 
 test('a message of kafkajs is a record', async t => {
