@@ -88,7 +88,7 @@ export interface DeletedRange extends OffsetRange {
 }
 
 const ISO_TIME =
-  /^(?<date>\d{4}-\d\d-\d\d)(?:[T ](?<clock>\d\d:\d\d(?::\d\d(?:[.,]\d{1,9})?)?)(?<zone>Z|[+-]\d\d:?\d\d)?)?$/i
+  /^(?<date>\d{4}-\d\d-\d\d)(?:[T ](?<clock>\d\d:\d\d(?::\d\d(?:[.,]\d{1,9})?)?)(?<zone>Z|[+-]\d\d(?::?\d\d)?)?)?$/i
 /** About a minute. */
 const SEARCH_ROUNDS = 12
 /** Round numbers that stand for "no limit", such as 1e9 and 2 ** 31 - 1, lie outside these times. */
@@ -100,7 +100,9 @@ export function parseIsoTime(text: string): TimestampMs | null {
   if (date === undefined) return null
   // Date.parse accepts 2026-02-31 and returns a day in March.
   const isDay = new Date(`${date}T00:00Z`).toJSON()?.startsWith(date)
-  return isDay ? Date.parse(`${date}T${clock.replace(',', '.')}${zone.toUpperCase()}`) : Number.NaN
+  // PostgreSQL writes a zone without its minutes.
+  const fullZone = zone.length === 3 ? `${zone}:00` : zone.toUpperCase()
+  return isDay ? Date.parse(`${date}T${clock.replace(',', '.')}${fullZone}`) : Number.NaN
 }
 
 /** The time that a number may mean in seconds, milliseconds or microseconds since 1970. */
@@ -127,6 +129,15 @@ export function beyondEndWarning(place: Place, bounds: readonly Bounds[]): strin
   const end = highestEnd(bounds)
   if (place.kind !== 'offset' || place.offset <= end) return []
   return [`the offset ${place.offset} is beyond the end, ${end}; a time is written as 2026-12-18T09:00`]
+}
+
+/** Whether `to` precedes `from` in every log. `kafka.replay()` refuses such a range, and the other readers warn. */
+export function isReversed(from: Place, to: Place): boolean {
+  if (from.kind === 'offset' && to.kind === 'offset') return to.offset < from.offset
+  if (from.kind === 'time' && to.kind === 'time') return to.timestamp < from.timestamp
+  if (from.kind === 'last' && to.kind === 'last') return to.count > from.count
+  if (from.kind !== 'end') return false
+  return to.kind === 'start' || to.kind === 'last' || (to.kind === 'time' && to.timestamp < Date.now())
 }
 
 const highestEnd = (bounds: readonly Bounds[]): Offset => bounds.reduce((max, each) => Math.max(max, each.end), 0)

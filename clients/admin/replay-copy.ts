@@ -9,7 +9,7 @@ import { readSpans, type Span } from '../remote/reader.ts'
 import type { Remote } from '../remote/remote.ts'
 import { type OutgoingRecord, RecordWriter, type WriterOptions } from '../remote/writer.ts'
 import type { Translation } from '../schemas/translation.ts'
-import { matcherFor, type Search } from './replay-plan.ts'
+import { matcherFor, type OnTimestamp, type Part, type Search } from './replay-plan.ts'
 
 export interface CopyOptions extends Search, Pick<WriterOptions, 'compression'> {
   readonly into: string
@@ -18,7 +18,8 @@ export interface CopyOptions extends Search, Pick<WriterOptions, 'compression'> 
   readonly translation?: Translation | null
   /** If true, each record whose key is unchanged keeps its partition. Otherwise the key chooses the partition. */
   readonly keepPartition: boolean
-  readonly keepTimestamps: boolean
+  /** If given, the copies keep their timestamps, and this is called with each one. */
+  readonly onKeptTimestamp: OnTimestamp | null
   readonly rate: Rate | null
   readonly signal: AbortSignal
 }
@@ -44,6 +45,8 @@ export class Copy {
   readonly #next: Map<number, Offset>
   /** Copies that are not acknowledged yet, keyed by a running number. */
   readonly #open = new Map<number, { readonly partition: number; readonly offset: Offset; readonly bytes: number }>()
+  /** The timestamps of the first and the last copied record, by partition. */
+  readonly #times = new Map<number, Pick<Part, 'first' | 'last'>>()
   /** What was deleted between the lookup and the read. */
   readonly deleted: DeletedRange[] = []
   written = 0
@@ -82,6 +85,11 @@ export class Copy {
             if (!limit.hasRoom) await writer.until(() => limit.hasRoom)
             await limit.pass(bytes, signal)
             if (signal.aborted) return
+            await this.#o.onKeptTimestamp?.(record.timestamp)
+            this.#times.set(partition, {
+              first: this.#times.get(partition)?.first ?? record.timestamp,
+              last: record.timestamp
+            })
             this.#open.set(++number, { partition, offset: record.offset, bytes })
             await writer.write(this.#copyOf(topic, partition, record, number))
           }
@@ -96,7 +104,7 @@ export class Copy {
   }
 
   #copyOf(topic: string, partition: number, record: LogRecord, origin: number): OutgoingRecord {
-    const { into, keepPartition, keepTimestamps, translation } = this.#o
+    const { into, keepPartition, onKeptTimestamp, translation } = this.#o
     const content = { key: record.key, value: record.value, headers: headersWithOrigin(topic, partition, record) }
     const { key, value, headers } = translation?.translate(content) ?? content
     return {
@@ -106,7 +114,7 @@ export class Copy {
       key,
       value,
       headers,
-      timestamp: keepTimestamps ? record.timestamp : null,
+      timestamp: onKeptTimestamp === null ? null : record.timestamp,
       origin
     }
   }
@@ -120,6 +128,14 @@ export class Copy {
     return this.#ranges
       .map(each => ({ ...each, from: next.get(each.partition) ?? each.from }))
       .filter(each => each.from < each.to)
+  }
+
+  /** Adds the times that a preview could not find without reading the range. */
+  completed(parts: readonly Part[]): readonly Part[] {
+    return parts.map(each => {
+      const { first = null, last = null } = this.#times.get(each.partition) ?? {}
+      return { ...each, first: each.first ?? first, last: each.last ?? last }
+    })
   }
 
   get filter(): Filter {

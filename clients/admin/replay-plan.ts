@@ -18,6 +18,8 @@ export interface Part extends OffsetRange {
   readonly last: TimestampMs | null
 }
 
+export type OnTimestamp = (timestamp: TimestampMs | null) => Promise<void>
+
 /** `lastRead` searches backwards for the last record of a range. The last offsets may have no record because of
  *  transaction markers or compaction, so each retry reads a window that is larger by this factor. */
 const STEP_FACTOR = 16
@@ -127,7 +129,8 @@ export async function countMatches(
   remote: Remote,
   ranges: readonly BoundedSpan[],
   search: Search,
-  signal: AbortSignal
+  signal: AbortSignal,
+  onMatch: OnTimestamp | null
 ): Promise<readonly Part[]> {
   const parts = new Map<number, Part>()
   for (const { topic, partition, from, to } of ranges)
@@ -135,6 +138,7 @@ export async function countMatches(
   for await (const read of readSpans(remote, ranges, { signal })) {
     const { partition } = read
     const found = read.records.filter(await matcherFor(search, read))
+    if (onMatch !== null) for (const each of found) await onMatch(each.timestamp)
     const part = parts.get(partition) as Part
     parts.set(partition, {
       ...part,

@@ -96,8 +96,8 @@ export async function offsetsOf(remote: Remote, place: Place, bounds: readonly B
   return await resolvePlaces(bounds, () => place, lookupsOf(remote))
 }
 
-/** `isolation` is that of the reader. */
-export function lookupsOf(remote: Remote, isolation: Isolation = 'read_committed'): Lookups {
+/** `isolation` is that of the reader. A leader searches its log for half of `timeoutMs` at most. */
+export function lookupsOf(remote: Remote, isolation: Isolation = 'read_committed', timeoutMs?: number): Lookups {
   const ask = async (partitions: readonly TopicPartition[], timestamp: number, fields = {}) => {
     const queries = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp }))
     const found = new Map((await listedOffsets(remote, queries, fields)).map(each => [keyOf(each), each]))
@@ -108,6 +108,8 @@ export function lookupsOf(remote: Remote, isolation: Isolation = 'read_committed
     offsetsAt: async (partitions, timestamp) => (await ask(partitions, timestamp)).map(each => each?.offset ?? -1),
     stableEnds: async partitions => (await ask(partitions, END, { isolationLevel })).map(each => each?.offset ?? 0),
     timeFacts: async (partitions, times) =>
-      (await ask(partitions, END, { timeRange: [times] })).map(each => each?.timeRanges[0])
+      (await ask(partitions, END, { timeRange: [times], ...(timeoutMs && { timeoutMs }) })).map(
+        each => each?.timeRanges[0]
+      )
   }
 }

@@ -47,6 +47,8 @@ export interface ReadOptions {
   readonly signal?: AbortSignal
   /** Called for offsets whose records were deleted before they could be read. */
   readonly onGap?: (gap: TopicPartition & { readonly from: Offset; readonly to: Offset }) => void
+  /** Called with a record of each response that has some from before the `times` of its span. */
+  readonly onEarlier?: ((record: TopicPartition & { readonly offset: Offset }) => void) | undefined
   /** How long to keep trying while a broker cannot read the records from its storage. Default: for ever. */
   readonly storageWaitMs?: number
 }
@@ -118,7 +120,8 @@ export async function* readSpans(
       await fetches.send(left)
       const answered = await fetches.next()
       const read: ReadRecords[] = []
-      for (const { progress, result, error, isHidden } of answered) {
+      for (const { progress, result, error, isHidden, earlier } of answered) {
+        if (earlier !== undefined) options.onEarlier?.({ ...progress, offset: earlier })
         if (error !== null) {
           await recover(remote, progress, error, options)
           advance(left, progress, progress.offset)
@@ -262,6 +265,8 @@ interface ReadPartition {
   readonly error: Error | null
   /** Whether an open transaction has kept the records back. */
   readonly isHidden?: boolean
+  /** The first record that was left out for its early timestamp. */
+  readonly earlier?: Offset | undefined
 }
 
 async function fetchFrom(
@@ -331,9 +336,10 @@ function partitionOf(progress: Progress, fetched: Fetched, leader: BrokerId, top
   }
   const isHidden =
     sound.length === 0 && fetched.lastStableOffset <= progress.offset && progress.offset < fetched.highWatermark
-  const result = { topic, partition, ...recordsOf(progress, fetched, sound) }
+  const { earlier, ...read } = recordsOf(progress, fetched, sound)
+  const result = { topic, partition, ...read }
   progress.size.noteResponse(sound.length, result.nextOffset - progress.offset)
-  return { progress, result, error: null, isHidden }
+  return { progress, result, error: null, isHidden, earlier }
 }
 
 /** The failure if the records at the fetch offset are damaged: the broker has found no good copy, or has sent a batch with
@@ -366,25 +372,27 @@ function recordsOf(
   { offset, to, key, times }: Progress,
   fetched: Fetched,
   buffer: Buffer
-): Omit<ReadRecords, keyof TopicPartition> {
+): Omit<ReadRecords, keyof TopicPartition> & Pick<ReadPartition, 'earlier'> {
   const records: LogRecord[] = []
   const filter = new CommittedBatches(fetched.abortedTransactions)
   let nextOffset = offset
   let compression: Codec = 'none'
+  let earlier: Offset | undefined
   for (const position of batchesOf(buffer)) {
     // The response may contain batches beyond `to`. `nextOffset` then advances to `to`, even if compaction has removed
     // the last records of the span.
     if (to !== null && baseOffset(buffer, position) >= to)
-      return { records, nextOffset: Math.max(nextOffset, to), compression }
+      return { records, nextOffset: Math.max(nextOffset, to), compression, earlier }
     nextOffset = Math.max(nextOffset, lastOffset(buffer, position) + 1)
     if (!filter.includes(buffer, position)) continue
     compression = compressionOf(buffer, position)
     for (const record of decodeRecords(buffer, position, { fromOffset: offset, key })) {
       if (to !== null && record.offset >= to) break
       if (times === undefined || isWithin(times, record.timestamp)) records.push(record)
+      else if (record.timestamp < times.since) earlier ??= record.offset
     }
   }
-  return { records, nextOffset, compression }
+  return { records, nextOffset, compression, earlier }
 }
 
 /** Prepares the next attempt. Throws if that cannot help. */

@@ -5,12 +5,14 @@ import type { Offset, TopicPartition } from '../../protocol/types.ts'
 import {
   beyondEndWarning,
   type DeletedRange,
+  isReversed,
   type OpenTransactions,
   type Place,
   type ResolvedRange,
   resolveRanges,
   timesOf
 } from '../ranges.ts'
+import { findLateRecord, lateWarning } from './late-records.ts'
 import { logsOf } from './log-identity.ts'
 import { boundsOf, lookupsOf } from './places.ts'
 import type { Span } from './reader.ts'
@@ -21,13 +23,13 @@ export interface RangeOptions {
   readonly from: Place
   readonly to?: Place | undefined
   /** Times select records by their timestamps. Otherwise a time stands for the first offset that has reached it. By
-   *  default, they do if the brokers can tell where the records of a time are. */
+   *  default, they do if the brokers can tell where the records of a time are, with a warning if that passes over records. */
   readonly exact?: boolean | undefined
   /** In milliseconds; only with `exact`. */
   readonly maxLateness?: number | undefined
   readonly openTransactions?: OpenTransactions | undefined
-  /** See `RangeRequest`. */
-  readonly isUrgent?: boolean
+  /** An HTTP request is urgent (see `RangeRequest`), and its warnings name fields instead of flags. */
+  readonly isHttp?: boolean
   readonly isolation?: Isolation | undefined
 }
 
@@ -38,31 +40,44 @@ export interface BoundedSpan extends Span, Partial<Pick<ResolvedRange, 'stableTo
 export interface Spans {
   readonly spans: readonly BoundedSpan[]
   readonly deleted: readonly DeletedRange[]
-  /** What was asked for before the start or after the end of the logs. */
+  /** What the spans lack of the request, or what is probably a mistake in it. */
   readonly warnings: readonly string[]
   /** Set if `openTransactions` has shortened a span. */
   readonly shortening: string | null
+  /** Whether a reader that goes on beyond the spans has yet to warn of late records. */
+  readonly watchesLate: boolean
 }
+
+/** How long the search for a late record may delay the first result. */
+const LATE_SEARCH_MS = { http: 1000, command: 3000 }
+const REVERSED = 'the range is empty, because it ends before it begins; swap the values of'
 
 export async function spansOf(
   remote: Remote,
   partitions: readonly TopicPartition[],
   options: RangeOptions
 ): Promise<Spans> {
-  const { from, to = { kind: 'end' }, isolation = 'read_committed' } = options
+  const { from, to = { kind: 'end' }, isolation = 'read_committed', isHttp } = options
   const times = timesOf(from, to)
   const { logs, result } = await logsOf(remote, partitions, async () => {
     const bounds = await boundsOf(remote, partitions)
-    const request = { ...options, from: () => from, to: () => to, times }
+    const request = { ...options, from: () => from, to: () => to, times, isUrgent: isHttp }
     return { bounds, ...(await resolveRanges(bounds, request, lookupsOf(remote, isolation))) }
   })
   const { bounds, ranges, deleted, shortening, isExact } = result
   const hasTimes = isExact && (from.kind === 'time' || to.kind === 'time')
+  const warnings = [...deletionWarnings(deleted), ...beyondEndWarning(from, bounds)]
+  if (isReversed(from, to)) warnings.push(`${REVERSED} ${isHttp ? 'from and to' : '--from and --to'}`)
+  const mayPassOver = isExact && options.exact === undefined && from.kind === 'time'
+  const limitMs = LATE_SEARCH_MS[isHttp ? 'http' : 'command']
+  const late = mayPassOver ? await findLateRecord(remote, ranges, { since: times.since, isolation, limitMs }) : null
+  if (late !== null) warnings.push(lateWarning(late, isHttp))
   return {
     spans: ranges.map(each => ({ ...each, log: logs.get(keyOf(each)), ...(hasTimes && { times }) })),
     deleted,
-    warnings: [...deletionWarnings(deleted), ...beyondEndWarning(from, bounds)],
-    shortening
+    warnings,
+    shortening,
+    watchesLate: mayPassOver && late === null
   }
 }
 

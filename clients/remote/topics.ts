@@ -118,7 +118,7 @@ export async function offsetsAt(
 export type ListedOffset = TopicPartition & ResponseOf<typeof listOffsets>['topics'][number]['partitions'][number]
 type RequestFields = Pick<
   RequestDraft<typeof listOffsets>,
-  'isolationLevel' | 'shareGroupId' | 'includeLastErrors' | 'timeRange'
+  'isolationLevel' | 'shareGroupId' | 'includeLastErrors' | 'timeRange' | 'timeoutMs'
 >
 
 /** Sends ListOffsets with these fields to the leader of each partition, and returns the entries of the responses. */
@@ -193,7 +193,7 @@ async function askLeader(
       timestamp: BigInt(Math.floor(timestamp))
     }))
   }))
-  const request = { replicaId: -1, ...fields, topics: asked, timeoutMs: 30_000 }
+  const request = { replicaId: -1, ...fields, topics: asked, timeoutMs: fields.timeoutMs ?? 30_000 }
   const { topics } = await remote.to(leader, wideListOffsets, request, { partitions: led })
   return topics.flatMap(({ name, partitions }) =>
     partitions.map(entry => {

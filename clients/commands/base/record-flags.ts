@@ -4,6 +4,7 @@ import { parseAge } from '../../../broker/config/units.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Place } from '../../ranges.ts'
 import { parsePlace } from '../../remote/places.ts'
+import type { RangeOptions } from '../../remote/spans.ts'
 import { note } from './print.ts'
 
 /** Wraps `parse` as a parser for a commander option, so that its error messages name the flag. */
@@ -39,7 +40,21 @@ export function parsePlaceOf(flag: string): (text: string) => Place {
 }
 
 export function exactOption(): Option {
-  return new Option('--exact', 'on Apache Kafka too, select records by their timestamps; reads to the end there')
+  return new Option(
+    '--exact',
+    'select records by their timestamps (default, except on Apache Kafka, where it reads to the end)'
+  )
+}
+
+export function noExactOption(): Option {
+  const description = 'a time stands for the first offset that has reached it, so late records are included'
+  return new Option('--no-exact', description)
+}
+
+/** An explicit --no-exact would override what --max-lateness implies. */
+export function checkRangeFlags({ exact, maxLateness }: Pick<RangeOptions, 'exact' | 'maxLateness'>): void {
+  if (exact === false && maxLateness !== undefined)
+    throw new MoldauError('ERR_USAGE', '--max-lateness cannot be used with --no-exact')
 }
 
 export function openTransactionsOption(): Option {

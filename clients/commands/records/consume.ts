@@ -16,6 +16,7 @@ import {
   valueFormat
 } from '../../records/record-format.ts'
 import { GroupMember } from '../../remote/group-member.ts'
+import { type LateRecord, lateWarning } from '../../remote/late-records.ts'
 import { parsePartitions } from '../../remote/places.ts'
 import { type ReadOptions, type ReadRecords, readSpans, type Span } from '../../remote/reader.ts'
 import type { Remote } from '../../remote/remote.ts'
@@ -27,8 +28,10 @@ import { interrupts } from '../base/interrupt.ts'
 import { Output } from '../base/output.ts'
 import { hint, note, printableJson } from '../base/print.ts'
 import {
+  checkRangeFlags,
   exactOption,
   latenessOption,
+  noExactOption,
   noteWarnings,
   openTransactionsOption,
   PLACES_HELP,
@@ -91,6 +94,7 @@ export function define(command: Command): void {
     )
     .option('--to <PLACE>', 'stop before this offset or time', parsePlaceOf('--to'))
     .addOption(exactOption().conflicts('group'))
+    .addOption(noExactOption())
     .addOption(latenessOption())
     .addOption(openTransactionsOption())
     .option('--exit', 'exit after the last record that exists when the command starts')
@@ -118,6 +122,7 @@ export function define(command: Command): void {
       if (flags.group !== undefined && flags.partition !== undefined) {
         command.error('error: --partition cannot be used with --group: the group assigns the partitions')
       }
+      checkRangeFlags(flags)
       return consume([...new Set(topics)], flags)
     })
 }
@@ -137,12 +142,12 @@ async function consume(topics: readonly string[], flags: Flags): Promise<void> {
     const search = { filter, decoder: new RecordDecoder(await registryFor(remote, flags)) }
     const selection = { ...flags, ...search, decode: flags.decode ?? process.stdout.isTTY === true, afterRead }
     const printer = new Printer(output, formatOf(flags, topics), selection, signal)
-    const spans = await chosenSpans(remote, topics, flags)
+    const { spans, onEarlier } = await chosenSpans(remote, topics, flags)
     if (isEndless) {
       const older = flags.from === undefined && flags.group === undefined ? '; --from start prints old records' : ''
       hint(`waiting for new records${older} (Ctrl-C ends)`)
     }
-    const options = { isolation: flags.isolation, signal, onGap: noteGap }
+    const options = { isolation: flags.isolation, signal, onGap: noteGap, onEarlier }
     if (flags.group === undefined) await printSpans(remote, spans, options, printer)
     else {
       // A filter that is refused in the end must not have moved the offsets of the group.
@@ -183,7 +188,11 @@ function formatOf({ format, output }: Flags, topics: readonly string[]): RecordF
   return process.stdout.isTTY ? terminalFormat(pc, topics.length > 1) : valueFormat
 }
 
-async function chosenSpans(remote: Remote, topics: readonly string[], flags: Flags): Promise<readonly Span[]> {
+async function chosenSpans(
+  remote: Remote,
+  topics: readonly string[],
+  flags: Flags
+): Promise<{ readonly spans: readonly Span[] } & Pick<ReadOptions, 'onEarlier'>> {
   const found = await topicsOf(remote, topics)
   const partitions = found.flatMap(topic => {
     const numbers = flags.partition ?? topic.partitions.map(each => each.partition)
@@ -192,7 +201,7 @@ async function chosenSpans(remote: Remote, topics: readonly string[], flags: Fla
     })
   })
   const isBounded = flags.exit === true || flags.to !== undefined
-  const { spans, warnings, shortening } = await spansOf(remote, partitions, {
+  const { spans, warnings, shortening, watchesLate } = await spansOf(remote, partitions, {
     ...flags,
     from: flags.from ?? { kind: isBounded ? 'start' : 'end' },
     // A group would commit the records that a time leaves out.
@@ -201,7 +210,13 @@ async function chosenSpans(remote: Remote, topics: readonly string[], flags: Fla
     openTransactions: isBounded ? flags.openTransactions : 'stop'
   })
   noteWarnings(isBounded && shortening !== null ? [...warnings, shortening] : warnings)
-  return isBounded ? spans : spans.map(each => ({ ...each, to: null, log: undefined }))
+  if (isBounded) return { spans }
+  let isWatching = watchesLate
+  const onEarlier = (late: LateRecord): void => {
+    if (isWatching) noteWarnings([lateWarning(late)])
+    isWatching = false
+  }
+  return { spans: spans.map(each => ({ ...each, to: null, log: undefined })), onEarlier }
 }
 
 function noteGap({

@@ -3,8 +3,17 @@ import { createInterface } from 'node:readline/promises'
 import type { Command } from 'commander'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
+import { expiryCheck, targetSettings } from '../../admin/expiry-check.ts'
 import { Copy } from '../../admin/replay-copy.ts'
-import { countMatches, type Part, preview, rangesOf, timeFilters, tryFilter } from '../../admin/replay-plan.ts'
+import {
+  countMatches,
+  type OnTimestamp,
+  type Part,
+  preview,
+  rangesOf,
+  timeFilters,
+  tryFilter
+} from '../../admin/replay-plan.ts'
 import { createInOtherCluster, createLike, whenKnown } from '../../admin/topics.ts'
 import { FILTERS_HELP, Filter } from '../../records/filter/filter.ts'
 import { parseRate, type Rate } from '../../records/rate.ts'
@@ -20,8 +29,10 @@ import { type Interrupt, interrupts } from '../base/interrupt.ts'
 import { note, printJson, shellWord, tableText } from '../base/print.ts'
 import { Progress, progressText, recordsText } from '../base/progress.ts'
 import {
+  checkRangeFlags,
   exactOption,
   latenessOption,
+  noExactOption,
   noteWarnings,
   openTransactionsOption,
   PLACES_HELP,
@@ -78,6 +89,7 @@ export function define(command: Command): void {
     .requiredOption('--from <PLACE>', 'the offset or time of the first record', parsePlaceOf('--from'))
     .option('--to <PLACE>', 'stop before this offset or time (default: the current end)', parsePlaceOf('--to'))
     .addOption(exactOption())
+    .addOption(noExactOption())
     .addOption(latenessOption())
     .addOption(openTransactionsOption())
     .requiredOption('--into <TOPIC>', 'where to write the copies; may be the same topic')
@@ -95,6 +107,7 @@ export function define(command: Command): void {
 
 async function replay(name: string, flags: Flags): Promise<void> {
   const interrupt = interrupts()
+  checkRangeFlags(flags)
   checkWritable(flags.into)
   await withClusters(flags, async clusters => {
     const { source: remote, where } = clusters
@@ -114,8 +127,9 @@ async function replay(name: string, flags: Flags): Promise<void> {
     report.refuseIfPending()
     const translation = await planTranslation(clusters, name, ranges, flags, interrupt.signal)
     if (interrupt.signal.aborted) return
+    const onKeptTimestamp = expiryWarning(clusters, name, target !== null, flags)
     if (flags.dryRun) {
-      const parts = await countMatches(remote, ranges, search, interrupt.signal)
+      const parts = await countMatches(remote, ranges, search, interrupt.signal, onKeptTimestamp)
       report.printNotes()
       if (interrupt.exitCode === null) printPlan({ name, parts, translation }, flags, target, where)
       translation?.refuseIncompatible()
@@ -123,6 +137,7 @@ async function replay(name: string, flags: Flags): Promise<void> {
     }
     const { parts, compression } = await preview(remote, ranges)
     process.stderr.write(planText(parts) + schemasText(translation))
+    for (const each of parts) await onKeptTimestamp?.(each.first)
     if (!(await isConfirmed(flags, where, interrupt.signal))) return note('nothing was copied')
     const partitions = (target ?? (await createdLike(clusters, topic, flags.into))).partitions.length
     const copy = new Copy(remote, ranges, {
@@ -130,7 +145,7 @@ async function replay(name: string, flags: Flags): Promise<void> {
       target: clusters.target,
       translation,
       keepPartition: partitions === topic.partitions.length,
-      keepTimestamps: flags.keepTimestamps === true,
+      onKeptTimestamp,
       ...search,
       rate: flags.rate ?? null,
       signal: interrupt.signal,
@@ -143,9 +158,20 @@ async function replay(name: string, flags: Flags): Promise<void> {
       interrupt
     )
     report.printNotes()
-    if (flags.output === 'json') printJson(jsonOf({ name, parts, translation }, flags, copy.written))
+    if (flags.output === 'json')
+      printJson(jsonOf({ name, parts: copy.completed(parts), translation }, flags, copy.written))
   })
   if (interrupt.exitCode !== null) process.exit(interrupt.exitCode)
+}
+
+function expiryWarning(clusters: Clusters, name: string, exists: boolean, flags: Flags): OnTimestamp | null {
+  if (!flags.keepTimestamps) return null
+  const check = expiryCheck({
+    settingsOf: into => targetSettings(clusters, name, into, exists),
+    remedy: 'omit --keep-timestamps',
+    warn: text => note(`moldau: warning: ${text}`)
+  })
+  return timestamp => check(flags.into, timestamp)
 }
 
 async function runCopy(

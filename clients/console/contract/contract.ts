@@ -259,7 +259,7 @@ export const RecordView = Type.Object({
 
 const rangeWarnings = Type.Optional(
   Type.Array(Type.String(), {
-    description: 'What the requested range lacks: deleted records, or those behind an open transaction'
+    description: 'What the range lacks, such as deleted or late records, and copies that retention will delete'
   })
 )
 
@@ -330,12 +330,15 @@ export const CopyChanges = Type.Object(
   { additionalProperties: false, description: 'Whatever is not named here keeps its bytes' }
 )
 
+export const Exact = Type.Optional(Type.Boolean({ description: 'As --exact, or --no-exact if false' }))
+
 export const ReplayRequest = Type.Object(
   {
     topic: Type.String(),
     into: Type.String({ minLength: 1 }),
     from: Type.String(),
     to: Type.Optional(Type.String()),
+    exact: Exact,
     partitions: Type.Optional(Type.Array(Type.Integer({ minimum: 0 }))),
     filters: Type.Optional(Type.Array(Type.String())),
     rate: Type.Optional(Type.String({ description: '1000/s or 5MB/s' })),

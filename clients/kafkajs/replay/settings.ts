@@ -1,5 +1,5 @@
 // Validates the options of a replay, and applies their defaults.
-import { type Place as Limit, type RangeRequest, timesOf } from '../../ranges.ts'
+import { isReversed, type Place as Limit, type RangeRequest, timesOf } from '../../ranges.ts'
 import type { Place } from '../by-topic.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import { checkPositive, invalidOption } from '../option-checks.ts'
@@ -53,9 +53,7 @@ export function settingsOf(options: ReplayOptions): Settings {
   const from = limitsOf('from', resumed ? since : given.from, topics)
   const to = limitsOf('to', given.to, topics)
   const times = timesOf(from.common, to.common)
-  const isReversed =
-    from.common.kind === 'offset' && to.common.kind === 'offset' && to.common.offset < from.common.offset
-  if (isReversed || times.before < times.since) throw invalidOption('to', 'at or after from', given.to)
+  if (isReversed(from.common, to.common)) throw invalidOption('to', 'at or after from', given.to)
   const covered = Array.from(resumed?.partitions.values() ?? [], (each): NamedLimit => {
     return { ...each, limit: { kind: 'offset', offset: startFor(each, times.before) } }
   })

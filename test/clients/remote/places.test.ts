@@ -16,6 +16,10 @@ test('offsets, times and counts in command-line arguments are parsed as log posi
   t.strictSame(parsePlace('2h', NOW), { kind: 'time', timestamp: NOW - 7_200_000 })
   t.strictSame(parsePlace('1h30m', NOW), { kind: 'time', timestamp: NOW - 5_400_000 })
   t.strictSame(parsePlace('2026-12-18T09:00Z'), { kind: 'time', timestamp: Date.parse('2026-12-18T09:00Z') })
+  t.strictSame(parsePlace('2026-12-18 09:00:00.123+01'), {
+    kind: 'time',
+    timestamp: Date.parse('2026-12-18T08:00:00.123Z')
+  })
   t.strictSame(parsePlace('2026-12-18 09:00+02:00'), { kind: 'time', timestamp: Date.parse('2026-12-18T07:00Z') })
   t.strictSame(parsePlace('2026-12-18'), { kind: 'time', timestamp: new Date(2026, 11, 18).getTime() }, 'local time')
   t.equal(parseAge('2x'), null)

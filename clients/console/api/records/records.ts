@@ -32,6 +32,7 @@ export interface Selection extends Forms {
 export interface RecordQuery extends Selection {
   readonly from?: string
   readonly to?: string
+  readonly exact?: boolean
   readonly order?: Order
   readonly limit?: number
   readonly cursor?: string
@@ -106,7 +107,8 @@ export async function firstRanges(remote: Remote, topic: string, query: RecordQu
     to: parsePlace(to ?? 'end'),
     // A request is short, so it reports an open transaction instead of waiting for it.
     openTransactions: 'stop',
-    isUrgent: true
+    exact: query.exact,
+    isHttp: true
   })
   return {
     order,

@@ -4,7 +4,7 @@ import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { FORMS, sidesWithoutForm } from '../../../records/forms.ts'
 import { type OutgoingRecord, RecordWriter } from '../../../remote/writer.ts'
-import { CopyChanges, ExportPart, RecordDraft, RecordPage, RecordView } from '../../contract/contract.ts'
+import { CopyChanges, Exact, ExportPart, RecordDraft, RecordPage, RecordView } from '../../contract/contract.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
 import { copyOf } from '../records/copy.ts'
 import { exportPart } from '../records/export.ts'
@@ -45,7 +45,8 @@ const selection = {
 }
 const span = {
   from: Type.Optional(Type.String({ description: 'A place: an offset, -10, a time, 2h, start or end' })),
-  to: Type.Optional(Type.String({ description: 'End before this place' }))
+  to: Type.Optional(Type.String({ description: 'End before this place' })),
+  exact: Exact
 }
 
 export const recordRoutes: readonly Route[] = [

@@ -1,11 +1,13 @@
 // /api/replays: copies a range of a topic, with a preview and progress.
 import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
+import { expiryCheck, targetSettings } from '../../../admin/expiry-check.ts'
 import { Copy } from '../../../admin/replay-copy.ts'
-import { preview, rangesOf, tryFilter } from '../../../admin/replay-plan.ts'
+import { type OnTimestamp, preview, rangesOf, tryFilter } from '../../../admin/replay-plan.ts'
 import { createLike, whenKnown } from '../../../admin/topics.ts'
 import { parseRate } from '../../../records/rate.ts'
 import { parsePlace } from '../../../remote/places.ts'
+import type { Remote } from '../../../remote/remote.ts'
 import { type TopicInfo, topicsOf } from '../../../remote/topics.ts'
 import { Replay, ReplayRequest, RunningReplays } from '../../contract/contract.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
@@ -90,6 +92,22 @@ function viewOf(replays: Replays, id: string): Replay {
   )
 }
 
+/** The warning is added to `warnings`, also while the copy runs. */
+function expiryWarning(
+  remote: Remote,
+  request: ReplayRequest,
+  exists: boolean,
+  warnings: string[]
+): OnTimestamp | null {
+  if (!request.keepTimestamps) return null
+  const check = expiryCheck({
+    settingsOf: into => targetSettings({ source: remote, target: remote }, request.topic, into, exists),
+    remedy: 'omit keepTimestamps',
+    warn: text => warnings.push(text)
+  })
+  return timestamp => check(request.into, timestamp)
+}
+
 async function start(
   request: ReplayRequest,
   cluster: ClusterAccess,
@@ -107,8 +125,9 @@ async function start(
     if (known === undefined && !request.create && !request.dryRun) {
       throw new MoldauError('ERR_UNKNOWN_NAME', `there is no topic '${into}'; create it, or let the replay create it`)
     }
-    const { spans: ranges, warnings } = await rangesOf(remote, topic, {
-      isUrgent: true,
+    const { spans: ranges, warnings: ofRange } = await rangesOf(remote, topic, {
+      isHttp: true,
+      exact: request.exact,
       openTransactions: request.openTransactions,
       from: parsePlace(request.from),
       ...(to !== undefined && { to: parsePlace(to) }),
@@ -118,17 +137,11 @@ async function start(
     await tryFilter(remote, ranges, search, AbortSignal.timeout(TRIAL_MS))
     if (filter.pendingRefusal !== null) throw filter.pendingRefusal
     const { parts, compression } = await preview(remote, ranges)
+    const warnings = [...ofRange]
+    const onKeptTimestamp = expiryWarning(remote, request, known !== undefined, warnings)
+    for (const each of parts) await onKeptTimestamp?.(each.first)
     if (request.dryRun) {
-      return {
-        ...rangeOf(parts),
-        id: null,
-        state: 'preview',
-        error: null,
-        done: 0,
-        copied: 0,
-        rest: [],
-        warnings: [...warnings]
-      }
+      return { ...rangeOf(parts), id: null, state: 'preview', error: null, done: 0, copied: 0, rest: [], warnings }
     }
     if (known === undefined) await createLike(await cluster.remote(), topic, into)
     const target = known ?? (await whenKnown(remote, into))
@@ -142,7 +155,7 @@ async function start(
     const copy = new Copy(remote, ranges, {
       into,
       keepPartition: target.partitions.length === topic.partitions.length,
-      keepTimestamps: request.keepTimestamps === true,
+      onKeptTimestamp,
       ...search,
       rate: limit,
       signal: stop.signal,

@@ -82,6 +82,8 @@ export function apiQuery({ view, from, until, search, partition, keyAs, valueAs,
     order: view === 'newest' ? 'newest' : undefined,
     from: place,
     to: view === 'time' && until !== '' ? until : undefined,
+    // The form asks for the records of these times, and not for a place in the log.
+    exact: view === 'time' ? 'true' : undefined,
     partition: partition === '' ? undefined : partition,
     filter: filtersOf(search),
     keyAs,

@@ -32,6 +32,7 @@ function requestOf(topic: string, { from, to, into, search, rate }: Form): Repla
     into,
     from: from === '' ? 'start' : from,
     ...(to !== '' && { to }),
+    exact: true,
     ...(rate !== '' && { rate }),
     filters: [...filtersOf(search)],
     create: true
