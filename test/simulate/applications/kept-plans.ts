@@ -56,5 +56,39 @@ export const KEPT_PLANS: Readonly<Record<string, Plan>> = {
       { do: 'start', service: 'shop', slot: 0 },
       { do: 'wait', ms: 400_000 }
     ]
+  },
+  'a reader without commits does not repeat a record whose handler has outlasted a rebalance': {
+    seed: 1,
+    brokers: 1,
+    partitions: 1,
+    settings: {},
+    services: { audit: { consumer: { topics: ['orders'], commits: 'never', handler: { usualMs: 80_000 } } } },
+    steps: [
+      { do: 'start', service: 'audit', slot: 0 },
+      { do: 'wait', ms: 10_000 },
+      { do: 'send', topic: 'orders', count: 2 },
+      { do: 'wait', ms: 81_000 },
+      { do: 'add-partition', topic: 'orders' },
+      { do: 'wait', ms: 170_000 }
+    ]
+  },
+  'a classic member does not wait for its former self when a new coordinator has forgotten its leave': {
+    seed: 1,
+    brokers: 1,
+    partitions: 2,
+    settings: {},
+    services: { billing: { consumer: { topics: ['orders'], options: { heartbeatInterval: 2000 } } } },
+    steps: [
+      { do: 'start', service: 'billing', slot: 0 },
+      { do: 'start', service: 'billing', slot: 1 },
+      { do: 'wait', ms: 20_000 },
+      { do: 'cut', kind: 'slow-link', service: 'billing', slot: 1, ms: 1000 },
+      { do: 'call', service: 'billing', slot: 0, call: 'consumer.stop', ms: 3000 },
+      { do: 'wait', ms: 200 },
+      { do: 'outage', kind: 'kill-all', node: 1, ms: 200 },
+      { do: 'wait', ms: 2000 },
+      { do: 'send', topic: 'orders', count: 1 },
+      { do: 'wait', ms: 60_000 }
+    ]
   }
 }

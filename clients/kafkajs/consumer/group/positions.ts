@@ -87,7 +87,10 @@ export class Positions {
   }
 
   noteOverdue(partition: AssignedPartition, committedOffset: number): void {
-    if (this.#settings.autoCommit) this.#overdue.set(partition.key, { fromOffset: committedOffset, partition })
+    const { autoCommit } = this.#settings
+    // The commit of such a handler is refused, so an application that commits must get the record again.
+    if (!autoCommit && this.initial.expectsCommit) return
+    this.#overdue.set(partition.key, { fromOffset: autoCommit ? committedOffset : partition.position, partition })
   }
 
   /** If no other member has made progress, the overdue handler's work counts. Otherwise it would be repeated forever. */

@@ -105,11 +105,10 @@ export class ClassicMembership implements Membership {
     this.#joining?.abandon()
     if (memberId === '' || keepsPartitions) return
     const request = { groupId: this.#settings.groupId, memberId, members: [{ memberId }] }
+    // The id stays for the next join, because a coordinator that fails before the next generation forgets the leave.
     await this.#coordinator
       .ask(async connection => {
         this.#coordinator.check((await connection.send(leaveGroup, request, { upTo: 4 })).errorCode)
-        // The error of a fenced member is in another field, and it must stay fenced.
-        if (this.#settings.groupInstanceId === null) this.#identity.memberId = ''
       })
       .catch(ignore)
   }

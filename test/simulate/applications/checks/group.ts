@@ -19,6 +19,8 @@ export interface Member {
   readonly isAbsent: boolean
   /** A handler or callback is running, or the application has paused a partition. */
   readonly isBusy: boolean
+  /** The start of its oldest running handler or callback, or else the present. */
+  readonly workingSinceMs: number
   status(): ConsumerStatus
 }
 

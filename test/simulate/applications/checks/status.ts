@@ -33,7 +33,8 @@ export class StatusCheck {
       for (const each of member.isAbsent || state !== 'running' ? [] : partitions) {
         const key = `${member.name} ${keyOf(each)}`
         const ends = before.get(key) ?? []
-        if (each.position === null) continue
+        // A member keeps the partition of a deleted topic until its handler has returned.
+        if (each.position === null || !site.ledger.isSameSince(each.topic, member.workingSinceMs)) continue
         ends.push({ atMs: site.nowMs, offset: site.leaderOf(each)?.lastStableOffset ?? 0, isKnown: each.lag !== null })
         const earlier = ends[0]!.atMs <= site.nowMs - STALE_MS ? ends.shift() : undefined
         // After a rebalance between two ticks, the lag is unknown for a moment.

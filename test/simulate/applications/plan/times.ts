@@ -19,7 +19,7 @@ const BROKER_SESSION_MS = 6000
 export const BROKER_SIDE_SESSION_MS = 45_000
 /** Open requests get 5 s after `disconnect()`. */
 export const ENDING_MS = 6000
-const KEEP_ALIVE_MS = 60_000
+export const KEEP_ALIVE_MS = 60_000
 const RETRIES_MS = 30_000
 const LAST_ATTEMPT_MS = 15_000
 const PROVISIONAL_COMMIT_MS = 60_000

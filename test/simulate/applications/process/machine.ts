@@ -61,6 +61,7 @@ export class Machine {
   readonly #builtIns: Record<string, unknown>
   #cutMs = Number.NEGATIVE_INFINITY
   #silentMs = Number.NEGATIVE_INFINITY
+  #unnoticedOutageMs = Number.NEGATIVE_INFINITY
   #loggedMs = Number.NEGATIVE_INFINITY
   #refusedSinceMs = Number.POSITIVE_INFINITY
   #counts = { sinceMs: 0, connections: 0, 'failed token requests': 0, writes: 0 }
@@ -76,7 +77,7 @@ export class Machine {
     return this.host.process.isDead
   }
 
-  get net(): { connect(address: Address, onConnect?: () => void): unknown } {
+  get net(): { connect(address: Address, onConnect?: () => void): SimulatedSocket } {
     return this.#builtIns.net as Machine['net']
   }
 
@@ -98,9 +99,10 @@ export class Machine {
     return this.cut !== null || this.site.nowMs < this.#lastLossMs
   }
 
-  /** A power cut closes no connection, so only a failover or a timeout ends the requests that were open. */
+  /** A power cut closes no connection, and a cut link loses the resets of a node that ends. Only a failover or a timeout
+   *  then ends the requests that were open. */
   get #lastLossMs(): number {
-    return this.site.blackoutMs + this.silenceMs
+    return Math.max(this.site.blackoutMs, this.#unnoticedOutageMs) + this.silenceMs
   }
 
   /** Whether a request may have got no response at all. */
@@ -162,6 +164,7 @@ export class Machine {
     this.site.after(ms, () => {
       for (const each of links) each.delayUs = 0
       if (kind === 'silent') for (const each of links) each.heal()
+      if (kind === 'silent' && !this.site.isCalmSince(this.site.nowMs)) this.#unnoticedOutageMs = this.site.nowMs
       if (kind === 'silent' || kind === 'slow-link') this.#silentMs = this.site.nowMs
       if (kind === 'frozen') for (const each of this.#calls) each.frozenMs += ms
       this.host.process.resume()
@@ -194,7 +197,7 @@ export class Machine {
     const { site, cut } = this
     const isRefused = cut === 'refused' || cut === 'closed' || cut === 'no-tokens'
     const isFailing =
-      (isRefused && !site.hasHungSince(site.nowMs)) || (cut === null && (this.cannotConnect || site.refusesAll))
+      (isRefused && !site.hasHungSince(site.nowMs)) || (!this.isCutOff && (this.cannotConnect || site.refusesAll))
     const needsBroker = isConsuming || [...this.#calls].some(each => each.needsBroker)
     this.#refusedSinceMs =
       isFailing && needsBroker ? Math.min(this.#refusedSinceMs, site.nowMs) : Number.POSITIVE_INFINITY

@@ -1,6 +1,7 @@
 // Turns the options of a plan into those of the client, which include functions and getters.
 import type * as KafkaJs from 'kafkajs'
 import { DEAD_LETTERS, type Mistake, type Options } from '../plan/plan.ts'
+import { KEEP_ALIVE_MS } from '../plan/times.ts'
 import type { Instance } from './instance.ts'
 
 export function optionsOf(
@@ -33,7 +34,8 @@ function valueFor(instance: Instance, name: string, value: unknown): unknown {
     case 'sasl':
       return { mechanism: 'oauthbearer', oauthBearerProvider: () => machine.token() }
     case 'socketFactory':
-      return ({ host, port, onConnect }: KafkaJs.ISocketFactoryArgs) => machine.net.connect({ host, port }, onConnect)
+      return ({ host, port, onConnect }: KafkaJs.ISocketFactoryArgs) =>
+        machine.net.connect({ host, port }, onConnect).setKeepAlive(true, KEEP_ALIVE_MS)
     case 'createPartitioner':
       return library.Partitioners.LegacyPartitioner
     case 'partitionAssigners':

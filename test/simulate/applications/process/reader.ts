@@ -56,6 +56,10 @@ export class Reader implements Member {
     return this.#running.size > 0
   }
 
+  get workingSinceMs(): number {
+    return Math.min(this.#instance.site.nowMs, ...Array.from(this.#running, each => each.beganMs))
+  }
+
   get isBusy(): boolean {
     return this.isWorking || this.pauseCount > 0 || this.#receipts?.isBusy === true
   }
@@ -167,8 +171,7 @@ export class Reader implements Member {
     const { service, times, supervisor } = instance
     const retries = [service.client?.retry, this.part.options?.retry] as (Client.RetryOptions | undefined)[]
     const hasDeclined = retries.some(each => String(each?.restartOnFailure) === 'declines')
-    const runningMs = Array.from(this.#running, each => instance.site.nowMs - each.beganMs)
-    const mayHaveHung = Math.max(this.#longestWorkMs, ...runningMs) >= times.handlerMs
+    const mayHaveHung = Math.max(this.#longestWorkMs, instance.site.nowMs - this.workingSinceMs) >= times.handlerMs
     // Of two processes with one id, the one that joins last stays.
     const hasSuccessor = supervisor.rivalsOf(instance).some(each => (each.reader?.joinedMs ?? 0) > instance.startedMs)
     const isReplaced = error.type === 'FENCED_INSTANCE_ID' && hasSuccessor
