@@ -4,6 +4,7 @@ import { TICK_MS } from '../checks/group.ts'
 import { keyOf, type Place } from '../checks/ledger.ts'
 import type { TABLES } from '../plan/options.ts'
 import { type CallStep, SCRATCH, TOPICS } from '../plan/plan.ts'
+import { retriesMsOf } from '../plan/times.ts'
 import { ADMIN_CALLS } from './admin-calls.ts'
 import type { Instance } from './instance.ts'
 import { withWrongValue } from './option-values.ts'
@@ -157,6 +158,8 @@ function adminCall(method: keyof typeof ADMIN_CALLS): CallKind {
       await site.change(() => call().then(ignore, ignore))
       forget()
     }
+    // As in kafkajs, an unknown topic is retried, which would then take hours.
+    if (mayFail && retriesMsOf(instance.service, 'admin') > 60_000) return
     if (!changesOffsets || step.wrong !== undefined) instance.inBackground(call())
     // During a fault, the request could take effect at any later time.
     else if (machine.isCalmSince(site.nowMs) && !machine.hasMistake) instance.inBackground(change())

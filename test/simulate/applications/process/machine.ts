@@ -134,6 +134,8 @@ export class Machine {
     const { site } = this
     const call = { ...expectation, name, startedMs: site.nowMs, frozenMs: 0 }
     this.#calls.add(call)
+    // The application may commit each record of a backlog.
+    this.#counts.writes--
     site.trace(`${this.name} calls ${name}`)
     try {
       return await work()

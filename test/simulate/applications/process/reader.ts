@@ -107,7 +107,8 @@ export class Reader implements Member {
 
   /** Stops the consumer. A handler may await this. */
   async end(method: 'stop' | 'disconnect'): Promise<void> {
-    const { machine, site, times } = this.#instance
+    const { machine, site } = this.#instance
+    const sessionMs = this.#lastSessionMs
     const wasCalm = machine.isCalmSince(site.nowMs) && this.status().state === 'running'
     const startedMs = site.nowMs
     this.isRunning = false
@@ -118,7 +119,7 @@ export class Reader implements Member {
       await machine.call(`consumer.${method}`, { limitMs: () => ENDING_MS, progressMs }, () => this.consumer[method]())
     } finally {
       const hasLeft = wasCalm && machine.isCalmSince(startedMs) && !this.part.options?.groupInstanceId
-      this.#leaveGroup(hasLeft ? 0 : times.sessionMs)
+      this.#leaveGroup(hasLeft ? 0 : sessionMs)
     }
   }
 
@@ -131,9 +132,16 @@ export class Reader implements Member {
   }
 
   exited(): void {
-    const { sessionMs, transactionMs } = this.#instance.times
+    const { transactionMs } = this.#instance.times
     if (this.#receipts) this.group.disturb(transactionMs + ENDING_MS)
-    this.#leaveGroup(sessionMs)
+    this.#leaveGroup(this.#lastSessionMs)
+  }
+
+  /** For how long the coordinator keeps a member that cannot leave. After a join, its session begins with the generation. */
+  get #lastSessionMs(): number {
+    const { sessionMs, rebalanceMs } = this.#instance.times
+    const isClassic = this.part.options?.groupProtocol !== 'consumer'
+    return sessionMs + (isClassic && this.status().state !== 'running' ? rebalanceMs : 0)
   }
 
   #joinGroup(): void {
