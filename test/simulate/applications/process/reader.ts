@@ -56,6 +56,10 @@ export class Reader implements Member {
     return this.#running.size > 0
   }
 
+  get workingSinceMs(): number {
+    return Math.min(this.#instance.site.nowMs, ...Array.from(this.#running, each => each.beganMs))
+  }
+
   get isBusy(): boolean {
     return this.isWorking || this.pauseCount > 0 || this.#receipts?.isBusy === true
   }
@@ -103,7 +107,8 @@ export class Reader implements Member {
 
   /** Stops the consumer. A handler may await this. */
   async end(method: 'stop' | 'disconnect'): Promise<void> {
-    const { machine, site, times } = this.#instance
+    const { machine, site } = this.#instance
+    const sessionMs = this.#lastSessionMs
     const wasCalm = machine.isCalmSince(site.nowMs) && this.status().state === 'running'
     const startedMs = site.nowMs
     this.isRunning = false
@@ -114,7 +119,7 @@ export class Reader implements Member {
       await machine.call(`consumer.${method}`, { limitMs: () => ENDING_MS, progressMs }, () => this.consumer[method]())
     } finally {
       const hasLeft = wasCalm && machine.isCalmSince(startedMs) && !this.part.options?.groupInstanceId
-      this.#leaveGroup(hasLeft ? 0 : times.sessionMs)
+      this.#leaveGroup(hasLeft ? 0 : sessionMs)
     }
   }
 
@@ -127,9 +132,16 @@ export class Reader implements Member {
   }
 
   exited(): void {
-    const { sessionMs, transactionMs } = this.#instance.times
+    const { transactionMs } = this.#instance.times
     if (this.#receipts) this.group.disturb(transactionMs + ENDING_MS)
-    this.#leaveGroup(sessionMs)
+    this.#leaveGroup(this.#lastSessionMs)
+  }
+
+  /** For how long the coordinator keeps a member that cannot leave. After a join, its session begins with the generation. */
+  get #lastSessionMs(): number {
+    const { sessionMs, rebalanceMs } = this.#instance.times
+    const isClassic = this.part.options?.groupProtocol !== 'consumer'
+    return sessionMs + (isClassic && this.status().state !== 'running' ? rebalanceMs : 0)
   }
 
   #joinGroup(): void {
@@ -167,8 +179,7 @@ export class Reader implements Member {
     const { service, times, supervisor } = instance
     const retries = [service.client?.retry, this.part.options?.retry] as (Client.RetryOptions | undefined)[]
     const hasDeclined = retries.some(each => String(each?.restartOnFailure) === 'declines')
-    const runningMs = Array.from(this.#running, each => instance.site.nowMs - each.beganMs)
-    const mayHaveHung = Math.max(this.#longestWorkMs, ...runningMs) >= times.handlerMs
+    const mayHaveHung = Math.max(this.#longestWorkMs, instance.site.nowMs - this.workingSinceMs) >= times.handlerMs
     // Of two processes with one id, the one that joins last stays.
     const hasSuccessor = supervisor.rivalsOf(instance).some(each => (each.reader?.joinedMs ?? 0) > instance.startedMs)
     const isReplaced = error.type === 'FENCED_INSTANCE_ID' && hasSuccessor
