@@ -35,6 +35,18 @@ const SMALL_HEAP_BYTES = 48 * MIB
  *  requests a second. Only Node 20 has this flag; later versions have a quicker compiler for such functions. */
 const INTERRUPT_BUDGET = 4000
 
+interface Live {
+  readonly bytes: number
+  readonly isLittle: boolean
+}
+
+/** Compiled code counts towards V8's limit. But it grows with the age of a process, and says nothing about its load. */
+export function liveIn(spaces: readonly { space_name: string; space_used_size: number }[]): Live {
+  const bytesWithout = (names: RegExp): number =>
+    spaces.reduce((sum, each) => (names.test(each.space_name) ? sum : sum + each.space_used_size), 0)
+  return { bytes: bytesWithout(/^new_/), isLittle: bytesWithout(/^(new|code)_/) < SMALL_HEAP_BYTES }
+}
+
 /** Decides from the frequency of garbage collections whether the heap needs room. */
 export class HeapPressure {
   needsRoom = false
@@ -57,7 +69,7 @@ export class HeapPressure {
 /** Global, because a registry that is garbage itself calls nothing. */
 let collections: FinalizationRegistry<null> | null = null
 let pressure: HeapPressure | null = null
-let liveBytes = 0
+let live: Live = { bytes: 0, isLittle: true }
 let currentPercent = 0
 let isSmall = false
 let optimizesEarly = false
@@ -70,8 +82,7 @@ export function keepHeapHeadroom(): void {
   if (collections !== null || process.execArgv.some(each => /^--heap[-_]growing[-_]percent/.test(each))) return
   // Only a full collection finalizes an object.
   collections = new FinalizationRegistry(() => {
-    liveBytes = oldBytes()
-    setFlags()
+    measure()
     collections?.register({}, null)
   })
   collections.register({}, null)
@@ -83,8 +94,7 @@ export function keepHeapHeadroom(): void {
 
 function countThreads(change: number): void {
   otherThreads += change
-  liveBytes = oldBytes()
-  setFlags()
+  measure()
 }
 
 /** From now on, the heap has room only while collections are frequent. Called after `keepHeapHeadroom` and after the
@@ -92,8 +102,7 @@ function countThreads(change: number): void {
 export function keepQuietHeapSmall(): void {
   if (collections === null || pressure !== null) return
   pressure = new HeapPressure()
-  liveBytes = oldBytes()
-  setFlags()
+  measure()
   new PerformanceObserver(entries => {
     for (const { detail, startTime } of entries.getEntries() as (PerformanceEntry & { detail: { kind: number } })[]) {
       const isFull = detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR
@@ -103,15 +112,15 @@ export function keepQuietHeapSmall(): void {
   }).observe({ entryTypes: ['gc'] })
 }
 
-function oldBytes(): number {
-  const spaces = process.getBuiltinModule('node:v8').getHeapSpaceStatistics()
-  return spaces.reduce((sum, space) => (space.space_name.startsWith('new_') ? sum : sum + space.space_used_size), 0)
+function measure(): void {
+  live = liveIn(process.getBuiltinModule('node:v8').getHeapSpaceStatistics())
+  setFlags()
 }
 
 function setFlags(): void {
   const { setFlagsFromString } = process.getBuiltinModule('node:v8')
-  const wantsSmall = pressure?.needsRoom === false && otherThreads === 0 && liveBytes < SMALL_HEAP_BYTES
-  const percent = wantsSmall ? PERCENT_SMALL : growthPercent(liveBytes)
+  const wantsSmall = pressure?.needsRoom === false && otherThreads === 0 && live.isLittle
+  const percent = wantsSmall ? PERCENT_SMALL : growthPercent(live.bytes)
   if (percent !== currentPercent) setFlagsFromString(`--heap-growing-percent=${percent}`)
   currentPercent = percent
   if (pressure?.needsRoom && !optimizesEarly) {

@@ -1,7 +1,7 @@
 // The growth that is chosen for a heap, and its effect on V8's full collections in a separate process.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { test } from 'tap'
-import { growthPercent, HeapPressure } from '../../../broker/runtime/heap-headroom.ts'
+import { growthPercent, HeapPressure, liveIn } from '../../../broker/runtime/heap-headroom.ts'
 
 const MIB = 1024 * 1024
 
@@ -10,6 +10,15 @@ test('a small heap may grow by 80 MiB, and a large one may double', async t => {
     [0, 10, 20, 30, 50, 80, 4000].map(mebibytes => growthPercent(mebibytes * MIB)),
     [500, 500, 400, 300, 200, 100, 100]
   )
+})
+
+test('compiled code does not end the small heap', async t => {
+  const liveWith = (oldMib: number) => {
+    const sizes = Object.entries({ new_space: 16, old_space: oldMib, code_space: 22, code_large_object_space: 2 })
+    return liveIn(sizes.map(([name, mib]) => ({ space_name: name, space_used_size: mib * MIB })))
+  }
+  t.strictSame(liveWith(30), { bytes: 54 * MIB, isLittle: true })
+  t.strictSame(liveWith(48), { bytes: 72 * MIB, isLittle: false })
 })
 
 /** Counts the full collections of a process whose live objects grow from about 20 MB by another 32 MB. The process
