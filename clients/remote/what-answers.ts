@@ -11,6 +11,7 @@ export type Listener =
   | 'tls'
   | 'http'
   | 'unknown'
+  | 'closes'
   | 'silent'
   | 'refused'
   | 'unresolved'
@@ -28,9 +29,9 @@ export async function whatAnswers(address: Address, limitMs = LIMIT_MS): Promise
   if (answer.subarray(0, 2).equals(TLS_ALERT)) return 'tls'
   if (answer.subarray(0, 5).toString('latin1') === 'HTTP/') return 'http'
   if (answer.length >= 8 && answer.readInt32BE(4) === CORRELATION_ID) return 'kafka'
+  if (answer.length > 0) return 'unknown'
   // Many TLS servers close the connection without an alert. So a TLS handshake is tried too.
-  if (answer.length === 0 && (await acceptsTls(address, limitMs))) return 'tls'
-  return 'unknown'
+  return (await acceptsTls(address, limitMs)) ? 'tls' : 'closes'
 }
 
 /** Calls `onLate` when this thread has waited for `limitMs`. Time in which the thread was busy counts only by a fifth,
@@ -152,6 +153,8 @@ export function listenerProblem(listener: Listener, securityOrigin = DEFAULT_SEC
       return 'the port speaks HTTP; use the port of the Kafka listener'
     case 'unknown':
       return 'the port does not speak the Kafka protocol'
+    case 'closes':
+      return 'it closes connections without a response; the broker may be at a connection limit (max.connections), or the port may not lead to a broker'
     case 'kafka':
       return 'the connection was closed; the port speaks Kafka without TLS, so check security.protocol'
   }

@@ -43,7 +43,7 @@ test('a connection error says what kind of server is listening at the address', 
       )
     ],
     [
-      'unknown',
+      'closes',
       await listening(
         t,
         net.createServer(socket => socket.destroy())
@@ -54,4 +54,5 @@ test('a connection error says what kind of server is listening at the address', 
   const silent = await listening(t, net.createServer())
   t.equal(await whatAnswers({ host: '127.0.0.1', port: silent }, 100), 'silent')
   t.match(listenerProblem('silent'), /does not respond/)
+  t.match(listenerProblem('closes'), /max\.connections/)
 })
