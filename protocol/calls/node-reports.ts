@@ -130,6 +130,8 @@ export const status = array({
   truncatedRecords: array({ count: i32, bytes: i64, newest: text }).tag(1020, 0),
   /** The number of further such directories, whose records were not committed. */
   uncommittedTruncations: i32.tag(1022, 0),
+  /** The number of whole logs in quarantine. */
+  strayLogs: i32.tag(1024, 0),
   /** One element (broker/quorum/redundancy.ts). */
   redundancy: array({ expectedVoters: i32, controllerIds: array(i32), loweredTopics: i32 }).tag(1023, 0),
   /** One element: the node's own clock, how far it is ahead of the agreed time, and how far the clocks are apart if

@@ -38,6 +38,12 @@ export function parseEntryName(name: string): Pick<QuarantineEntry, 'kind' | 'to
   return null
 }
 
+/** The number of whole logs among the entries. */
+export async function countStrayLogs({ directory, parts }: Catalog): Promise<number> {
+  const names = await parts.files.readdir(directory)
+  return names.filter(name => name.endsWith('-stray') && parseEntryName(name)?.kind === 'replica').length
+}
+
 /** Returns the entries that the child `name` of the log directory is or contains. */
 export async function entriesAt(catalog: Catalog, name: string): Promise<QuarantineEntry[]> {
   const {

@@ -1,8 +1,9 @@
 // What a broker knows first-hand, for the tools that look for the cause of an outage. Nothing here needs a controller.
 
 import type { ProbeOutcome } from '../../../protocol/calls/node-reports.ts'
-import { isFailure } from '../../../protocol/failure.ts'
+import { ignoreFailure, isFailure } from '../../../protocol/failure.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
+import { countStrayLogs } from '../../../storage/catalog/quarantine.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import type { VoterAddress } from '../../config/config.ts'
 import { addressText } from '../../config/endpoints.ts'
@@ -53,10 +54,11 @@ async function readStatus(services: StatusNeeds) {
   const { health, clock } = services
   const { clusterClock } = health
   const { names } = security.networkFor(services.config.controllerListener)
-  const [controllers, isChecked, truncatedRecords, saturation] = await Promise.all([
+  const [controllers, isChecked, truncatedRecords, strayLogs, saturation] = await Promise.all([
     Promise.all(controllersOf(services).map(each => probed(each, services))),
     services.tiering.access.refresh(STORE_AGE_MS, PROBE_MS),
     truncatedRecordsOf(services),
+    strayLogsOf(services),
     saturationOf(services),
     names?.check(),
     // A broker checks its free space only while records arrive. The disk may hang.
@@ -81,6 +83,7 @@ async function readStatus(services: StatusNeeds) {
     nameTroubles: names?.troubles ?? [],
     truncatedRecords,
     uncommittedTruncations: catalog.online.reduce((sum, each) => sum + each.parts.truncatedRecords.uncommittedCount, 0),
+    strayLogs,
     redundancy: [redundancyOf(metadata.image, services.config)],
     saturation,
     refusals: refusalsOf(services),
@@ -104,6 +107,13 @@ async function truncatedRecordsOf({ catalog, clock }: StatusNeeds) {
     Promise.race([each.parts.truncatedRecords.summary(), pause(clock, PROBE_MS)])
   )
   return (await Promise.all(summaries)).flatMap(each => each ?? [])
+}
+
+async function strayLogsOf({ catalog, clock }: StatusNeeds): Promise<number> {
+  const counts = catalog.online.map(each =>
+    Promise.race([countStrayLogs(each).catch(ignoreFailure), pause(clock, PROBE_MS)])
+  )
+  return (await Promise.all(counts)).reduce((sum: number, each) => sum + (each ?? 0), 0)
 }
 
 /** The voters. At kraft.version 0, a broker with bootstrap servers knows only the registered controllers. */

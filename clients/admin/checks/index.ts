@@ -22,7 +22,7 @@ import { storeFindings } from './store.ts'
 import { checkStuckGroups } from './stuck-groups.ts'
 import { surveyOf } from './survey.ts'
 import { checkTransactions } from './transactions.ts'
-import { truncatedRecordFindings, uncommittedTruncationFindings } from './truncated-records.ts'
+import { strayLogFindings, truncatedRecordFindings, uncommittedTruncationFindings } from './truncated-records.ts'
 import { voterFindings } from './voters.ts'
 
 export interface Diagnosis extends Nodes {
@@ -40,7 +40,7 @@ const CHECKS = {
   voters: (_, found) => [...voterFindings(found.survey, found), ...redundancyFindings(found.survey)],
   partitions: checkPartitions,
   disks: checkDisks,
-  damage: (_, { survey }) => damageFindings(statusesOf(survey)),
+  damage: (_, { survey }) => [...damageFindings(statusesOf(survey)), ...strayLogFindings(statusesOf(survey))],
   elections: (_, { survey }) => [
     ...truncatedRecordFindings(statusesOf(survey)),
     ...uncommittedTruncationFindings(statusesOf(survey))

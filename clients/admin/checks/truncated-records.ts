@@ -1,4 +1,4 @@
-// Findings about records that replicas have truncated and quarantined, because they may have been acknowledged. Pure.
+// Findings about quarantined data: records that replicas have truncated, and whole logs. Pure.
 import { bytesText, plural } from '../quantities.ts'
 import type { Finding } from './finding.ts'
 import type { Status } from './observations.ts'
@@ -24,5 +24,15 @@ export function uncommittedTruncationFindings(statuses: readonly Status[]): read
     .map(({ nodeId, uncommittedTruncations }) => ({
       level: 'ok',
       text: `broker ${nodeId} keeps ${plural(uncommittedTruncations, 'directory', 'directories')} of uncommitted records from an outage; 'moldau quarantine list' shows them`
+    }))
+}
+
+/** No warning, because a rebuild leaves such a log too. But nothing ever deletes them. */
+export function strayLogFindings(statuses: readonly Status[]): readonly Finding[] {
+  return statuses
+    .filter(each => each.strayLogs > 0)
+    .map(({ nodeId, strayLogs }) => ({
+      level: 'ok',
+      text: `broker ${nodeId} keeps ${plural(strayLogs, 'unused log')} (*-stray), which retention does not delete; 'moldau quarantine list --kind replica' shows the sizes`
     }))
 }

@@ -58,6 +58,7 @@ test('quarantined records are listed, exported and removed', async t => {
     JSON.parse((await quarantine('list -o json')).out),
     kinds.map(kind => ({ kind }))
   )
+  t.match((await run(broker, ['doctor'])).out, /broker \d+ keeps 1 unused log \(\*-stray\)/)
   shows(t, await quarantine('export orders'), { out: '', err: /choose one with --kind/ })
 
   const others = ['', 'orders-0', `orders-0/${SEGMENT}`, KEPT, `${CUT}/../orders-0`, 'meta.properties']

@@ -48,6 +48,7 @@ function viewOf(nodeId: number, scene: Scene): View {
     fullDirectories: [],
     truncatedRecords: [],
     uncommittedTruncations: 0,
+    strayLogs: 0,
     redundancy: [],
     saturation: [],
     refusals: [],
