@@ -6,6 +6,8 @@ import type { Window } from './window.ts'
 
 /** Delays are checked against the wall clock at least this often, because the wall clock can jump. */
 const DELAY_CHECK_MS = 5000
+/** Smaller steps are corrections by which the brokers' clocks agree. */
+const SET_BACK_MS_MIN = 5000
 /** With this many delayed records, delays end only at multiples of the step. The due records of a batch then share one
  *  read, which leaves time for the records behind them. */
 const MANY_DELAYED = 5000
@@ -35,6 +37,7 @@ export function expire(window: Window, rules: Rules, time: Time, readableEnd: Of
     window.order.end()
     window.order = null
   }
+  followClock(window, time)
   const endsDelays = nextDelayEndMs(window, readableEnd) <= time.nowMs
   const isAffected = (summary: Summary): boolean =>
     summary.nextLockEndMs <= time.monotonicMs ||
@@ -48,6 +51,20 @@ export function expire(window: Window, rules: Rules, time: Time, readableEnd: Of
     if (status.kind === 'archiving' && !rules.hasDeadLetters) return change(status, null, 'discarded')
     return status.kind === 'delayed' ? afterDelay(status, rules, time) : status
   })
+}
+
+/** The pause before a retry is a duration, so its end moves with a wall clock that is set back. A header names a time. */
+function followClock(window: Window, { nowMs, monotonicMs }: Time): void {
+  const setBackMs = Math.floor(window.clockOffsetMs - (nowMs - monotonicMs))
+  window.clockOffsetMs = nowMs - monotonicMs
+  if (setBackMs < SET_BACK_MS_MIN) return
+  window.update(
+    summary => summary.delayed > summary.delayedByHeader,
+    ({ status }) =>
+      status.kind === 'delayed' && status.cause !== 'header'
+        ? { ...status, notBeforeMs: status.notBeforeMs - setBackMs }
+        : status
+  )
 }
 
 /** A backoff is capped, because it may have been computed with a wrong clock or with a higher maximum. */

@@ -32,6 +32,8 @@ export class Window {
   deadLetterFault: string | null = null
   /** Set while the broker has no memory for more ranges in this window. */
   lacksMemory = false
+  /** How far the wall clock was ahead of the monotonic one at the latest check of the delays. */
+  clockOffsetMs = Number.NEGATIVE_INFINITY
   /** With order: the lowest offset that was skipped since the latest write began. */
   skippedFrom: Offset = NEVER
   readonly #ranges: RangeList

@@ -120,6 +120,21 @@ test('the retry pause doubles with each attempt up to its maximum, even across a
   t.equal(model.take(1), '0-0#5', 'a clock that is set back does not lengthen the pause')
 })
 
+test('a clock that is set back delays a job with a time in its header, but no retry', async t => {
+  const model = new Model(3, { backoffMs: 3000, obeysNotBefore: true }, 1)
+  model.notBefore.set(2, 3000)
+  t.equal(model.take(3), '0-1#1')
+  model.acknowledge(0, 0, RELEASE)
+  model.acknowledge(1, 1, RELEASE, 'a', { delayMs: 3000 })
+  model.write()
+  model.advance(1000)
+  model.time.nowMs -= 2 * HOUR
+  model.advance(1999)
+  t.equal(model.take(3), '')
+  model.advance(1)
+  t.equal(model.take(3), '0-1#2')
+})
+
 test('100,000 delayed records are tracked in 100 offset ranges, and do not block later records', async t => {
   const model = new Model(100_010, { obeysNotBefore: true })
   for (let offset = 0; offset < 100_000; offset++) model.notBefore.set(offset, HOUR + 100_000 - offset)
