@@ -24,6 +24,7 @@ import type { OwnTopic } from './context.ts'
 import type { MirrorParts } from './parts.ts'
 import type { Matcher } from './patterns.ts'
 import { reservedAmong } from './reserved-names.ts'
+import { topicChoice } from './rounds/topic-plan.ts'
 import { RunningMirror } from './running.ts'
 
 const NO_WORK = { partitions: [], topicRound: null, groupRound: null, copiedBytes: 0 }
@@ -125,18 +126,26 @@ export class Mirrors {
   #changed({ configs, partitions, deletedTopics }: MetadataDelta): void {
     if (!this.#isStarted) return
     const topicIds = [...topicsAmong(configs)]
-    for (const { topicId, name } of deletedTopics.values()) if (this.#topics.has(topicId)) this.#deletedNames.add(name)
+    const deleted = [...deletedTopics.values()]
+    const deletedCopies = deleted.filter(each => this.#topics.has(each.topicId))
+    for (const { name } of deletedCopies) this.#deletedNames.add(name)
     this.#noteTopics(topicIds)
     if (haveMirrorsChanged(configs)) this.#follow()
     if (this.#running.size === 0) {
       this.#deletedNames.clear()
       return
     }
-    if (topicIds.length + deletedTopics.size > 0) for (const running of this.#running.values()) running.topicsChanged()
-    const hasSettings = configs.some(each => each.resourceType === ResourceType.TOPIC)
-    if (topicIds.length === 0 && !hasSettings && ![...partitions.keys()].some(topicId => this.#topics.has(topicId)))
-      return
-    for (const running of this.#running.values()) running.partitionsChanged()
+    const haveCopiesChanged = topicIds.length + deletedCopies.length > 0
+    const configured = configs
+      .filter(each => each.resourceType === ResourceType.TOPIC)
+      .flatMap(each => this.parts.metadata.image.topicsByName.get(each.resourceName)?.topicId ?? [])
+    const concernsCopies = haveCopiesChanged || [...configured, ...partitions.keys()].some(id => this.#topics.has(id))
+    for (const running of this.#running.values()) {
+      // A deleted topic may have had the name that a copy needs.
+      const isFreed = ({ name }: Topic): boolean => topicChoice(this.parts, running.mirror)(name)
+      if (haveCopiesChanged || deleted.some(isFreed)) running.topicsChanged()
+      if (concernsCopies) running.partitionsChanged()
+    }
   }
 
   #noteTopics(topicIds: Iterable<Uuid>): void {

@@ -71,7 +71,7 @@ export type MirrorStep =
   | { readonly kind: 'create'; readonly mirror: Mirror; readonly secrets: string }
   | (MirrorChange & Pick<Mirror, 'name' | 'id'>)
 
-const MIRRORS_MAX = 64
+export const MIRRORS_MAX = 64
 
 export function decideMirrorStep(image: MetadataImage, step: MirrorStep, rules: Rules): Taken {
   if (step.kind === 'create') return create(image, step.mirror, step.secrets, rules)
