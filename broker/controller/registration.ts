@@ -19,6 +19,7 @@ import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts
 import { NO_LEADER } from '../../replication/metadata/partition.ts'
 import {
   CHECKS_STAMPS,
+  DEFERS_STARTS,
   FINDS_CONSUMERS,
   KEEPS_TOPICS,
   KNOWS_HEALTH,
@@ -347,6 +348,7 @@ export class Registration {
       REPLACES_TOPICS,
       REWINDS_QUEUES,
       LISTS_QUEUE_TOPICS,
+      DEFERS_STARTS,
       ...(health ? [KNOWS_HEALTH] : [])
     ]
     return {

@@ -276,9 +276,9 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
       if (shard.status === 'active') shard.kafkajs.topicGrew(topic, before, count)
   }
 
-  topicRecreated(topic: string, deletedId: Uuid): void {
+  topicRecreated(topic: string, deletedId: Uuid, mayDefer: boolean): void {
     for (const shard of this.shards.values())
-      if (shard.status === 'active') shard.kafkajs.topicRecreated(topic, deletedId)
+      if (shard.status === 'active') shard.kafkajs.topicRecreated(topic, deletedId, mayDefer)
   }
 
   nameTakenOver(topic: string): void {

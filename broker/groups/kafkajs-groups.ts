@@ -3,13 +3,14 @@
 import { decodeAssignment } from '../../protocol/cluster/consumer-protocol.ts'
 import type { findConsumers } from '../../protocol/cluster/kafkajs-messages.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
-import type { Uuid } from '../../protocol/types.ts'
+import type { TimestampMs, Uuid } from '../../protocol/types.ts'
 import type { Topics } from './assigned/context.ts'
 import type { AssignedGroup } from './assigned/group.ts'
 import { AddedPartitions, isAssignmentCurrent, partitionsAddedSince } from './classic/added-partitions.ts'
 import { type ClassicGroup, isLeader, type Now } from './classic/group.ts'
 import type { LiveGroups } from './classic/live-groups.ts'
 import { ConsumerGroup } from './consumer/group.ts'
+import { isRead } from './offsets.ts'
 import { softDeletedName } from './soft-deleted-offsets.ts'
 import type { StalePositions } from './stale-positions.ts'
 import {
@@ -94,20 +95,22 @@ export class KafkajsGroups {
   topicGrew(topic: string, before: number, count: number): void {
     const { state, live } = this.#owner
     const starts = Array.from({ length: count - before }, (_, at) => ({ topic, partition: before + at, offset: 0 }))
-    for (const { groupId, members } of live().all.values()) {
-      if (members.size === 0 && state.offsets.get(groupId)?.has(topic)) this.#store(groupId, starts)
+    const stopped = [...live().all.values()].filter(each => each.members.size === 0).map(each => each.groupId)
+    for (const groupId of [...stopped, ...this.#consumerGroupsWith(topic)]) {
+      const offsets = state.offsets.get(groupId)?.get(topic)
+      if (offsets && !isDeferredStart(offsets.get(0))) this.#store(groupId, starts, this.#startMsOf(groupId, topic))
     }
-    for (const groupId of this.#consumerGroupsWith(topic)) this.#store(groupId, starts)
   }
 
   /** Called when a new topic has got the name of a soft-deleted one. All its records are newer than the subscription.
-   *  Members would skip the first ones, either from their old positions or by a reset to the end. */
-  topicRecreated(topic: string, deletedId: Uuid): void {
+   *  Members would skip the first ones, either from their old positions or by a reset to the end. Without
+   *  `mayDefer`, the next coordinator may be one that ignores a deferred start. */
+  topicRecreated(topic: string, deletedId: Uuid, mayDefer: boolean): void {
     const { state, live, stalePositions } = this.#owner
     const start = (groupId: string): void =>
-      this.#hasMembers(groupId)
-        ? this.#store(groupId, this.#beginningsOf(topic))
-        : this.#append(groupId, deferredStart(state, groupId, topic))
+      mayDefer && !this.#isReading(groupId, topic)
+        ? this.#append(groupId, deferredStart(state, groupId, topic))
+        : this.#store(groupId, this.#beginningsOf(topic), this.#startMsOf(groupId, topic))
     for (const [groupId, group] of live().all) {
       if (!state.offsets.get(groupId)?.has(softDeletedName(deletedId))) continue
       if (this.#added.has(group)) stalePositions.removeReaders(groupId, topic)
@@ -116,14 +119,29 @@ export class KafkajsGroups {
     for (const groupId of this.#consumerGroupsWith(softDeletedName(deletedId))) start(groupId)
   }
 
+  /** Gives each partition a start of its own. Called before the group reads the topic, and before a commit could take the
+   *  place of the deferred start. */
+  resolveDeferredStart(groupId: string, topic: string): void {
+    const { state, topics } = this.#owner
+    if (!isDeferredStart(state.offset(groupId, topic, 0))) return
+    const topicId = topics.byName.get(topic)?.topicId
+    // The records of a topic that has replaced another one are not newer than the subscription.
+    if (topicId && !topics.hasTakenOverName(topicId)) this.#store(groupId, this.#beginningsOf(topic))
+  }
+
   #beginningsOf(topic: string): StartOffset[] {
     const length = this.#owner.topics.byName.get(topic)?.partitions.length ?? 0
     return Array.from({ length }, (_, partition) => ({ topic, partition, offset: 0 }))
   }
 
-  #hasMembers(groupId: string): boolean {
-    const { live, assigned } = this.#owner
-    return (assigned().get(groupId)?.size ?? live().get(groupId)?.members.size ?? 0) > 0
+  #isReading(groupId: string, topic: string): boolean {
+    const assigned = this.#owner.assigned().get(groupId)
+    const group = assigned instanceof ConsumerGroup ? assigned : this.#owner.live().get(groupId)
+    return group !== undefined && group.state !== 'Empty' && isRead(group, topic)
+  }
+
+  #startMsOf(groupId: string, topic: string): TimestampMs {
+    return this.#isReading(groupId, topic) ? this.#owner.now().wallMs : lastCommitMs(this.#owner.state, groupId)
   }
 
   /** The groups of KIP-848 that have offsets under this name. Also those with members, whose successors could not tell
@@ -142,13 +160,11 @@ export class KafkajsGroups {
   /** Called when a member asks for its offsets. */
   startOffsetsOf(groupId: string): StartOf {
     const { state, topics, now } = this.#owner
-    for (const [name, partitions] of this.#hasMembers(groupId) ? (state.offsets.get(groupId) ?? []) : []) {
-      const first = partitions.get(0)
-      const topic = first && isDeferredStart(first) ? topics.byName.get(name) : undefined
-      // The records of an undeleted topic are not newer than the subscription.
-      if (topic && !topics.hasTakenOverName(topic.topicId)) this.#store(groupId, this.#beginningsOf(name))
+    const startOf = startOffsetsOf(state, groupId, topics, now().wallMs)
+    return (topic, partition) => {
+      this.resolveDeferredStart(groupId, topic)
+      return startOf(topic, partition)
     }
-    return startOffsetsOf(state, groupId, topics, now().wallMs)
   }
 
   storeStartOffsets(groupId: string, starts: readonly StartOffset[]): void {
@@ -202,9 +218,8 @@ export class KafkajsGroups {
     if (reason) live().run(group, { kind: 'partitions-added', reason })
   }
 
-  #store(groupId: string, starts: readonly StartOffset[]): void {
-    const { state, topics, now } = this.#owner
-    const atMs = this.#hasMembers(groupId) ? now().wallMs : lastCommitMs(state, groupId)
+  #store(groupId: string, starts: readonly StartOffset[], atMs = this.#owner.now().wallMs): void {
+    const { state, topics } = this.#owner
     this.#append(groupId, decideStarts(state, groupId, starts, topics, atMs))
   }
 

@@ -158,6 +158,7 @@ export class GroupShard extends Shard<GroupChange> {
       : checkCommit(group, request, apiVersion, this.#state.hasOffsets(groupId))
     if (refused !== ErrorCode.NONE) return refuse(refused)
     this.watch.committing(assigned ?? group, request)
+    for (const { name } of request.topics) this.kafkajs.resolveDeferredStart(groupId, name)
     if (group) this.#live.run(group, { kind: 'committed-offsets', memberId })
     // Only a classic group forgets its starts with its members.
     if (isFromOutside(request) || assigned) return this.write(() => decision)

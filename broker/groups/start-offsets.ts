@@ -30,8 +30,10 @@ export function isStart({ offset, metadata }: CommittedOffset): boolean {
 }
 
 /** One record in partition 0 that stands for a start at the beginning of each partition, in whichever topic has the name
- *  when the group has members again. So a stopped group costs nothing more if its topic is created again and again. */
-export const isDeferredStart = (stored: CommittedOffset): boolean => stored.topicId === ZERO_UUID && isStart(stored)
+ *  when the group reads it again. So a stopped group costs nothing more if its topic is created again and again. */
+export function isDeferredStart(stored: CommittedOffset | undefined): boolean {
+  return stored?.topicId === ZERO_UUID && isStart(stored)
+}
 
 export function deferredStart(state: GroupsState, groupId: string, topic: string): GroupRecord[] {
   if (state.offset(groupId, topic, 0) !== undefined || state.isUnstable(groupId, topic, 0)) return []
@@ -89,11 +91,11 @@ export function withdrawalAsStart(state: GroupsState, record: GroupRecord): Grou
 }
 
 /** For a group whose members are all gone or replaced. An application that has committed nothing expects to begin
- *  anew, perhaps with another `fromBeginning`. */
+ *  anew, perhaps with another `fromBeginning`. A deferred start stays, because it outlives the commits that it follows. */
 export function forgottenStarts(state: GroupsState, groupId: string): GroupRecord[] {
   if (hasCommit(state, groupId)) return []
   return [...state.offsetsOf(groupId)]
-    .filter(each => isStart(each.value))
+    .filter(each => isStart(each.value) && !isDeferredStart(each.value))
     .map(({ topic, partition }) => ({ kind: 'offset', group: groupId, topic, partition, value: null }))
 }
 

@@ -90,6 +90,8 @@ export const ORDERS_QUEUES = mark('moldau.orders.queues')
 export const REWINDS_QUEUES = mark('moldau.rewinds.queues')
 /** The node keeps the entries of queue-topics.ts up to date. */
 export const LISTS_QUEUE_TOPICS = mark('moldau.lists.queue.topics')
+/** The broker knows the deferred starts of stopped groups (broker/groups/start-offsets.ts). */
+export const DEFERS_STARTS = mark('moldau.defers.starts')
 /** The node knows the entries of replacements.ts. */
 export const REPLACES_TOPICS = mark('moldau.replaces.topics')
 

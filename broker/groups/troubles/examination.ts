@@ -2,7 +2,7 @@
 // that are judged. The caller passes the bounds of `places` to `searches`, runs these, and asks for the `verdict`.
 import { EARLIEST, INITIAL_COMMIT } from '../../../protocol/constants.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../../protocol/types.ts'
-import { isStart, offsetOfStart } from '../start-offsets.ts'
+import { isDeferredStart, isStart, offsetOfStart } from '../start-offsets.ts'
 import type { GroupRecord } from '../state/records.ts'
 import { DEPARTURE_KEPT_MS, isOvertaken, noteKey, type Sighting } from './evidence.ts'
 import type { Bounds, Departure, Loss, MemberFacts, Membership, NextRecord, PartitionFacts, Verdict } from './facts.ts'
@@ -66,8 +66,10 @@ export class Examination {
     if (names.size === 0 && stableSinceMs === null) for (const name of this.#formerTopics()) names.add(name)
     this.places = [...names].sort().flatMap(topic => {
       const { topicId, partitions } = topics.byName.get(topic) ?? { topicId: '', partitions: [] }
+      const first = state.offset(groupId, topic, 0)
+      const deferred = isDeferredStart(first) ? first : undefined
       return Array.from({ length: partitions.length }, (_, partition) => {
-        const stored = state.offset(groupId, topic, partition)
+        const stored = state.offset(groupId, topic, partition) ?? deferred
         const { offset: committed = -1, commitTimestamp: committedAtMs = 0, emptyUntil = 0 } = stored ?? {}
         const storedStart = stored && isStart(stored) ? offsetOfStart(stored) : null
         const owner = ownerOf({ topic, partition })

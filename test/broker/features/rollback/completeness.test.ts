@@ -49,5 +49,7 @@ test('no capability of nodes was added unnoticed', async t => {
   const marks = Object.values(programs).flatMap(each => (typeof each === 'object' ? each.name : []))
   const withRule = ['keeps.topics', 'knows.cuts', 'knows.mirrors', 'moves.mirrors', 'orders.queues', 'replaces.topics']
   const withoutState = ['checks.stamps', 'finds.consumers', 'knows.health', 'knows.kafkajs', 'rewinds.queues']
-  t.strictSame(marks.sort(), [...withRule, ...withoutState].map(each => `moldau.${each}`).sort(), REVIEW)
+  const withIgnoredState = ['defers.starts', 'lists.queue.topics']
+  const known = [...withRule, ...withoutState, ...withIgnoredState]
+  t.strictSame(marks.sort(), known.map(each => `moldau.${each}`).sort(), REVIEW)
 })
