@@ -273,7 +273,8 @@ function coordinatorsOf(
   const awakeMs = (): number => o.dataClock.monotonicMs() - stalls.totalMs
   const coordination = { ...o, ...base, metadata: controller.metadata, awakeMs, snapshots: catalog.snapshots }
   const shareState = setUpShareState(coordination)
-  const queueTopics: QueueTopics = new QueueTopics({ ...coordination, brokerEpoch, groups: () => groups })
+  const voters = () => controller.metadataLog.voters
+  const queueTopics: QueueTopics = new QueueTopics({ ...coordination, brokerEpoch, voters, groups: () => groups })
   const persister = queueTopics.listingBefore(shareState.persister)
   const groups = coordinateGroups({ ...coordination, persister, clock: o.dataClock })
   const transactions = setUpTransactions({ ...coordination, groups })

@@ -13,6 +13,7 @@ import {
   KEEPS_TOPICS,
   KNOWS_HEALTH,
   KNOWS_MIRRORS,
+  LISTS_QUEUE_TOPICS,
   MOVES_MIRRORS,
   ORDERS_QUEUES,
   REPLACES_TOPICS,
@@ -150,6 +151,7 @@ export function controllerFeatures(isBroker: boolean): Registration['features'] 
     KEEPS_TOPICS,
     ORDERS_QUEUES,
     REPLACES_TOPICS,
+    LISTS_QUEUE_TOPICS,
     ...(isBroker ? [] : [WITHOUT_BROKER])
   ]
 }

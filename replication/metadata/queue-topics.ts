@@ -1,6 +1,6 @@
 // The topics that a share group may read, as entries in the metadata log (feature-state.ts). Only a group whose partitions
 // need attention while it has no member has an entry. Without one, such a group may read any topic.
-import type { Uuid } from '../../protocol/types.ts'
+import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import { QUEUE_STATE } from './feature-state.ts'
 import type { MetadataImage } from './image.ts'
 import { LISTS_QUEUE_TOPICS, nodeWithout } from './programs.ts'
@@ -16,7 +16,8 @@ export interface QueueStep {
   readonly entries: readonly (readonly [groupId: string, topicIds: readonly Uuid[] | null])[]
 }
 
-/** An older coordinator would let a group read a topic without listing it. */
-export function areQueueTopicsListed(image: MetadataImage): boolean {
-  return nodeWithout(LISTS_QUEUE_TOPICS, image, []) === null
+/** An older coordinator would let a group read a topic without listing it, and an older controller would list nothing.
+ *  A broker may not know the voters. */
+export function areQueueTopicsListed(image: MetadataImage, voters: readonly BrokerId[]): boolean {
+  return nodeWithout(LISTS_QUEUE_TOPICS, image, voters.length > 0 ? voters : [...image.controllers.keys()]) === null
 }

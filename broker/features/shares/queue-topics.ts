@@ -1,9 +1,10 @@
 // Knows which topics are read by the share groups that have dead letters or are paused, so that their retention holds and
 // preloading concern no other topic. A group's coordinator lists a topic in the metadata before its first state is stored.
-import { CONSUMER_OFFSETS, INTERNAL_TOPICS, SHARE_GROUP_STATE } from '../../../protocol/constants.ts'
+import { CONSUMER_OFFSETS, INTERNAL_TOPICS, ResourceType, SHARE_GROUP_STATE } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { MoldauError } from '../../../protocol/failure.ts'
-import type { Uuid } from '../../../protocol/types.ts'
+import { ignoreFailure } from '../../../protocol/failure.ts'
+import type { BrokerId, Uuid } from '../../../protocol/types.ts'
+import { QUEUE_STATE } from '../../../replication/metadata/feature-state.ts'
 import {
   areQueueTopicsListed,
   QUEUE_TOPICS_MAX,
@@ -21,6 +22,7 @@ import { configuredGroups, type ShareSettings, shareSettings } from './settings.
 /** The pause in which more changes can arrive, and that between attempts. */
 const PAUSE_MS = 250
 const ENTRIES_PER_STEP = 500
+const RESOURCE_TYPES: readonly number[] = [ResourceType.GROUP, QUEUE_STATE.resourceType]
 const NOT_LISTED = {
   errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE,
   errorMessage: "the controller has not recorded the group's topics"
@@ -28,6 +30,7 @@ const NOT_LISTED = {
 
 export interface QueueTopicsParts extends Pick<ShareParts, 'config' | 'clock' | 'metadata' | 'channel'> {
   brokerEpoch(): number
+  voters(): readonly BrokerId[]
   groups(): Pick<GroupCoordinator, 'partitionOf' | 'topicsOfQueue'>
 }
 
@@ -50,9 +53,10 @@ export class QueueTopics {
   constructor(parts: QueueTopicsParts) {
     this.#parts = parts
     this.#settingsOf = shareSettings(parts)
-    parts.metadata.onChange((_image, { configs, brokers, featuresChanged, partitions }) => {
-      if (configs.length > 0 || brokers.size > 0 || featuresChanged) this.#index = null
-      if (this.#index === null || partitions.size > 0) this.#schedule()
+    parts.metadata.onChange(({ topicsByName }, { configs, brokers, controllers, featuresChanged, partitions }) => {
+      const concernsGroups = configs.some(each => RESOURCE_TYPES.includes(each.resourceType))
+      if (concernsGroups || brokers.size + controllers.size > 0 || featuresChanged) this.#index = null
+      if (this.#index === null || partitions.has(topicsByName.get(CONSUMER_OFFSETS)?.topicId ?? '')) this.#schedule()
     })
     this.#schedule()
   }
@@ -65,7 +69,7 @@ export class QueueTopics {
   /** The groups with dead letters or a pause that may read the topic. */
   readersOf(topicId: Uuid): readonly string[] {
     const { topicsById, topicsByName } = this.#parts.metadata.image
-    if (!topicsByName.has(SHARE_GROUP_STATE) || !topicsByName.has(CONSUMER_OFFSETS)) return []
+    if (!topicsByName.has(SHARE_GROUP_STATE)) return []
     if (INTERNAL_TOPICS.has(topicsById.get(topicId)?.name ?? '')) return []
     const { byTopic, unlisted } = this.#indexed()
     return [...(byTopic.get(topicId) ?? []), ...unlisted]
@@ -90,6 +94,7 @@ export class QueueTopics {
       return groupIds.has(groupId) && !unlisted.includes(groupId) && !byTopic.get(topicId)?.includes(groupId)
     }
     if (isMissing()) await this.#update()
+    // An update that is under way may give the group its first entry, without this topic.
     else this.#schedule()
     return !isMissing()
   }
@@ -99,7 +104,7 @@ export class QueueTopics {
     const { image } = this.#parts.metadata
     const needsAttention = ({ hasDeadLetters, isPaused }: ShareSettings): boolean => hasDeadLetters || isPaused
     const groupIds = configuredGroups(this.#parts).filter(each => needsAttention(this.#settingsOf(each)))
-    const isTrusted = areQueueTopicsListed(image)
+    const isTrusted = areQueueTopicsListed(image, this.#parts.voters())
     const byTopic = new Map<Uuid, string[]>()
     const unlisted: string[] = []
     for (const groupId of groupIds) {
@@ -122,22 +127,19 @@ export class QueueTopics {
   /** Makes the entries of the groups that this broker coordinates match their topics. Returns false if it has to be
    *  repeated. Callers share an update that has not begun. */
   #update(): Promise<boolean> {
-    this.#next ??= this.#last.then(() => {
+    this.#next ??= this.#last.then(async () => {
       this.#next = null
-      return this.#write().catch(error => {
-        if (error instanceof MoldauError) return false
-        throw error
-      })
+      return (await this.#write().catch(ignoreFailure)) ?? false
     })
     this.#last = this.#next
     return this.#next
   }
 
   async #write(): Promise<boolean> {
-    const { metadata, channel, config, brokerEpoch, groups } = this.#parts
+    const { metadata, channel, config, brokerEpoch, voters, groups } = this.#parts
     const { image } = metadata
     const shards = image.topicsByName.get(CONSUMER_OFFSETS)?.partitions
-    if (this.#isClosed || shards === undefined || !areQueueTopicsListed(image)) return true
+    if (this.#isClosed || shards === undefined || !areQueueTopicsListed(image, voters())) return true
     const { groupIds } = this.#indexed()
     const stored = queueTopicsTable.read(image)
     const entries: QueueStep['entries'][number][] = []
