@@ -29,6 +29,8 @@ export interface RollbackFacts {
 type Rule = (facts: RollbackFacts, target: Release) => Iterable<RollbackFinding>
 
 const NOT_BEFORE = 'moldau.share.not.before.enable'
+/** A redrive keeps its progress in a share group of this name. */
+const REDRIVE_SUFFIX = '.redrive'
 const IRREVERSIBLE = 'this cannot be undone; choose a later release, or copy the data to a new cluster'
 
 const FIRST_LEVELS = { 'metadata.version': 30, 'eligible.leader.replicas.version': 1 }
@@ -56,7 +58,8 @@ const RULES: Readonly<Record<string, readonly Rule[]>> = {
   '0.2.0': [transactions, logDirectories],
   '0.3.0': [tiering, schemas, clusterId],
   '0.4.0': [deletedTopics, mirrors],
-  '0.5.0': [recovery, replacements, queues, uncleanStart]
+  '0.5.0': [recovery, replacements, queues, uncleanStart],
+  '0.6.0': [queueJobs, redrives]
 }
 
 /** In the order of the commands. Settings come last, because removing one may reduce what the backup covers. */
@@ -230,6 +233,30 @@ function* queues(facts: RollbackFacts, target: Release): Iterable<RollbackFindin
       text: `group ${name} does not set ${NOT_BEFORE}, so ${target} would run its delayed jobs at once`,
       commands: [['config set', [`group:${name}`, `${NOT_BEFORE}=true`]]]
     }
+  }
+}
+
+/** Only the leader of a partition knows its postponed jobs, and only while it has loaded them. */
+function* queueJobs({ queues }: RollbackFacts, target: Release): Iterable<RollbackFinding> {
+  if (!queues?.some(name => !name.endsWith(REDRIVE_SUFFIX))) return
+  yield {
+    level: 'note',
+    text: `${target} may run jobs at once that were postponed with usesAttempt: false`,
+    advice: 'let such jobs finish first'
+  }
+  yield {
+    level: 'note',
+    text: `${target} lets retention delete unfinished jobs without dead letters`,
+    advice: 'keep retention.ms above the age of the oldest job'
+  }
+}
+
+function* redrives({ queues }: RollbackFacts, target: Release): Iterable<RollbackFinding> {
+  if (!queues?.some(name => name.endsWith(REDRIVE_SUFFIX))) return
+  yield {
+    level: 'note',
+    text: `group redrive of ${target} sends dead letters again that were redriven with --filter or --id`,
+    advice: 'redrive the remaining ones first, or keep using the present command'
   }
 }
 

@@ -49,5 +49,7 @@ test('no capability of nodes was added unnoticed', async t => {
   const marks = Object.values(programs).flatMap(each => (typeof each === 'object' ? each.name : []))
   const withRule = ['keeps.topics', 'knows.cuts', 'knows.mirrors', 'moves.mirrors', 'orders.queues', 'replaces.topics']
   const withoutState = ['checks.stamps', 'finds.consumers', 'knows.health', 'knows.kafkajs', 'rewinds.queues']
-  t.strictSame(marks.sort(), [...withRule, ...withoutState].map(each => `moldau.${each}`).sort(), REVIEW)
+  // Earlier releases keep its entries, and the suite last-release checks that they are renewed after an upgrade.
+  const harmless = ['lists.queue.topics']
+  t.strictSame(marks.sort(), [...withRule, ...withoutState, ...harmless].map(each => `moldau.${each}`).sort(), REVIEW)
 })

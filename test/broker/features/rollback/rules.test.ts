@@ -1,7 +1,7 @@
 // For each rule of `moldau cluster can-roll-back`, the releases to which it applies.
 import { test } from 'tap'
 import { loadConfig } from '../../../../broker/config/config.ts'
-import { RELEASES } from '../../../../broker/features/rollback/releases.ts'
+import { RELEASES, type Release } from '../../../../broker/features/rollback/releases.ts'
 import { type RollbackFacts, rollbackFindings } from '../../../../broker/features/rollback/rules.ts'
 import { stagedName } from '../../../../protocol/calls/replacement.ts'
 import { ResourceType, TRANSACTION_STATE } from '../../../../protocol/constants.ts'
@@ -76,4 +76,15 @@ test('a quorum recovery blocks a rollback until min.insync.replicas is restored'
   t.equal(levelsOf(/lost majority/, recovered), 'note note note note')
   t.equal(levelsOf(/min.insync.replicas/, recovered), '- - - -')
   t.equal(levelsOf(/min.insync.replicas/, [...recovered, lowered]), 'blocker blocker blocker blocker')
+})
+
+test('0.5.0 forgets postponements and selective redrives, and 0.6.0 does not', async t => {
+  const textsOf = (target: Release, ...queues: string[]): string =>
+    rollbackFindings({ ...ORDINARY, image: new MetadataImage(), queues }, target)
+      .map(each => `${each.level}: ${each.text}`)
+      .join('\n')
+  t.match(textsOf('0.5.0', 'mail'), /^note: .* postponed .*\nnote: .* retention .*$/)
+  t.match(textsOf('0.5.0', 'shop.redrive'), /^note: .* --filter or --id$/)
+  t.equal(textsOf('0.5.0'), '')
+  t.equal(textsOf('0.6.0', 'mail', 'shop.redrive'), '')
 })
