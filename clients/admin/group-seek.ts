@@ -19,7 +19,7 @@ import { keyOf, offsetsAt } from '../remote/topics.ts'
 import { ledPartitions, partitionsOf, timesAt } from './group-positions.ts'
 import { partitionsIn, type TopicChoice } from './partitions/choice.ts'
 import { plural } from './quantities.ts'
-import { keptJobs, type NotDue, stateKeeping } from './queue-seek.ts'
+import { countOf, keptJobs, type NotDue, stateKeeping } from './queue-seek.ts'
 import { discardedEndOf, discardText, jobsText, unfinishedJobs } from './unfinished-jobs.ts'
 
 /** A distance from the committed offset. */
@@ -33,7 +33,7 @@ export interface SeekTarget {
   readonly to?: Place | undefined
   readonly by?: Shift | undefined
   readonly topic?: readonly TopicChoice[] | undefined
-  /** A queue discards its unfinished jobs before `to`, even if that is a time to which it goes back. */
+  /** A queue discards its unfinished jobs before `to`, even those that a seek to a time would keep. */
   readonly discard?: boolean | undefined
   /** Called if `to` lies before the start or after the end of the logs, or after unfinished jobs of a queue. */
   readonly onWarnings?: (warnings: readonly string[]) => void
@@ -101,17 +101,22 @@ async function withEarlierJobs(
   const count = await unlessDenied(unfinishedJobs(remote, group, discardedEndOf(moves)), 0)
   if (count === 0) return moves
   const kept = to?.kind === 'time' && !discard ? await keptJobs(remote, group, moves) : new Map<string, NotDue[]>()
-  const notDue = kept === 'all' ? count : [...kept.values()].flat().reduce((sum, each) => sum + each.to - each.from, 0)
-  if (kept === 'all' || notDue === count) {
+  const notDue = kept === 'all' ? count : countOf([...kept.values()].flat())
+  if (kept === 'all' || notDue >= count) {
     onWarnings?.([`queue ${group} keeps ${jobsText(count)} from before that time; --discard skips them`])
     return moves.map(each => ({ ...each, earlierJobs: 'kept' }))
   }
   const rest = `it keeps ${plural(notDue, 'job that is', 'jobs that are')} not yet due; --discard skips those too`
-  onWarnings?.([discardText(group, Math.max(0, count - notDue)), ...(notDue > 0 ? [rest] : [])])
+  onWarnings?.([discardText(group, count - notDue), ...(notDue > 0 ? [rest] : [])])
   return moves.map(each => {
     const own = kept.get(keyOf(each))
     return { ...each, earlierJobs: 'discarded', ...(own && { notDue: own }) }
   })
+}
+
+/** For JSON output, in which `notDue` is a number of jobs. */
+export function reportedMove({ notDue, ...move }: Move) {
+  return { ...move, ...(notDue && { notDue: countOf(notDue) }) }
 }
 
 /** Returns the new offset of each partition. A duration is added to the time of the next record that the group would

@@ -39,15 +39,16 @@ export async function keptJobs(
   return kept
 }
 
-/** A leader also tracks records that it has not delivered, such as scheduled ones. */
+/** A leader also tracks records that it has not delivered, such as scheduled ones. It does not say where blocked ones
+ *  are, so they may count as finished, which keeps jobs instead of losing them. */
 function repeatsJobs(view: LeaderView, to: Offset): boolean {
   if (to >= view.endOffset) return false
   const unfinished = unfinishedBefore(view, view.endOffset) - unfinishedBefore(view, to)
   return unfinished < view.endOffset - to || view.ranges.some(each => each.lastOffset >= to && each.deliveryCount > 0)
 }
 
-/** Null if they are too many to list. */
-async function notDueBefore(
+/** Null if they are too many to list, or if a broker would forget their delays. */
+export async function notDueBefore(
   remote: Remote,
   view: LeaderView,
   to: Offset,
@@ -67,6 +68,7 @@ async function notDueBefore(
       notBeforeMs,
       isOwnDelay: cause === 'worker'
     }))
+  if (delayed.length > 0 && !view.canKeepDelays) return null
   // A leader reads the header of a record only when a fetch reaches it.
   const scheduled: { from: Offset; to: Offset }[] = []
   const span = { topic: view.topic, partition: view.partition, from: view.startOffset, to }
@@ -81,6 +83,8 @@ async function notDueBefore(
   }
   return [...delayed, ...scheduled].sort((a, b) => a.from - b.from)
 }
+
+export const countOf = (notDue: readonly NotDue[]): number => notDue.reduce((sum, each) => sum + each.to - each.from, 0)
 
 /** The state in which only these jobs before `to` are unfinished. */
 export function stateKeeping(notDue: readonly NotDue[], to: Offset) {

@@ -88,7 +88,7 @@ export const FINDS_CONSUMERS = mark('moldau.finds.consumers')
 export const ORDERS_QUEUES = mark('moldau.orders.queues')
 /** The broker can reset the offsets of a share group and keep the state of earlier records. */
 export const REWINDS_QUEUES = mark('moldau.rewinds.queues')
-/** The node keeps the entries of queue-topics.ts up to date. */
+/** The node keeps the entries of queue-topics.ts up to date, and can keep the delays of jobs when it resets offsets. */
 export const LISTS_QUEUE_TOPICS = mark('moldau.lists.queue.topics')
 /** The node knows the entries of replacements.ts. */
 export const REPLACES_TOPICS = mark('moldau.replaces.topics')

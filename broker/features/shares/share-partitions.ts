@@ -5,7 +5,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { NEEDS_MORE_MEMORY } from '../../../protocol/memory-limit.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { DONE, type Outcome, refused } from '../../../replication/controller/decision.ts'
-import { nodeWithout, REWINDS_QUEUES } from '../../../replication/metadata/programs.ts'
+import { LISTS_QUEUE_TOPICS, nodeWithout, REWINDS_QUEUES } from '../../../replication/metadata/programs.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import type { Timer } from '../../runtime/clock.ts'
 import { QuietPeriods } from '../../runtime/quiet-periods.ts'
@@ -31,6 +31,7 @@ export interface Description extends Partial<ReturnType<typeof describeWindow>> 
   readonly errorCode?: number
   readonly countedSinceMs?: number
   readonly canRewind?: boolean
+  readonly canKeepDelays?: boolean
   readonly stall?: string
   readonly stalledMs?: number
   readonly stallOffset?: number
@@ -109,6 +110,7 @@ export class SharePartitions {
       ...describeWindow(window, readableEnd, time),
       countedSinceMs: createdMs,
       canRewind: nodeWithout(REWINDS_QUEUES, this.#parts.metadata.image, []) === null,
+      canKeepDelays: nodeWithout(LISTS_QUEUE_TOPICS, this.#parts.metadata.image, []) === null,
       ...(stall && { stall: stall.reason, stalledMs: stall.forMs, stallOffset: stall.offset }),
       ...(withErrors && { lastErrors: window.lastErrors.list() })
     }))

@@ -57,6 +57,7 @@ export class StoredWindow {
   #awaitingRead: Callback[] = []
   #awaitingWrite: Callback[] = []
   #isBusy = false
+  #hasWritten = false
   #pagesVersion = 0
   #pause: Timer | null = null
 
@@ -146,6 +147,8 @@ export class StoredWindow {
     const hasLostBatches = stateBatches.length === 0 && this.#storedEnd > startOffset
     if (stateEpoch !== this.#stateEpoch || !hasSameStart || hasLostBatches) return OUTDATED
     if ((state.pagesVersion ?? 0) < this.#pagesVersion) return OUTDATED
+    // A reset stores its finished ranges in a second step, and the window may have been loaded before that.
+    if (!this.#hasWritten && (stateBatches.at(-1)?.lastOffset ?? -1) >= this.#storedEnd) return OUTDATED
     return DONE
   }
 
@@ -175,6 +178,7 @@ export class StoredWindow {
   async #write(window: Window): Promise<Outcome> {
     const { key, leaderEpoch, persister, rules, versions, nowMs } = this.#o
     const changes = beginWrite(window, rules(), ++versions.latest, nowMs())
+    this.#hasWritten = true
     this.#sentStart = Math.max(this.#sentStart, changes.startOffset)
     const result = await persister.write(key, { stateEpoch: this.#stateEpoch, leaderEpoch, ...changes })
     const outcome = this.#outcomeOf(result)

@@ -2,7 +2,7 @@
 // a duration.
 import type { Command } from 'commander'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import { applySeek, type Move, parseShift, planSeek, type Shift } from '../../admin/group-seek.ts'
+import { applySeek, type Move, parseShift, planSeek, reportedMove, type Shift } from '../../admin/group-seek.ts'
 import { parseTopicChoice, type TopicChoice } from '../../admin/partitions/choice.ts'
 import type { Place } from '../../ranges.ts'
 import type { GroupInfo } from '../../remote/group-types.ts'
@@ -61,7 +61,7 @@ export function defineSeek(command: Command): void {
     )
     .option('--create', 'create the group if it does not exist, so that its first members start there')
     .option('--queue', 'with --create: the group is a queue (share group)')
-    .option('--discard', 'for a queue: discard the unfinished jobs before the time')
+    .option('--discard', 'for a queue: discard all unfinished jobs before the time')
     .option('--dry-run', 'only show what would change')
     .addOption(yesOption())
     .addHelpText('after', HELP)
@@ -84,7 +84,7 @@ async function seek(name: string, flags: Flags, command: Command): Promise<void>
     if (!dryRun && moves.some(each => each.earlierJobs === 'discarded'))
       await confirm(flags, () => ({ lines: [], question: 'Discard these jobs?' }))
     if (!dryRun) await applySeek(remote, info, moves)
-    if (output === 'json') return printJson({ group: name, isChanged: !dryRun, partitions: moves })
+    if (output === 'json') return printJson({ group: name, isChanged: !dryRun, partitions: moves.map(reportedMove) })
     if (dryRun) return note('nothing was changed')
     const partitions = moves.length === 1 ? '1 partition' : `${moves.length} partitions`
     const verb = info.state === 'Dead' ? `created ${name} with offsets` : `moved ${name}`

@@ -194,7 +194,8 @@ export const SeekResult = Type.Object({
       partition: count(),
       from: nullable(count()),
       to: count(),
-      earlierJobs: Type.Optional(Type.String({ description: 'Unfinished jobs before `to`: kept or discarded' }))
+      earlierJobs: Type.Optional(Type.String({ description: 'Unfinished jobs before `to`: kept or discarded' })),
+      notDue: Type.Optional(Type.Integer({ description: 'With discarded: the jobs that stay, since they are not due' }))
     })
   )
 })

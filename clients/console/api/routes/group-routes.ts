@@ -6,7 +6,7 @@ import { MoldauError } from '../../../../protocol/failure.ts'
 import type { TopicPartition } from '../../../../protocol/types.ts'
 import { configureGroup, deleteGroup } from '../../../admin/group-changes.ts'
 import { groupReport } from '../../../admin/group-report.ts'
-import { applySeek, parseShift, planSeek } from '../../../admin/group-seek.ts'
+import { applySeek, parseShift, planSeek, reportedMove } from '../../../admin/group-seek.ts'
 import { kindsOf } from '../../../admin/group-troubles/wording.ts'
 import { parseTopicChoice } from '../../../admin/partitions/choice.ts'
 import { isOnSchedule } from '../../../admin/queue-status.ts'
@@ -113,7 +113,7 @@ export const groupRoutes: readonly Route[] = [
       return {
         isChanged: !dryRun,
         members: info.members.length,
-        partitions: [...moves],
+        partitions: moves.map(reportedMove),
         ...(warnings.length > 0 && { warnings })
       }
     }

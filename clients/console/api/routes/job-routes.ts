@@ -1,5 +1,4 @@
 // The routes for the single jobs and dead letters of a group.
-
 import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { hasSchedules } from '../../../admin/queue-settings.ts'

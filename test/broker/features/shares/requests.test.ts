@@ -1,5 +1,6 @@
 // ShareFetch and ShareAcknowledge on a broker: sessions, waiting, fairness and limits.
 import { test } from 'tap'
+import { storeFinished } from '../../../../broker/features/shares/state/finished-ranges.ts'
 import { AcknowledgeType } from '../../../../broker/features/shares/window/acknowledge.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { deleteTopics } from '../../../../protocol/messages/delete-topics.ts'
@@ -180,4 +181,12 @@ test('while one fetch reads records from the disk, a second fetch does not read 
   await add(1)
   t.strictSame([first, (await Promise.all(waiting)).sort()], ['0-0#1', ['0-0#1', '1-1#1']])
   t.strictSame(offsets, [0, 1])
+})
+
+test('a leader that has loaded a reset state notices the finished ranges that follow the reset', async t => {
+  const { add, view, worker, persister, key } = await queueOf(t)
+  await add(4)
+  await view()
+  await storeFinished(persister, key, [{ from: 1, to: 3 }])
+  t.equal(await (await worker('a')).take(), '0-0#1 3-3#1')
 })
