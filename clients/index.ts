@@ -1,6 +1,5 @@
 // Runs moldau in a JavaScript process: the real broker on a free port with its own directory, for tests, examples and
 // tools. stop() ends the broker and removes its temporary directory. Also exports the package's other functions.
-
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -66,7 +65,8 @@ export interface RunningBroker extends Inspection {
   /** Makes the next requests of clients fail or wait. */
   readonly faults: Faults
   /** Moves the clock for records and group members forward. `time` is a duration such as '8d' or '30s', or a number of
-   *  milliseconds. Resolves when retention has deleted the records that are too old at the new time. */
+   *  milliseconds. Resolves when retention has deleted the records that are too old at the new time, after any dead
+   *  letters for them. */
   advance(time: string | number): Promise<void>
   /** Stops the broker after it has finished the requests that it has accepted. */
   stop(): Promise<void>

@@ -14,17 +14,18 @@ export interface Job extends TopicRecord {
   accept(): Promise<void>
   /** Returns the record to the queue for another delivery, unless the record has reached the group's delivery limit.
    *  In that case its dead letter has `error`, as for `reject`. Without an error, the options can come first:
-   *  `release({ delayMs: 5000 })`. */
+   *  `release({ delayMs: 5000 })`. With further properties, such as `reason`, that object is also the error. */
   release(error?: unknown, options?: ReleaseOptions): Promise<void>
   /** Prevents further deliveries of the record. The record becomes a dead letter if the group has a dead-letter
-   *  topic. On moldau, the dead letter has the beginning of `error`, a string or an Error. */
+   *  topic. On moldau, the dead letter has the beginning of `error`, a string or an Error with its causes. */
   reject(error?: unknown): Promise<void>
 }
 
 export interface ReleaseOptions {
   /** The job is not delivered again for this long, whatever the group's backoff is. */
   readonly delayMs?: number | undefined
-  /** With false, the job is postponed by `delayMs` and this delivery does not count, as is right for a rate limit. */
+  /** With false, the job is postponed by `delayMs` and this delivery does not count, as is right for a rate limit.
+   *  A `delayMs` of 0 then means 100. */
   readonly usesAttempt?: boolean | undefined
 }
 

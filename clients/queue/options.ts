@@ -35,7 +35,7 @@ export interface QueueOptions {
   /** Stops the queue: the worker requests no further records, finishes its jobs and leaves the group. */
   readonly signal?: AbortSignal | undefined
   /** How long shutdown waits for unsettled jobs before it releases them. The default is `jobTimeoutMs`, and at
-   *  least 10 seconds. */
+   *  least 10 seconds. After `break` or an exception in the loop, it is 10 seconds. */
   readonly stopTimeoutMs?: number | undefined
   /** Kafka client properties: security.protocol, ssl.*, sasl.*, client.id, request.timeout.ms. */
   readonly properties?: Readonly<Record<string, string | number | boolean>> | undefined

@@ -24,6 +24,8 @@ export interface Destination {
   readonly topic: string
   readonly index: number
   readonly maxBatchBytes: number
+  /** The timestamp for the letters. */
+  readonly nowMs: number
 }
 
 /** The methods return the reason for a failure as text, or reject with a MoldauError. */
@@ -46,7 +48,10 @@ export class DeadLetterTopics {
     if (!topicSettings[ENABLE].read(overrides.get(ENABLE) ?? 'false')) return `the topic needs ${ENABLE}=true`
     const { maxMessageBytes: maxBatchBytes, schemaChecks } = config.logConfig(overrides)
     if (schemaChecks !== undefined) return 'the topic validates schemas, and a dead letter need not have one'
-    return { topic, index: sourceIndex % found.partitions.length, maxBatchBytes }
+    const index = sourceIndex % found.partitions.length
+    // A test can advance the data clock, but another leader checks the timestamps of a request against its own clock.
+    const clock = found.partitions[index]!.leader === config.nodeId ? this.#parts.dataClock : this.#parts.clock
+    return { topic, index, maxBatchBytes, nowMs: Math.floor(clock.nowMs()) }
   }
 
   /** Returns null when the batch is committed. */

@@ -151,7 +151,7 @@ export class DeadLetters {
       let letters = all.slice(at, at + LETTERS_MAX).map(each => ({ ...each }))
       if (settings().copiesRecord) letters = await withOriginals(partition, parts.tiering.reads, letters)
       if (this.#isClosed) break
-      const nowMs = Math.floor(parts.dataClock.nowMs())
+      const nowMs = destination.nowMs
       const { batch, count, omittedBytes } = batchOfLetters(letters, source, destination.maxBatchBytes, nowMs)
       const failure = await deadLetterTopics.append(destination, batch)
       if (failure !== null) return failure

@@ -1,6 +1,5 @@
 // Several real brokers in this JavaScript process, to test programs against broker failures. They use real sockets on
 // free ports and real files. stop() ends the brokers and removes their temporary directory.
-
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -71,7 +70,8 @@ export interface RunningCluster extends Inspection {
   /** Makes the next client requests fail or wait, whichever broker receives them. */
   readonly faults: Faults
   /** Moves the clock for records and group members forward. `time` is a duration such as '8d' or '30s', or a number of
-   *  milliseconds. Resolves when retention has deleted the records that are too old at the new time. */
+   *  milliseconds. Resolves when retention has deleted the records that are too old at the new time, after any dead
+   *  letters for them. */
   advance(time: string | number): Promise<void>
   stop(): Promise<void>
 }

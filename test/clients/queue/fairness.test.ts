@@ -1,12 +1,16 @@
 // Jobs that succeed are not repeated or misplaced because of other jobs or of the worker.
 import { type Test, test } from 'tap'
 import { type Clock, systemClock } from '../../../broker/runtime/clock.ts'
+import { leaderViews } from '../../../clients/admin/queue-status.ts'
 import { addPartitions } from '../../../clients/admin/topics.ts'
 import type { RunningBroker } from '../../../clients/index.ts'
+import { MovingClock } from '../../../clients/launch/in-process/moving-clock.ts'
 import { Worker } from '../../../clients/queue/worker.ts'
-import { startBroker } from '../../harness/brokers.ts'
+import { startBroker, startCluster } from '../../harness/brokers.ts'
+import { shows } from '../../harness/shows.ts'
 import { until } from '../../harness/waiting.ts'
-import { numbers, QUEUE_SETTINGS, Stage } from './stage.ts'
+import { HOUR_MS } from './policy-scenarios.ts'
+import { numbers, QUEUE_SETTINGS, Stage, titleOf } from './stage.ts'
 
 async function withJobs(
   t: Test,
@@ -55,16 +59,70 @@ test('add() follows added partitions', t =>
     )
   }))
 
-test('a shutdown waits as long as a job may take', t =>
+test('a shutdown waits as long as a job may take, and says so', t =>
   withJobs(t, 1, async stage => {
-    const timeouts: number[] = []
-    const after: Clock['after'] = (ms, action) => {
-      timeouts.push(ms)
-      return systemClock.after(ms, action)
-    }
-    const worker = new Worker(['orders'], stage.options({ jobTimeoutMs: 123_000 }), { ...systemClock, after })
+    const clock = new MovingClock()
+    const worker = new Worker(['orders'], stage.options({ jobTimeoutMs: HOUR_MS }), clock)
     const { value: job } = await worker.jobs().next()
-    timeouts.length = 0
-    await Promise.all([worker.stop(), job?.accept()])
-    t.ok(timeouts.includes(123_000), String(timeouts))
+    const stopped = worker.stop()
+    await until(() => {
+      clock.advance(1000)
+      return stage.warnings.some(each => /waits up to 3600000 ms/.test(each.message))
+    })
+    await t.resolves(job!.accept())
+    await stopped
   }))
+
+test("an exception leaves the loop without waiting for its job's timeout", t =>
+  withJobs(t, 1, async stage => {
+    // Only the usual wait of a shutdown is cut short.
+    const clock: Clock = { ...systemClock, after: (ms, action) => systemClock.after(ms === 10_000 ? 0 : ms, action) }
+    const worker = new Worker(['orders'], stage.options({ concurrency: 2, jobTimeoutMs: HOUR_MS }), clock)
+    const jobs = worker.jobs()
+    await jobs.next()
+    await jobs.return()
+    t.strictSame(await stage.take(1), ['0#2'])
+  }))
+
+test('a release with a delay and a reason, and a postponement by 0 ms', t =>
+  withJobs(t, 2, async (stage, broker) => {
+    const next = stage.worker({ attempts: 2, deadLetters: true })
+    await (await next()).release({ delayMs: HOUR_MS, reason: 'busy' })
+    await (await next()).release({ delayMs: 0, usesAttempt: false })
+    const postponed = await next()
+    t.equal(titleOf(postponed), '1#1')
+    await postponed.reject(new Error('fetch failed', { cause: Object.assign(new Error(''), { code: 'ECONNREFUSED' }) }))
+    const [view] = await leaderViews(stage.remote, 'orders', [{ topic: 'orders', partition: 0 }], true)
+    shows(t, view?.ranges[0], { firstOffset: 0, state: 'delayed', cause: 'worker' })
+    t.match(view?.lastErrors[0]?.error, /reason: 'busy'/)
+    const letter = await until(async () => (await broker.records('dlq.orders'))[0])
+    const error = letter.headers.find(each => each.key === 'moldau.worker.error')
+    t.equal(String(error?.value), 'fetch failed: ECONNREFUSED')
+  }))
+
+test("after advance(), the delay of a new job counts from the broker's time", t =>
+  withJobs(t, 0, async (stage, broker) => {
+    await broker.advance('1d')
+    await stage.queue().addAll([{ value: 'later', delayMs: HOUR_MS }, { value: 'now' }])
+    t.strictSame(await stage.take(1), ['now#1'])
+    await broker.advance('1h')
+    t.strictSame(await stage.take(1), ['later#1'])
+  }))
+
+test('advance() waits for the dead letters of expired jobs, and for their deletion', async t => {
+  for (const start of [startBroker, startCluster]) {
+    const broker = await start({ settings: QUEUE_SETTINGS })
+    t.teardown(() => broker.stop())
+    await Stage.use(broker.bootstrap, 'orders', async stage => {
+      // In a cluster, some of these partitions have another leader than the dead letters.
+      await stage.fill(numbers(4), 3)
+      for await (const job of stage.queue({ deadLetters: true })) {
+        await job.accept()
+        break
+      }
+      await broker.advance('8d')
+      t.strictSame(await broker.records('orders'), [])
+      t.equal((await broker.records('dlq.orders')).length, 3)
+    })
+  }
+})
