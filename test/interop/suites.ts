@@ -1,5 +1,6 @@
 // All suites, which of them run beside each other, and what must be built for them.
 
+import { isRelease } from '../../broker/features/rollback/releases.ts'
 import { chart } from './chart/chart.ts'
 import { commands } from './clients/commands.ts'
 import { compression } from './clients/compression.ts'
@@ -51,6 +52,8 @@ import { javaCluster } from './java/cluster.ts'
 import { javaFiles } from './java/files.ts'
 import { javaGroups } from './java/groups.ts'
 import { javaTools } from './java/tools.ts'
+import { EARLIER, LATER } from './last-release/builds.ts'
+import { lastRelease } from './last-release/suite.ts'
 import { manual } from './manual/manual.ts'
 import { installedPackage } from './mended/installed.ts'
 import { mixedGroup } from './mended/mixed-group.ts'
@@ -120,6 +123,7 @@ export const SUITES: readonly Suite[] = [
   moveIn,
   mixed,
   powerCuts,
+  lastRelease,
   upgrade,
   upgradeFromFifth,
   upgradeFromFourth,
@@ -182,6 +186,7 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
         upgradeFromSecond,
         upgradeFromFirst,
         faultTableQuick,
+        lastRelease,
         platformatic,
         schemas,
         commands,
@@ -250,6 +255,7 @@ export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {
     'fault-table': ['0.5.0'],
     'fault-table-quick': ['0.5.0'],
     chart: [NEWEST_RELEASE],
+    'last-release': [EARLIER, LATER].filter(isRelease),
     upgrade: [NEWEST_RELEASE],
     'upgrade-0.5.0': isFast ? [] : ['0.5.0'],
     'upgrade-0.4.0': isFast ? [] : ['0.4.0'],
