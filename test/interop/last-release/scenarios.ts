@@ -40,7 +40,7 @@ export const SCENARIOS: Readonly<Record<string, readonly string[]>> = {
 
   // The record `late` has a time in the first hour, but arrives after that hour's export.
   late: [
-    'topic create late -p 1',
+    'POST /api/topics {"name":"late","partitions":1}',
     `produce late --json < ${records('a@10 b@50')}`,
     'consume late --from T+0 --to T+60',
     `produce late --json < ${records('c@70 late@55 d@110 e@130')}`,
@@ -57,7 +57,7 @@ export const SCENARIOS: Readonly<Record<string, readonly string[]>> = {
   ],
 
   groups: [
-    'topic create groups -p 1',
+    'POST /api/topics {"name":"groups","partitions":1}',
     `produce groups --json < ${records('a@10 b@20 c@30 d@40')}`,
     'consume groups -g groups --from start -n 3',
     'group describe groups -o json',
@@ -111,7 +111,7 @@ export const SCENARIOS: Readonly<Record<string, readonly string[]>> = {
   ],
 
   letters: [
-    'topic create letters -p 1 -s retention.ms=2592000000',
+    'POST /api/topics {"name":"letters","partitions":1,"settings":{"retention.ms":"2592000000"}}',
     'produce letters -k k -H kind=mail < bad\ngood\nlast',
     'workWithDeadLetters',
     'config get topic:dlq.letters -o json',
@@ -135,7 +135,7 @@ export const SCENARIOS: Readonly<Record<string, readonly string[]>> = {
 
   // The records are older than the topic's retention.
   deletions: [
-    'topic create deletions -p 1 -s retention.ms=3600000',
+    'POST /api/topics {"name":"deletions","partitions":1,"settings":{"retention.ms":"3600000"}}',
     `produce deletions --json < ${records('a@1 b@2 c@3')}`,
     'topic trim deletions --before 1 --dry-run',
     'topic trim deletions --before T+3 --yes -o json',
