@@ -264,6 +264,12 @@ export class GroupHistory {
     const held = [...this.members]
       .flatMap(each => each.status().partitions)
       .filter(each => keyOf(each) === keyOf(record))
+    // A fetch that stays below `minBytes` waits for `maxWaitTimeInMs`, also if it only brings a transaction's marker.
+    const read = Math.max(...held.map(each => Number(each.position ?? -1))) - 1
+    if (this.#part.options.minBytes !== undefined && read < record.offset && read > (progress?.offset ?? -1)) {
+      this.#progress.set(keyOf(record), { atMs: this.#idleMs, offset: read })
+      return
+    }
     const isSkipped = held.some(each => Number(each.position ?? -1) > record.offset)
     const what = `${this.groupId} has not handled ${record.value} (${keyOf(record)}@${record.offset})`
     const states = [...this.members].map(each => `${each.name} is ${each.status().state}`).join(', ')

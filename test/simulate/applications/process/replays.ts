@@ -33,7 +33,9 @@ export async function replay(instance: Instance, { n = 0, options: given = {}, w
     Boolean(given.follow && given.stallTimeout)
   const lookupsMs = () => (machine.isCalmSince(startedMs) ? 0 : instance.retriesMs('replay', startedMs))
   const limitMs = () =>
-    given.follow || wrong !== undefined ? Number.POSITIVE_INFINITY : numberOr(given.stallTimeout, STALL_MS) + lookupsMs()
+    given.follow || wrong !== undefined
+      ? Number.POSITIVE_INFINITY
+      : numberOr(given.stallTimeout, STALL_MS) + lookupsMs()
   if (given.follow || wrong !== undefined) void machine.wait(FOLLOW_MS).then(() => following.abort())
   machine.clientCount++
   await machine.call(`replay of ${topic}`, { mayFail, limitMs, progressMs: () => seen.progressMs }, async () => {

@@ -172,7 +172,8 @@ export class Writer {
     const beganMs = this.#transactionMs
     // Only a retry finds a partition that was added after the producer's last metadata.
     const lacksRetry = (error: Error): boolean =>
-      retriesMsOf(service, 'producer') === 0 && Reflect.get(Object(error.cause), 'type') === 'UNKNOWN_TOPIC_OR_PARTITION'
+      retriesMsOf(service, 'producer') === 0 &&
+      Reflect.get(Object(error.cause), 'type') === 'UNKNOWN_TOPIC_OR_PARTITION'
     const mayFail = (error: Error): boolean =>
       this.#instance.isStopping ||
       lacksRetry(error) ||
