@@ -266,7 +266,7 @@ export class GroupHistory {
       .filter(each => keyOf(each) === keyOf(record))
     // A fetch that stays below `minBytes` waits for `maxWaitTimeInMs`, also if it only brings a transaction's marker.
     const read = Math.max(...held.map(each => Number(each.position ?? -1))) - 1
-    if (this.#part.options.minBytes !== undefined && read < record.offset && read > (progress?.offset ?? -1)) {
+    if (this.#part.options?.minBytes !== undefined && read < record.offset && read > (progress?.offset ?? -1)) {
       this.#progress.set(keyOf(record), { atMs: this.#idleMs, offset: read })
       return
     }
