@@ -5,6 +5,8 @@ import { createHash } from 'node:crypto'
 export class Identity {
   /** The coordinator of a classic group gives the id, and it is empty until then. */
   memberId: string
+  /** The last epoch in a group of KIP-848. It is 0 before the first join, and after a confirmed leave. */
+  memberEpoch = 0
   /** The keys of the partitions that the consumer has had. */
   readonly everAssigned = new Set<string>()
 

@@ -148,7 +148,7 @@ export class Delivery {
     const { leader = -1, entries } = request
     const { firstSend } = entries[0]!.batch
     const startMs = this.#sends.nowMs()
-    for (const { queue } of entries) if (!queue.isFailing) queue.progressMs = startMs
+    for (const { queue } of entries) if (!queue.isFailing && queue.inFlight === 1) queue.progressMs = startMs
     let response: ResponseOf<typeof produce> | undefined
     try {
       response = await this.#with.cluster.watch(leader, { partitions: entries }, this.#write(request))
@@ -177,6 +177,7 @@ export class Delivery {
     // An abandoned batch may belong to an earlier transaction.
     if (batch.stamp !== undefined && !batch.isAbandoned) this.#identities?.noteStored?.(batch.stamp.identity)
     queue.confirm(batch, result)
+    queue.progressMs = this.#sends.nowMs()
   }
 
   async #write({ leader, entries, markWritten }: Request): Promise<ResponseOf<typeof produce> | undefined> {

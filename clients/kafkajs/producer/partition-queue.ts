@@ -25,7 +25,7 @@ export class PartitionQueue implements Place {
   isBackingOff = false
   /** True from a failure until a success. */
   isFailing = false
-  /** When the last request began that did not follow a failure. */
+  /** The last acknowledgement, or the start of a later request that followed neither a failure nor an open request. */
   progressMs = 0
   #sharedBytes = SHARED_BYTES
   /** The size of the last batch predicts that of the next, which saves growing its buffer. */

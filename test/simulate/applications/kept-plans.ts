@@ -57,6 +57,36 @@ export const KEPT_PLANS: Readonly<Record<string, Plan>> = {
       { do: 'wait', ms: 400_000 }
     ]
   },
+  'a send meets its deadline although later requests to its partition were written': {
+    seed: 1,
+    brokers: 1,
+    partitions: 1,
+    settings: {},
+    services: { shop: { producer: { topic: 'orders', everyMs: 500, neverWaits: true } } },
+    steps: [
+      { do: 'start', service: 'shop', slot: 0 },
+      { do: 'wait', ms: 5000 },
+      { do: 'cut', kind: 'silent', service: 'shop', slot: 0, ms: 60_000 },
+      { do: 'wait', ms: 70_000 }
+    ]
+  },
+  'a static member of KIP-848 does not take its instance id back from a classic successor': {
+    // With this seed, the first process has the protocol 'consumer' and the second 'classic'.
+    seed: 2,
+    brokers: 1,
+    partitions: 1,
+    settings: {},
+    services: {
+      billing: { consumer: { topics: ['orders'], options: { groupProtocol: 'alternating', groupInstanceId: 'slot' } } }
+    },
+    steps: [
+      { do: 'start', service: 'billing', slot: 0 },
+      { do: 'wait', ms: 5000 },
+      { do: 'cut', kind: 'silent', service: 'billing', slot: 0, ms: 10_000 },
+      { do: 'deploy', service: 'billing', slot: 0, ms: 40_000 },
+      { do: 'wait', ms: 60_000 }
+    ]
+  },
   'a reader without commits does not repeat a record whose handler has outlasted a rebalance': {
     seed: 1,
     brokers: 1,

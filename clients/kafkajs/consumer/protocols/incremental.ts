@@ -4,6 +4,7 @@
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { groupedBy } from '../../../../protocol/grouped.ts'
 import { consumerGroupHeartbeat } from '../../../../protocol/messages/consumer-group-heartbeat.ts'
+import { describeGroups } from '../../../../protocol/messages/describe-groups.ts'
 import type { RequestDraft, ResponseOf } from '../../../../protocol/schema.ts'
 import type { Uuid } from '../../../../protocol/types.ts'
 import { closedError } from '../../../cluster/brokers.ts'
@@ -32,14 +33,16 @@ export class IncrementalMembership implements Membership {
   readonly settings: Settings
   readonly subscription: Subscription
   readonly memberId: string
+  readonly #identity: Identity
   readonly #coordinator: Coordinator
   #mayBeMember = false
   #hasLeft = false
 
-  constructor(settings: Settings, coordinator: Coordinator, subscription: Subscription, { memberId }: Identity) {
+  constructor(settings: Settings, coordinator: Coordinator, subscription: Subscription, identity: Identity) {
     this.settings = settings
     this.subscription = subscription
-    this.memberId = memberId
+    this.memberId = identity.memberId
+    this.#identity = identity
     this.#coordinator = coordinator
   }
 
@@ -47,11 +50,28 @@ export class IncrementalMembership implements Membership {
     await this.subscription.search()
     const session = new IncrementalSession(this)
     try {
+      if (this.settings.groupInstanceId !== null && this.#identity.memberEpoch > 0)
+        await this.#coordinator.ask(each => this.#failIfReplaced(each))
       await this.#coordinator.ask(each => session.heartbeat(each, { partitions: [], isLeaving: false, maxWaitMs: 0 }))
       return session
     } catch (error) {
       if (requiresRejoin(error)) return undefined
       throw error
+    }
+  }
+
+  /** A join takes the instance id from a classic member, because that is how a group migrates. This member must not
+   *  take it back from its own successor. */
+  async #failIfReplaced(connection: Connection): Promise<void> {
+    const { groupId, groupInstanceId } = this.settings
+    try {
+      await this.send(connection, { memberEpoch: this.#identity.memberEpoch })
+    } catch (error) {
+      if (!requiresRejoin(error)) throw error
+      const { groups } = await connection.send(describeGroups, { groups: [groupId] }, { upTo: 5 })
+      this.#coordinator.check(groups[0]!.errorCode)
+      if (groups[0]!.members.some(each => each.groupInstanceId === groupInstanceId && each.memberId !== this.memberId))
+        throw errorOf(ErrorCode.FENCED_INSTANCE_ID)
     }
   }
 
@@ -77,6 +97,7 @@ export class IncrementalMembership implements Membership {
     if (errorMessage && meaningOf(errorCode) === 'permanent')
       throw Object.assign(errorOf(errorCode), { message: errorMessage })
     this.#coordinator.check(errorCode)
+    this.#identity.memberEpoch = Math.max(response.memberEpoch, 0)
     return response
   }
 }
