@@ -38,5 +38,30 @@ export const INTENDED: readonly Intended[] = [
     lines: /^advance > advanceTestBroker > addedAfterAdvance: .* -> \["last#1"\]$/,
     kind: 'correction',
     reason: "A delay counts from the broker's clock. After advance(), the job ran at once."
+  },
+  {
+    lines: /^late > (consume|replay|POST) .* > (stderrLines: (0 -> 1|4 -> 5)$|body\.warnings: added .*arrived late)/,
+    kind: 'addition',
+    reason: 'Readers warn of late records and reversed ranges.'
+  },
+  {
+    lines: /^letters > config get .*: added \[\{"name":"retention\.ms"[^}]*\}\]$/,
+    kind: 'correction',
+    reason: 'Dead letters expired before their source.'
+  },
+  {
+    lines: /^letters > consume letters .*headers: added .*moldau\.redrive\.group/,
+    kind: 'addition',
+    reason: 'Redriven records carry their origin.'
+  },
+  {
+    lines: /^deletions > produce .* > stderrLines: 1 -> 2$/,
+    kind: 'addition',
+    reason: 'An import warns of expired records.'
+  },
+  {
+    lines: /^deletions > .*undelete.* > (stderrLines: 0 -> 2$|\w+\.(effects|notes): added .*--keep-expired)/,
+    kind: 'addition',
+    reason: 'An undelete forecasts retention.'
   }
 ]
