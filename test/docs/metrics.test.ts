@@ -36,7 +36,7 @@ async function scrapeAllMetrics(t: Test): Promise<string> {
   const { world, worker } = await queueOf(
     t,
     // Only a stalled queue has the metric of stalls.
-    { 'moldau.share.paused': 'true' },
+    { 'moldau.share.paused': 'true', 'errors.deadletterqueue.topic.name': 'dlq.jobs' },
     'listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0',
     `moldau.remote.store=file:${store}`,
     ...settings.filter(each => each.startsWith('ssl.'))
@@ -44,6 +44,7 @@ async function scrapeAllMetrics(t: Test): Promise<string> {
   await (await worker('a')).take()
   await world.create('tiered', { 'remote.storage.enable': 'true' })
   await world.produce('tiered', [{ value: 'one' }])
+  await world.create('dlq.jobs')
   await world.create('orders')
   await world.produce('orders', [{ value: 'one' }, { value: 'two' }, { value: 'three' }])
   await world.fetch('orders', 0)
