@@ -36,7 +36,7 @@ async function scrapeAllMetrics(t: Test): Promise<string> {
   const { world, worker } = await queueOf(
     t,
     // Only a stalled queue has the metric of stalls.
-    { 'moldau.share.paused': 'true', 'errors.deadletterqueue.topic.name': 'dlq.jobs' },
+    { 'moldau.share.paused': 'true' },
     'listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0',
     `moldau.remote.store=file:${store}`,
     ...settings.filter(each => each.startsWith('ssl.'))
@@ -44,7 +44,6 @@ async function scrapeAllMetrics(t: Test): Promise<string> {
   await (await worker('a')).take()
   await world.create('tiered', { 'remote.storage.enable': 'true' })
   await world.produce('tiered', [{ value: 'one' }])
-  await world.create('dlq.jobs')
   await world.create('orders')
   await world.produce('orders', [{ value: 'one' }, { value: 'two' }, { value: 'three' }])
   await world.fetch('orders', 0)
@@ -59,6 +58,8 @@ async function scrapeAllMetrics(t: Test): Promise<string> {
     groupId: 'mail',
     topics: [{ topicName: 'orders', partitions: [{ partitionIndex: 0, startOffset: 0 }] }]
   })
+  await world.create('dlq.mail')
+  await world.set(ResourceType.GROUP, 'mail', 'errors.deadletterqueue.topic.name', 'dlq.mail')
   const configs = [{ name: 'moldau.alerts.enable', value: 'false', configOperation: 0 }]
   await (await world.client()).send(incrementalAlterConfigs, 1, {
     resources: [{ resourceType: ResourceType.GROUP, resourceName: 'excused', configs }]
