@@ -7,10 +7,10 @@ import { groupedBy } from '../../protocol/grouped.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
 import type { Bounds } from '../ranges.ts'
+import { deadLetterOf } from '../records/dead-letter.ts'
 import { boundsOf } from '../remote/places.ts'
 import { readSpans } from '../remote/reader.ts'
 import type { Remote } from '../remote/remote.ts'
-import { deadLetterOf } from './dead-letter.ts'
 
 /** In a larger cluster, the topics with a likely name come first. */
 const TOPICS_MAX = 200

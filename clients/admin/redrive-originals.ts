@@ -4,11 +4,11 @@ import { groupedBy } from '../../protocol/grouped.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
 import type { Bounds } from '../ranges.ts'
+import { type DeadLetter, originalHeaders } from '../records/dead-letter.ts'
 import { boundsOf } from '../remote/places.ts'
 import { readSpans } from '../remote/reader.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
 import { keyOf } from '../remote/topics.ts'
-import { type DeadLetter, originalHeaders } from './dead-letter.ts'
 
 export interface Recovered {
   readonly letter: DeadLetter

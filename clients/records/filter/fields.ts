@@ -1,7 +1,7 @@
 // Finds the contents of a field in a record.
 import type { LogRecord } from '../../../protocol/records/records.ts'
-import { deadLetterOf } from '../../admin/dead-letter.ts'
 import type { Decodings } from '../../schemas/decoder.ts'
+import { deadLetterOf } from '../dead-letter.ts'
 import type { Field } from './syntax.ts'
 
 export interface Content {
