@@ -87,6 +87,23 @@ export const KEPT_PLANS: Readonly<Record<string, Plan>> = {
       { do: 'wait', ms: 60_000 }
     ]
   },
+  'a static member of KIP-848 joins again after its session has expired': {
+    seed: 1,
+    brokers: 1,
+    partitions: 1,
+    settings: {},
+    services: {
+      billing: { consumer: { topics: ['orders'], options: { groupProtocol: 'consumer', groupInstanceId: 'slot' } } }
+    },
+    steps: [
+      { do: 'start', service: 'billing', slot: 0 },
+      { do: 'wait', ms: 5000 },
+      { do: 'cut', kind: 'closed', service: 'billing', slot: 0, ms: 50_000 },
+      { do: 'wait', ms: 55_000 },
+      { do: 'send', topic: 'orders', count: 1 },
+      { do: 'wait', ms: 30_000 }
+    ]
+  },
   'a reader without commits does not repeat a record whose handler has outlasted a rebalance': {
     seed: 1,
     brokers: 1,

@@ -1,4 +1,6 @@
 // What a member needs of a group protocol. ../protocols/ has the classic one and that of KIP-848.
+import { describeGroups } from '../../../../protocol/messages/describe-groups.ts'
+import type { Coordinator } from '../../../cluster/coordinator.ts'
 import type { TopicPartitions } from 'kafkajs'
 import type { Connection } from '../../../cluster/connection.ts'
 import type { Failure } from '../../errors.ts'
@@ -49,4 +51,13 @@ export interface Session {
 export function requiresRejoin(error: unknown): boolean {
   const failure = error as Failure | undefined
   return [failure, failure?.cause as Failure | undefined].some(each => means(each, 'rejoin'))
+}
+
+/** Lists nobody unless the group is a classic one. */
+export function describeMembers(coordinator: Coordinator, groupId: string) {
+  return coordinator.ask(async connection => {
+    const { groups } = await connection.send(describeGroups, { groups: [groupId] }, { upTo: 5 })
+    coordinator.check(groups[0]!.errorCode)
+    return groups[0]!.members
+  })
 }

@@ -1,7 +1,6 @@
 // Joins and leaves a classic consumer group, in which every rebalance stops all members. Other clients can be members too.
 import type { Assigner, GroupMember, GroupMemberAssignment, Logger } from 'kafkajs'
 import { ErrorCode } from '../../../../protocol/errors.ts'
-import { describeGroups } from '../../../../protocol/messages/describe-groups.ts'
 import { heartbeat } from '../../../../protocol/messages/heartbeat.ts'
 import { joinGroup } from '../../../../protocol/messages/join-group.ts'
 import { leaveGroup } from '../../../../protocol/messages/leave-group.ts'
@@ -13,7 +12,7 @@ import { ignore } from '../../../cluster/waiting.ts'
 import type { Failure } from '../../errors.ts'
 import { kafkajs } from '../../hooks/stock.ts'
 import type { Patience } from '../../patience.ts'
-import { type Membership, requiresRejoin, type Session } from '../group/membership.ts'
+import { describeMembers, type Membership, requiresRejoin, type Session } from '../group/membership.ts'
 import type { Subscription } from '../group/subscription.ts'
 import type { Identity } from '../identity.ts'
 import type { Settings } from '../settings.ts'
@@ -84,11 +83,7 @@ export class ClassicMembership implements Membership {
 
   /** A static member gets its partitions back without a rebalance, even if a deploy has changed its topics. */
   async #isOutdated(memberId: string): Promise<boolean> {
-    const { members } = await this.#coordinator.ask(async connection => {
-      const { groups } = await connection.send(describeGroups, { groups: [this.#settings.groupId] }, { upTo: 5 })
-      this.#coordinator.check(groups[0]!.errorCode)
-      return groups[0]!
-    })
+    const members = await describeMembers(this.#coordinator, this.#settings.groupId)
     const assigned = members.map(each => ({
       isOwn: each.memberId === memberId,
       topics: assignedIn(each.memberAssignment)

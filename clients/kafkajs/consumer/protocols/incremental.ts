@@ -4,7 +4,6 @@
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { groupedBy } from '../../../../protocol/grouped.ts'
 import { consumerGroupHeartbeat } from '../../../../protocol/messages/consumer-group-heartbeat.ts'
-import { describeGroups } from '../../../../protocol/messages/describe-groups.ts'
 import type { RequestDraft, ResponseOf } from '../../../../protocol/schema.ts'
 import type { Uuid } from '../../../../protocol/types.ts'
 import { closedError } from '../../../cluster/brokers.ts'
@@ -15,7 +14,7 @@ import { ignore } from '../../../cluster/waiting.ts'
 import { errorOf } from '../../errors.ts'
 import { kafkajs } from '../../hooks/stock.ts'
 import type { MemberIdentity } from '../../siblings.ts'
-import { type Membership, type Report, requiresRejoin, type Session, type Timing } from '../group/membership.ts'
+import { describeMembers, type Membership, type Report, requiresRejoin, type Session, type Timing } from '../group/membership.ts'
 import type { Shapes, Subscription } from '../group/subscription.ts'
 import type { Identity } from '../identity.ts'
 import type { Settings } from '../settings.ts'
@@ -50,8 +49,7 @@ export class IncrementalMembership implements Membership {
     await this.subscription.search()
     const session = new IncrementalSession(this)
     try {
-      if (this.settings.groupInstanceId !== null && this.#identity.memberEpoch > 0)
-        await this.#coordinator.ask(each => this.#failIfReplaced(each))
+      if (this.settings.groupInstanceId !== null && this.#identity.memberEpoch > 0) await this.#failIfReplaced()
       await this.#coordinator.ask(each => session.heartbeat(each, { partitions: [], isLeaving: false, maxWaitMs: 0 }))
       return session
     } catch (error) {
@@ -62,15 +60,14 @@ export class IncrementalMembership implements Membership {
 
   /** A join takes the instance id from a classic member, because that is how a group migrates. This member must not
    *  take it back from its own successor. */
-  async #failIfReplaced(connection: Connection): Promise<void> {
+  async #failIfReplaced(): Promise<void> {
     const { groupId, groupInstanceId } = this.settings
     try {
-      await this.send(connection, { memberEpoch: this.#identity.memberEpoch })
+      await this.#coordinator.ask(each => this.send(each, { memberEpoch: this.#identity.memberEpoch }))
     } catch (error) {
       if (!requiresRejoin(error)) throw error
-      const { groups } = await connection.send(describeGroups, { groups: [groupId] }, { upTo: 5 })
-      this.#coordinator.check(groups[0]!.errorCode)
-      if (groups[0]!.members.some(each => each.groupInstanceId === groupInstanceId && each.memberId !== this.memberId))
+      const members = await describeMembers(this.#coordinator, groupId)
+      if (members.some(each => each.groupInstanceId === groupInstanceId && each.memberId !== this.memberId))
         throw errorOf(ErrorCode.FENCED_INSTANCE_ID)
     }
   }
