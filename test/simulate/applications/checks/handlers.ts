@@ -42,6 +42,11 @@ export class Handlers {
     return () => this.#running.delete(own)
   }
 
+  /** A member leaves while a handler awaits its stop, or neither could end. */
+  awaitsStop(machine: Machine): void {
+    for (const each of this.#running) if (each.machine === machine) this.#running.delete(each)
+  }
+
   #isExcused(first: Running, second: Running): boolean {
     const { rebalanceMs, handlerMs, sessionMs } = this.#group.times
     if (first.machine.isDead || first.machine.hasMistake) return true

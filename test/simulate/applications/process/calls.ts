@@ -131,6 +131,7 @@ function endAndRun(method: 'stop' | 'disconnect'): CallKind {
       await reader!.end(method).catch(ignore)
       resume().catch(error => instance.exit(`it could not resume: ${error}`))
     }
+    if (isAwaited) instance.supervisor.handlers!.awaitsStop(machine)
     if (isAwaited) await endThenResume()
     else void endThenResume()
   }
