@@ -128,6 +128,7 @@ class Redrive {
   /** The other groups that read each topic to which records are sent. */
   readonly #readers = new Map<string, readonly string[]>()
   #expired = 0
+  #unmarked = 0
   #groupPartitions: ReadonlySet<string> = new Set()
   /** Null in a dry run. */
   #writer: RecordWriter | null = null
@@ -154,7 +155,7 @@ class Redrive {
     this.#groupPartitions = new Set(read.map(keyOf))
     // Writes with compression, because a large record may fit the topic's size limit only when compressed.
     if (!this.#o.dryRun && !this.#o.dismisses)
-      this.#writer = await RecordWriter.open(this.#remote, { compression: 'gzip' })
+      this.#writer = await RecordWriter.open(this.#remote, { compression: 'gzip', onFallback: () => this.#unmarked++ })
     for (const span of spans) this.#result.remaining += offsetCount([await this.#sendSpan(span)])
     if (this.#unknownIds.size > 0 && this.#stepSize > 0) {
       const what = `group ${this.#group} has no waiting dead letter ${[...this.#unknownIds].join(', ')}`
@@ -280,7 +281,7 @@ class Redrive {
         ...kept.filter(each => each.key !== GROUP_HEADER),
         { key: GROUP_HEADER, value: Buffer.from(this.#group) }
       ]
-      await this.#writer?.write({ topic, partition, key, value, headers })
+      await this.#writer?.write({ topic, partition, key, value, headers, fallbackHeaders: recovered.content.headers })
     }
     await this.#writer?.flush()
   }
@@ -349,6 +350,8 @@ class Redrive {
         `Skipped, because the record is no longer in the group's topics: ${plural(unavailable, 'dead letter')}.`
       )
     }
+    if (this.#unmarked > 0)
+      notes.push(`Sent without origin and group headers, to fit the size limit: ${plural(this.#unmarked, 'record')}.`)
     if (this.#expired > 0) notes.push(`Expired or deleted while they waited: ${plural(this.#expired, 'dead letter')}.`)
     if (remaining > 0) notes.push(`Left in ${deadLetterTopic} for the next redrive: ${plural(remaining, 'record')}.`)
     return notes

@@ -23,6 +23,8 @@ export interface OutgoingRecord extends Omit<RecordDraft, 'timestamp' | 'offsetD
   /** The caller's number for this record, such as its input line number. It is passed back in acknowledgements and
    *  errors. */
   readonly origin?: number
+  /** Replace `headers` if the record is too large with those. */
+  readonly fallbackHeaders?: RecordDraft['headers']
 }
 
 /** The error for a record that was not written. */
@@ -43,10 +45,13 @@ export interface WriterOptions {
   readonly onAcknowledged?: (total: number, topic: string, origins: readonly (number | null)[]) => void
   /** If present, a record that is too large is reported here and left out, and the other records are written. */
   readonly onTooLarge?: (error: RefusedRecord) => void
+  /** Called for each record that is sent again with its `fallbackHeaders`. */
+  readonly onFallback?: () => void
 }
 
 interface QueuedRecord extends RecordDraft {
   readonly origin: number | null
+  readonly fallbackHeaders?: RecordDraft['headers']
 }
 
 interface Queue {
@@ -117,8 +122,8 @@ export class RecordWriter {
     const { partition } = partitionOf(info, record.partition ?? this.#partitionFor(info, key))
     const queue = this.#queueOf(topic, partition)
     const bytes = RECORD_OVERHEAD + (key?.length ?? 0) + (value?.length ?? 0) + sizeOfHeaders(headers)
-    const { timestamp, origin = null } = record
-    queue.records.push({ key, value, headers, timestamp: timestamp ?? Date.now(), origin })
+    const { timestamp, origin = null, fallbackHeaders } = record
+    queue.records.push({ key, value, headers, timestamp: timestamp ?? Date.now(), origin, fallbackHeaders })
     queue.bytes += bytes
     this.#queuedBytes += bytes
     if (queue.bytes >= BATCH_BYTES) this.#send(queue)
@@ -226,6 +231,11 @@ export class RecordWriter {
     if (meaningOf(code) === 'too-large') {
       const { length } = records
       if (length === 1) {
+        const { fallbackHeaders, ...record } = records[0]!
+        if (fallbackHeaders !== undefined) {
+          this.#o.onFallback?.()
+          return await this.#append(queue, [{ ...record, headers: fallbackHeaders }])
+        }
         const refusal = new ResponseError(code, `topic ${topic}: a record of ${batch.length} bytes`)
         const error = new RefusedRecord(origins[0] ?? null, refusal)
         if (this.#o.onTooLarge === undefined) throw error

@@ -1,5 +1,6 @@
 // Tests the redrive, which sends dead letters back to their original topic: their content, the stored progress, and
 // original records that no longer exist.
+import { randomBytes } from 'node:crypto'
 import { type Test, test } from 'tap'
 import { checkQueues } from '../../../clients/admin/checks/queues.ts'
 import { deadLetterStatus } from '../../../clients/admin/dead-letters.ts'
@@ -239,5 +240,27 @@ test('two dead letters for the same offset are both redriven if they contain dif
     t.strictSame(
       (await broker.records('orders')).map(each => each.text),
       ['new', 'old', 'new']
+    )
+  }))
+
+test('a record that is too large with the added headers is sent without them, in its order', t =>
+  withQueue(t, [], async (stage, broker) => {
+    const { remote } = stage
+    await alterSettings(remote, ofTopic('orders'), [{ name: 'max.message.bytes', value: '10000' }], [])
+    const writer = await RecordWriter.open(remote)
+    const headers = [{ key: 'own', value: Buffer.from('1') }]
+    for (const value of [randomBytes(9860), Buffer.from('small')])
+      await writer.write({ topic: 'orders', key: null, value, headers })
+    await writer.flush()
+    await writeLetters(stage, [{ offset: '0' }, { offset: '1' }])
+    const { sent, notes } = await redrive(remote, 'orders', {})
+    t.equal(sent, 2)
+    t.equal(notes.at(-1), 'Sent without origin and group headers, to fit the size limit: 1 record.')
+    t.strictSame(
+      (await broker.records('orders')).slice(2).map(each => [each.value?.length, each.headers.length]),
+      [
+        [9860, 1],
+        [5, 6]
+      ]
     )
   }))
