@@ -27,6 +27,13 @@ export interface PendingSpan extends TopicPartition {
   readonly skipped: readonly Gap[]
   /** The number of dead letters before `from` that were deleted while they waited. */
   readonly expired: number
+  /** The progress before it is moved past the expired dead letters. */
+  readonly stored: Progress
+}
+
+interface Progress {
+  readonly from: Offset
+  readonly skipped: readonly Gap[]
 }
 
 export const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
@@ -89,12 +96,13 @@ export async function pendingSpans(remote: Remote, group: string, info: TopicInf
     const { from, skipped } = progressAt(Math.max(0, offset), finished)
     const before = skipped.map(each => ({ from: Math.min(start, each.from), to: Math.min(start, each.to) }))
     const expired = offsetCount([{ from: Math.min(start, from), to: start, skipped: before }])
-    return { topic, partition, to: end, expired, ...progressAt(Math.min(end, Math.max(start, offset)), finished) }
+    const waiting = progressAt(Math.min(end, Math.max(start, offset)), finished)
+    return { topic, partition, to: end, expired, stored: { from, skipped }, ...waiting }
   })
 }
 
 /** Joins adjacent ranges, and moves `from` past those that it has reached. */
-export function progressAt(from: Offset, finished: readonly Gap[]): Pick<PendingSpan, 'from' | 'skipped'> {
+export function progressAt(from: Offset, finished: readonly Gap[]): Progress {
   const joined = [{ from: 0, to: from }]
   for (const each of finished.toSorted((a, b) => a.from - b.from)) {
     const last = joined.at(-1)!

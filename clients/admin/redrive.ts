@@ -127,6 +127,8 @@ class Redrive {
   readonly #seen = new Set<string>()
   /** The other groups that read each topic to which records are sent. */
   readonly #readers = new Map<string, readonly string[]>()
+  /** By partition. Progress waits here until a record is sent or the run ends, so a declined redrive changes nothing. */
+  readonly #unstored = new Map<number, PendingSpan>()
   #expired = 0
   #unmarked = 0
   #groupPartitions: ReadonlySet<string> = new Set()
@@ -156,7 +158,8 @@ class Redrive {
     // Writes with compression, because a large record may fit the topic's size limit only when compressed.
     if (!this.#o.dryRun && !this.#o.dismisses)
       this.#writer = await RecordWriter.open(this.#remote, { compression: 'gzip', onFallback: () => this.#unmarked++ })
-    for (const span of spans) this.#result.remaining += offsetCount([await this.#sendSpan(span)])
+    for (const span of spans) this.#result.remaining += await this.#sendSpan(span)
+    await this.#storeProgress()
     if (this.#unknownIds.size > 0 && this.#stepSize > 0) {
       const what = `group ${this.#group} has no waiting dead letter ${[...this.#unknownIds].join(', ')}`
       const { sent, dismissed } = this.#result
@@ -178,20 +181,25 @@ class Redrive {
     return this.#o.ids !== undefined || this.#o.search?.filter.isEmpty === false
   }
 
-  /** Returns what is left of the span. */
-  async #sendSpan(span: PendingSpan): Promise<PendingSpan> {
-    let left = span
-    if (this.#stepSize === 0) return left
-    // Stores the progress once up front, so that a user who may not store the progress gets an error before any record
-    // is sent.
-    await this.#storeProgress(left)
-    if (this.#isSelective) await this.#requireStoredRanges(span)
+  /** Returns the number of records that are left in the span. */
+  async #sendSpan(span: PendingSpan): Promise<number> {
+    if (this.#stepSize === 0) return offsetCount([span])
+    // A selection leaves the progress before the expired dead letters, so that they are still reported.
+    const keptExpired = this.#isSelective ? span.expired : 0
+    let left = keptExpired > 0 ? { ...span, ...span.stored } : span
+    let mayStore = false
+    if (!this.#isSelective) this.#unstored.set(span.partition, left)
     for await (const read of readSpans(this.#remote, [{ ...span, skipped: [] }], { isolation: 'read_uncommitted' })) {
       const letters = await this.#selected(read, span.skipped)
       do {
-        if (this.#stepSize === 0) return left
+        if (this.#stepSize === 0) return offsetCount([left]) - keptExpired
         const offsets = letters.map(each => each.record.offset)
         const step = this.#takeStep(letters)
+        if (!this.#o.dismisses) await this.#approve(step)
+        if (!mayStore && step.some(each => this.#o.dismisses || this.#groupPartitions.has(keyOf(each)))) {
+          await this.#requireStorable(left)
+          mayStore = true
+        }
         const taken = offsets.slice(0, offsets.length - letters.length).map(from => ({ from, to: from + 1 }))
         const reached = letters[0]?.record.offset ?? Math.min(span.to, read.nextOffset)
         left = { ...left, ...progressAt(this.#isSelective ? left.from : reached, [...left.skipped, ...taken]) }
@@ -202,10 +210,11 @@ class Redrive {
           )
         if (this.#o.dismisses) this.#dismiss(span.partition, step)
         else await this.#sendStep(span.partition, step)
-        await this.#storeProgress(left)
+        if (!this.#isSelective || taken.length > 0) this.#unstored.set(span.partition, left)
+        if (mayStore) await this.#storeProgress()
       } while (letters.length > 0)
     }
-    return this.#isSelective ? left : { ...span, from: span.to, skipped: [] }
+    return this.#isSelective ? offsetCount([left]) - keptExpired : 0
   }
 
   async #selected(read: ReadRecords, skipped: readonly Gap[]): Promise<DeadLetter[]> {
@@ -221,13 +230,21 @@ class Redrive {
       )
   }
 
-  async #storeProgress({ topic, partition, from: offset, skipped: finished }: PendingSpan): Promise<void> {
-    if (!this.#o.dryRun)
-      await setShareOffsets(this.#remote, progressGroupOf(this.#group), [{ topic, partition, offset, finished }])
+  async #storeProgress(): Promise<void> {
+    if (this.#o.dryRun || this.#unstored.size === 0) return
+    const offsets = [...this.#unstored.values()].map(({ topic, partition, from, skipped }) => {
+      return { topic, partition, offset: from, finished: skipped }
+    })
+    await setShareOffsets(this.#remote, progressGroupOf(this.#group), offsets)
+    this.#unstored.clear()
   }
 
-  async #requireStoredRanges({ topic: topicName, partition }: PendingSpan): Promise<void> {
-    if (this.#o.dryRun) return
+  /** Stores the progress so far, so that a run that cannot store it fails before any record is sent. */
+  async #requireStorable(span: PendingSpan): Promise<void> {
+    const { topic: topicName, partition } = span
+    this.#unstored.set(partition, span)
+    await this.#storeProgress()
+    if (this.#o.dryRun || !this.#isSelective) return
     const [stored] = await shareOffsets(
       this.#remote,
       progressGroupOf(this.#group),
@@ -266,10 +283,14 @@ class Redrive {
     return [...step.values()]
   }
 
-  async #sendStep(letterPartition: number, letters: readonly DeadLetter[]): Promise<void> {
+  /** Rejects if the letters must not be sent, or if the user declines. */
+  async #approve(letters: readonly DeadLetter[]): Promise<void> {
     // Anybody who can write to some topic can make it look like the dead-letter topic of a consumer group.
     if (this.#info.type !== 'share' && this.#o.from === undefined && !this.#o.dryRun) await this.#refuseCopies(letters)
     await this.#findReaders(letters)
+  }
+
+  async #sendStep(letterPartition: number, letters: readonly DeadLetter[]): Promise<void> {
     for await (const recovered of recover(this.#remote, letters, this.#groupPartitions)) {
       this.#count(letterPartition, recovered)
       await this.#o.onLetter?.(idOf(letterPartition, recovered.letter.record.offset), recovered)

@@ -10,7 +10,7 @@ import { redrive, STEP_RECORDS } from '../../../clients/admin/redrive.ts'
 import type { RunningBroker } from '../../../clients/index.ts'
 import { alterSettings, ofTopic, settingsOf } from '../../../clients/remote/configs.ts'
 import { storeOffsets } from '../../../clients/remote/group-offsets.ts'
-import { setShareOffsets } from '../../../clients/remote/share-offsets.ts'
+import { setShareOffsets, shareOffsets } from '../../../clients/remote/share-offsets.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { startBroker } from '../../harness/brokers.ts'
@@ -263,4 +263,28 @@ test('a record that is too large with the added headers is sent without them, in
         [5, 6]
       ]
     )
+  }))
+
+/** Writes a dead letter for each of the first three jobs, and deletes the first of these letters. */
+async function writeExpiredAndWaiting(stage: Stage): Promise<void> {
+  await writeLetters(stage, [{ offset: '0' }, { offset: '1' }, { offset: '2' }])
+  const topics = [{ name: 'dlq.orders', partitions: [{ partitionIndex: 0, offset: 1 }] }]
+  await stage.remote.any(deleteRecords, { topics, timeoutMs: 10_000 })
+}
+
+test('a declined or selective run keeps the report of expired dead letters', t =>
+  withQueue(t, numbers(3), async (stage, broker) => {
+    const { remote } = stage
+    const status = () => deadLetterStatus(remote, 'orders')
+    await writeExpiredAndWaiting(stage)
+    await setShareOffsets(remote, 'audit', [{ topic: 'orders', partition: 0, offset: 0 }])
+    await t.rejects(redrive(remote, 'orders', { onOtherReaders: () => Promise.reject(new Error('no')) }), /^no$/)
+    shows(t, await run(broker, ['group', 'dismiss', 'orders', '--filter', 'key=nomatch']), { code: 0 })
+    t.strictSame(await shareOffsets(remote, 'orders.redrive'), [])
+    shows(t, await redrive(remote, 'orders', { ids: ['0@1'] }), { sent: 1, remaining: 1 })
+    shows(t, await status(), { pending: 1, expired: 1 })
+    shows(t, await redrive(remote, 'orders', { ids: ['0@2'], dismisses: true }), { dismissed: 1, remaining: 0 })
+    shows(t, await status(), { pending: 0, expired: 1 })
+    shows(t, await redrive(remote, 'orders', {}), { sent: 0 })
+    t.strictSame(await status(), { topic: 'dlq.orders', pending: 0 })
   }))
