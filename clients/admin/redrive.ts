@@ -181,9 +181,15 @@ class Redrive {
     return this.#o.ids !== undefined || this.#o.search?.filter.isEmpty === false
   }
 
+  /** A dismissal that has reached its maximum still passes what is expired or belongs to other groups. */
+  #endsBefore(letters: readonly DeadLetter[]): boolean {
+    const passes = this.#o.dismisses && !this.#isSelective && !this.#o.signal?.aborted && letters.length === 0
+    return this.#stepSize === 0 && !passes
+  }
+
   /** Returns the number of records that are left in the span. */
   async #sendSpan(span: PendingSpan): Promise<number> {
-    if (this.#stepSize === 0) return offsetCount([span])
+    if (this.#endsBefore([])) return offsetCount([span])
     // A selection leaves the progress before the expired dead letters, so that they are still reported.
     const keptExpired = this.#isSelective ? span.expired : 0
     let left = keptExpired > 0 ? { ...span, ...span.stored } : span
@@ -192,7 +198,7 @@ class Redrive {
     for await (const read of readSpans(this.#remote, [{ ...span, skipped: [] }], { isolation: 'read_uncommitted' })) {
       const letters = await this.#selected(read, span.skipped)
       do {
-        if (this.#stepSize === 0) return offsetCount([left]) - keptExpired
+        if (this.#endsBefore(letters)) return offsetCount([left]) - keptExpired
         const offsets = letters.map(each => each.record.offset)
         const step = this.#takeStep(letters)
         if (!this.#o.dismisses) await this.#approve(step)

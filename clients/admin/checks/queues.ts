@@ -84,10 +84,12 @@ async function piledUp(
     text: `${plural(count, 'dead letter')} ${count === 1 ? 'waits' : 'wait'} in ${topic}, where group ${group} puts the records that have failed`,
     advice: `'${commandText(['group', 'redrive'], [group], ['--dry-run'])}' shows them; fix the cause before you redrive them, or give them up with ${dismiss}`
   }
+  // A dismissal would also give up the dead letters that wait.
+  const ending = count > 0 ? 'the next redrive of all dead letters' : dismiss
   const lost: Finding = {
     level: 'warning',
     text: `${plural(expired, 'dead letter')} of group ${group} expired or got deleted in ${topic} without a redrive`,
-    advice: `raise retention.ms of that topic if it is too short; ${dismiss} or the next redrive ends this warning`
+    advice: `raise retention.ms of that topic if it is too short; ${ending} ends this warning`
   }
   return [...(count > 0 ? [waiting] : []), ...(expired > 0 ? [lost] : [])]
 }

@@ -213,7 +213,7 @@ export const GroupChange = Type.Object(
 
 export const RedriveRequest = Type.Object(
   {
-    max: Type.Optional(Type.Integer({ minimum: 1, maximum: REDRIVE_MAX })),
+    max: Type.Optional(Type.Integer({ minimum: 0, maximum: REDRIVE_MAX })),
     ids: Type.Optional(
       Type.Array(Type.String(), { minItems: 1, maxItems: REDRIVE_MAX, description: 'Only these dead letters' })
     ),

@@ -115,6 +115,7 @@ test('dead letters are reported however old they are, and after their expiry unt
     await broker.advance('8d')
     t.strictSame(await deadLetterStatus(stage.remote, 'orders'), { topic: 'dlq.orders', pending: 0, expired: 2 })
     shows(t, await checkQueues(stage.remote), [{ level: 'warning', text: /2 dead letters of group orders expired/ }])
+    t.match((await checkQueues(stage.remote))[0]?.advice, /group dismiss orders' ends this warning$/)
     shows(t, await run(broker, ['group', 'describe', 'orders']), { out: /and 2 expired without a redrive/ })
     shows(t, await redrive(stage.remote, 'orders', { dismisses: true }), { notes: [/Expired .* 2 dead letters/] })
     t.strictSame(await checkQueues(stage.remote), [])
@@ -287,4 +288,13 @@ test('a declined or selective run keeps the report of expired dead letters', t =
     shows(t, await status(), { pending: 0, expired: 1 })
     shows(t, await redrive(remote, 'orders', {}), { sent: 0 })
     t.strictSame(await status(), { topic: 'dlq.orders', pending: 0 })
+  }))
+
+test('the report of expired dead letters can be ended without giving up those that wait', t =>
+  withQueue(t, numbers(3), async stage => {
+    const { remote } = stage
+    await writeExpiredAndWaiting(stage)
+    t.match((await checkQueues(remote))[1]?.advice, /short; the next redrive of all dead letters ends this warning$/)
+    shows(t, await redrive(remote, 'orders', { dismisses: true, max: 0 }), { dismissed: 0, remaining: 2 })
+    t.strictSame(await deadLetterStatus(remote, 'orders'), { topic: 'dlq.orders', pending: 2 })
   }))

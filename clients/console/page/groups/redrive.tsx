@@ -43,8 +43,9 @@ export function RedriveDialog({ data: { group, type, deadLetters }, selection, a
   // The limit keeps the redrive from sending more records than the preview has announced.
   const max = result === null ? 0 : (result.dismissed ?? result.sent + result.unavailable)
   const verb = capital(action)
-  // A dismissal also ends the report of expired dead letters.
-  const hasWork = max > 0 || (result !== null && action === 'dismiss' && (deadLetters?.expired ?? 0) > 0)
+  // A dismissal of all also ends the count of expired dead letters, and of those of other groups.
+  const dismissesAll = action === 'dismiss' && selection.ids === undefined && selection.filters === undefined
+  const hasWork = max > 0 || (result !== null && dismissesAll)
   const isDone = result?.isChanged === true
   return (
     <ActionDialog
@@ -56,7 +57,7 @@ export function RedriveDialog({ data: { group, type, deadLetters }, selection, a
         '--filter': selection.filters,
         '--from': from
       })}
-      action={async () => (isDone ? onClose() : await send({ max: Math.max(1, max) }))}
+      action={async () => (isDone ? onClose() : await send({ max }))}
       onClose={onClose}
     >
       <ListStatus data={result} error={preview.error} />
