@@ -82,6 +82,7 @@ export interface RedriveResult {
 
 export const STEP_RECORDS = 500
 const GROUP_HEADER = 'moldau.redrive.group'
+const TIME_HEADER = 'moldau.replay.timestamp'
 const EXAMPLES_MAX = 10
 const EXAMPLE_BYTES = 40
 /** The maximum size of the set that detects duplicate dead letters of the same record. */
@@ -303,12 +304,16 @@ class Redrive {
       if (recovered.content === null) continue
       const { topic, partition, offset } = recovered.letter
       const { key, value } = recovered.content
-      const kept = headersWithOrigin(topic, partition, { ...recovered.content, offset })
+      const own = recovered.content.headers
+      // A copy has the time of its dead letter, and the time of the original is unknown.
+      const kept = headersWithOrigin(topic, partition, { ...recovered.content, offset }).filter(
+        each => !recovered.isCopy || each.key !== TIME_HEADER || own.includes(each)
+      )
       const headers = [
         ...kept.filter(each => each.key !== GROUP_HEADER),
         { key: GROUP_HEADER, value: Buffer.from(this.#group) }
       ]
-      await this.#writer?.write({ topic, partition, key, value, headers, fallbackHeaders: recovered.content.headers })
+      await this.#writer?.write({ topic, partition, key, value, headers, fallbackHeaders: own })
     }
     await this.#writer?.flush()
   }

@@ -228,6 +228,11 @@ test("a redrive uses the dead letter's copy of a deleted record, and skips dupli
       (await broker.records('orders')).slice(2).map(each => each.text),
       ['2', 'deleted', 'of an earlier topic with this name']
     )
+    t.strictSame(
+      (await broker.records('orders')).slice(2).map(each => each.headers.some(at => at.key.endsWith('.timestamp'))),
+      [true, false, false],
+      'only an original has a known time'
+    )
     t.strictSame(await broker.records('other'), [])
   }))
 
