@@ -193,7 +193,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: Dead letters of group {{ $labels.consumergroup }} wait in {{ $labels.topic }}, or have expired there. Run `moldau group redrive` or `moldau group dismiss`.
+          summary: Dead letters of group {{ $labels.consumergroup }} wait in {{ $labels.topic }}, or have expired there. Run `moldau group redrive` or `moldau group dismiss`, for each group that shares the topic.
       - alert: MoldauQueueRecordsFail
         expr: sum by (job, namespace, consumergroup, topic) (increase(moldau_share_events_total{event="exhausted"}[15m])) > 0 unless on (job, namespace, consumergroup) moldau_group_alerts_disabled
         labels: { severity: warning }

@@ -132,6 +132,7 @@ class Redrive {
   readonly #unstored = new Map<number, PendingSpan>()
   #expired = 0
   #unmarked = 0
+  #foreign = 0
   #groupPartitions: ReadonlySet<string> = new Set()
   /** Null in a dry run. */
   #writer: RecordWriter | null = null
@@ -227,14 +228,13 @@ class Redrive {
   async #selected(read: ReadRecords, skipped: readonly Gap[]): Promise<DeadLetter[]> {
     const { search, ids } = this.#o
     const matches = search ? await matcherFor(search, read) : () => true
-    return read.records
-      .filter(({ offset }) => afterGap(skipped, offset) === offset)
-      .map(deadLetterOf)
-      .filter((each): each is DeadLetter => each?.group === this.#group)
-      .filter(
-        ({ record }) =>
-          (ids === undefined || this.#unknownIds.delete(idOf(read.partition, record.offset))) && matches(record)
-      )
+    const waiting = read.records.filter(({ offset }) => afterGap(skipped, offset) === offset)
+    const own = waiting.map(deadLetterOf).filter((each): each is DeadLetter => each?.group === this.#group)
+    this.#foreign += waiting.length - own.length
+    return own.filter(
+      ({ record }) =>
+        (ids === undefined || this.#unknownIds.delete(idOf(read.partition, record.offset))) && matches(record)
+    )
   }
 
   async #storeProgress(): Promise<void> {
@@ -384,6 +384,8 @@ class Redrive {
     }
     if (this.#unmarked > 0)
       notes.push(`Sent without origin and group headers, to fit the size limit: ${plural(this.#unmarked, 'record')}.`)
+    if (this.#foreign > 0 && remaining === 0)
+      notes.push(`Not from this group, so only taken off its count: ${plural(this.#foreign, 'record')}.`)
     if (this.#expired > 0) notes.push(`Expired or deleted while they waited: ${plural(this.#expired, 'dead letter')}.`)
     if (remaining > 0) notes.push(`Left in ${deadLetterTopic} for the next redrive: ${plural(remaining, 'record')}.`)
     return notes

@@ -303,3 +303,20 @@ test('the report of expired dead letters can be ended without giving up those th
     shows(t, await redrive(remote, 'orders', { dismisses: true, max: 0 }), { dismissed: 0, remaining: 2 })
     t.strictSame(await deadLetterStatus(remote, 'orders'), { topic: 'dlq.orders', pending: 2 })
   }))
+
+test('each group of a shared dead-letter topic ends its own count', t =>
+  withQueue(t, numbers(2), async stage => {
+    const { remote } = stage
+    const pendingOf = async (group: string) => (await deadLetterStatus(remote, group))?.pending
+    await configureGroup(remote, 'audit', { deadLetterTopic: 'dlq.orders' })
+    await setShareOffsets(remote, 'audit', [{ topic: 'orders', partition: 0, offset: 0 }])
+    await writeLetters(stage, [{ offset: '0' }, { offset: '1' }])
+    const notes = ['Not from this group, so only taken off its count: 2 records.']
+    shows(t, await redrive(remote, 'audit', { dismisses: true, dryRun: true }), { dismissed: 0, notes })
+    t.equal(await pendingOf('audit'), 2)
+    for (const options of [{}, { dismisses: true }, { dismisses: true, max: 0 }]) {
+      await setShareOffsets(remote, 'audit.redrive', [{ topic: 'dlq.orders', partition: 0, offset: 0 }])
+      await redrive(remote, 'audit', options)
+      t.strictSame([await pendingOf('audit'), await pendingOf('orders')], [0, 2])
+    }
+  }))
