@@ -82,6 +82,7 @@ export interface RedriveResult {
 
 export const STEP_RECORDS = 500
 const GROUP_HEADER = 'moldau.redrive.group'
+const TIME_HEADER = 'moldau.replay.timestamp'
 const EXAMPLES_MAX = 10
 const EXAMPLE_BYTES = 40
 /** The maximum size of the set that detects duplicate dead letters of the same record. */
@@ -127,7 +128,11 @@ class Redrive {
   readonly #seen = new Set<string>()
   /** The other groups that read each topic to which records are sent. */
   readonly #readers = new Map<string, readonly string[]>()
+  /** By partition. Progress waits here until a record is sent or the run ends, so a declined redrive changes nothing. */
+  readonly #unstored = new Map<number, PendingSpan>()
   #expired = 0
+  #unmarked = 0
+  #foreign = 0
   #groupPartitions: ReadonlySet<string> = new Set()
   /** Null in a dry run. */
   #writer: RecordWriter | null = null
@@ -154,8 +159,9 @@ class Redrive {
     this.#groupPartitions = new Set(read.map(keyOf))
     // Writes with compression, because a large record may fit the topic's size limit only when compressed.
     if (!this.#o.dryRun && !this.#o.dismisses)
-      this.#writer = await RecordWriter.open(this.#remote, { compression: 'gzip' })
-    for (const span of spans) this.#result.remaining += offsetCount([await this.#sendSpan(span)])
+      this.#writer = await RecordWriter.open(this.#remote, { compression: 'gzip', onFallback: () => this.#unmarked++ })
+    for (const span of spans) this.#result.remaining += await this.#sendSpan(span)
+    await this.#storeProgress()
     if (this.#unknownIds.size > 0 && this.#stepSize > 0) {
       const what = `group ${this.#group} has no waiting dead letter ${[...this.#unknownIds].join(', ')}`
       const { sent, dismissed } = this.#result
@@ -177,20 +183,31 @@ class Redrive {
     return this.#o.ids !== undefined || this.#o.search?.filter.isEmpty === false
   }
 
-  /** Returns what is left of the span. */
-  async #sendSpan(span: PendingSpan): Promise<PendingSpan> {
-    let left = span
-    if (this.#stepSize === 0) return left
-    // Stores the progress once up front, so that a user who may not store the progress gets an error before any record
-    // is sent.
-    await this.#storeProgress(left)
-    if (this.#isSelective) await this.#requireStoredRanges(span)
+  /** A dismissal that has reached its maximum still passes what is expired or belongs to other groups. */
+  #endsBefore(letters: readonly DeadLetter[]): boolean {
+    const passes = this.#o.dismisses && !this.#isSelective && !this.#o.signal?.aborted && letters.length === 0
+    return this.#stepSize === 0 && !passes
+  }
+
+  /** Returns the number of records that are left in the span. */
+  async #sendSpan(span: PendingSpan): Promise<number> {
+    if (this.#endsBefore([])) return offsetCount([span])
+    // A selection leaves the progress before the expired dead letters, so that they are still reported.
+    const keptExpired = this.#isSelective ? span.expired : 0
+    let left = keptExpired > 0 ? { ...span, ...span.stored } : span
+    let mayStore = false
+    if (!this.#isSelective) this.#unstored.set(span.partition, left)
     for await (const read of readSpans(this.#remote, [{ ...span, skipped: [] }], { isolation: 'read_uncommitted' })) {
       const letters = await this.#selected(read, span.skipped)
       do {
-        if (this.#stepSize === 0) return left
+        if (this.#endsBefore(letters)) return offsetCount([left]) - keptExpired
         const offsets = letters.map(each => each.record.offset)
         const step = this.#takeStep(letters)
+        if (!this.#o.dismisses) await this.#approve(step)
+        if (!mayStore && step.some(each => this.#o.dismisses || this.#groupPartitions.has(keyOf(each)))) {
+          await this.#requireStorable(left)
+          mayStore = true
+        }
         const taken = offsets.slice(0, offsets.length - letters.length).map(from => ({ from, to: from + 1 }))
         const reached = letters[0]?.record.offset ?? Math.min(span.to, read.nextOffset)
         left = { ...left, ...progressAt(this.#isSelective ? left.from : reached, [...left.skipped, ...taken]) }
@@ -201,32 +218,40 @@ class Redrive {
           )
         if (this.#o.dismisses) this.#dismiss(span.partition, step)
         else await this.#sendStep(span.partition, step)
-        await this.#storeProgress(left)
+        if (!this.#isSelective || taken.length > 0) this.#unstored.set(span.partition, left)
+        if (mayStore) await this.#storeProgress()
       } while (letters.length > 0)
     }
-    return this.#isSelective ? left : { ...span, from: span.to, skipped: [] }
+    return this.#isSelective ? offsetCount([left]) - keptExpired : 0
   }
 
   async #selected(read: ReadRecords, skipped: readonly Gap[]): Promise<DeadLetter[]> {
     const { search, ids } = this.#o
     const matches = search ? await matcherFor(search, read) : () => true
-    return read.records
-      .filter(({ offset }) => afterGap(skipped, offset) === offset)
-      .map(deadLetterOf)
-      .filter((each): each is DeadLetter => each?.group === this.#group)
-      .filter(
-        ({ record }) =>
-          (ids === undefined || this.#unknownIds.delete(idOf(read.partition, record.offset))) && matches(record)
-      )
+    const waiting = read.records.filter(({ offset }) => afterGap(skipped, offset) === offset)
+    const own = waiting.map(deadLetterOf).filter((each): each is DeadLetter => each?.group === this.#group)
+    this.#foreign += waiting.length - own.length
+    return own.filter(
+      ({ record }) =>
+        (ids === undefined || this.#unknownIds.delete(idOf(read.partition, record.offset))) && matches(record)
+    )
   }
 
-  async #storeProgress({ topic, partition, from: offset, skipped: finished }: PendingSpan): Promise<void> {
-    if (!this.#o.dryRun)
-      await setShareOffsets(this.#remote, progressGroupOf(this.#group), [{ topic, partition, offset, finished }])
+  async #storeProgress(): Promise<void> {
+    if (this.#o.dryRun || this.#unstored.size === 0) return
+    const offsets = [...this.#unstored.values()].map(({ topic, partition, from, skipped }) => {
+      return { topic, partition, offset: from, finished: skipped }
+    })
+    await setShareOffsets(this.#remote, progressGroupOf(this.#group), offsets)
+    this.#unstored.clear()
   }
 
-  async #requireStoredRanges({ topic: topicName, partition }: PendingSpan): Promise<void> {
-    if (this.#o.dryRun) return
+  /** Stores the progress so far, so that a run that cannot store it fails before any record is sent. */
+  async #requireStorable(span: PendingSpan): Promise<void> {
+    const { topic: topicName, partition } = span
+    this.#unstored.set(partition, span)
+    await this.#storeProgress()
+    if (this.#o.dryRun || !this.#isSelective) return
     const [stored] = await shareOffsets(
       this.#remote,
       progressGroupOf(this.#group),
@@ -265,22 +290,30 @@ class Redrive {
     return [...step.values()]
   }
 
-  async #sendStep(letterPartition: number, letters: readonly DeadLetter[]): Promise<void> {
+  /** Rejects if the letters must not be sent, or if the user declines. */
+  async #approve(letters: readonly DeadLetter[]): Promise<void> {
     // Anybody who can write to some topic can make it look like the dead-letter topic of a consumer group.
     if (this.#info.type !== 'share' && this.#o.from === undefined && !this.#o.dryRun) await this.#refuseCopies(letters)
     await this.#findReaders(letters)
+  }
+
+  async #sendStep(letterPartition: number, letters: readonly DeadLetter[]): Promise<void> {
     for await (const recovered of recover(this.#remote, letters, this.#groupPartitions)) {
       this.#count(letterPartition, recovered)
       await this.#o.onLetter?.(idOf(letterPartition, recovered.letter.record.offset), recovered)
       if (recovered.content === null) continue
       const { topic, partition, offset } = recovered.letter
       const { key, value } = recovered.content
-      const kept = headersWithOrigin(topic, partition, { ...recovered.content, offset })
+      const own = recovered.content.headers
+      // A copy has the time of its dead letter, and the time of the original is unknown.
+      const kept = headersWithOrigin(topic, partition, { ...recovered.content, offset }).filter(
+        each => !recovered.isCopy || each.key !== TIME_HEADER || own.includes(each)
+      )
       const headers = [
         ...kept.filter(each => each.key !== GROUP_HEADER),
         { key: GROUP_HEADER, value: Buffer.from(this.#group) }
       ]
-      await this.#writer?.write({ topic, partition, key, value, headers })
+      await this.#writer?.write({ topic, partition, key, value, headers, fallbackHeaders: own })
     }
     await this.#writer?.flush()
   }
@@ -349,6 +382,10 @@ class Redrive {
         `Skipped, because the record is no longer in the group's topics: ${plural(unavailable, 'dead letter')}.`
       )
     }
+    if (this.#unmarked > 0)
+      notes.push(`Sent without origin and group headers, to fit the size limit: ${plural(this.#unmarked, 'record')}.`)
+    if (this.#foreign > 0 && remaining === 0)
+      notes.push(`Not from this group, so only taken off its count: ${plural(this.#foreign, 'record')}.`)
     if (this.#expired > 0) notes.push(`Expired or deleted while they waited: ${plural(this.#expired, 'dead letter')}.`)
     if (remaining > 0) notes.push(`Left in ${deadLetterTopic} for the next redrive: ${plural(remaining, 'record')}.`)
     return notes

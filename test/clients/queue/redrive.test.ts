@@ -1,5 +1,6 @@
 // Tests the redrive, which sends dead letters back to their original topic: their content, the stored progress, and
 // original records that no longer exist.
+import { randomBytes } from 'node:crypto'
 import { type Test, test } from 'tap'
 import { checkQueues } from '../../../clients/admin/checks/queues.ts'
 import { deadLetterStatus } from '../../../clients/admin/dead-letters.ts'
@@ -9,7 +10,7 @@ import { redrive, STEP_RECORDS } from '../../../clients/admin/redrive.ts'
 import type { RunningBroker } from '../../../clients/index.ts'
 import { alterSettings, ofTopic, settingsOf } from '../../../clients/remote/configs.ts'
 import { storeOffsets } from '../../../clients/remote/group-offsets.ts'
-import { setShareOffsets } from '../../../clients/remote/share-offsets.ts'
+import { setShareOffsets, shareOffsets } from '../../../clients/remote/share-offsets.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { startBroker } from '../../harness/brokers.ts'
@@ -114,6 +115,7 @@ test('dead letters are reported however old they are, and after their expiry unt
     await broker.advance('8d')
     t.strictSame(await deadLetterStatus(stage.remote, 'orders'), { topic: 'dlq.orders', pending: 0, expired: 2 })
     shows(t, await checkQueues(stage.remote), [{ level: 'warning', text: /2 dead letters of group orders expired/ }])
+    t.match((await checkQueues(stage.remote))[0]?.advice, /group dismiss orders' ends this warning$/)
     shows(t, await run(broker, ['group', 'describe', 'orders']), { out: /and 2 expired without a redrive/ })
     shows(t, await redrive(stage.remote, 'orders', { dismisses: true }), { notes: [/Expired .* 2 dead letters/] })
     t.strictSame(await checkQueues(stage.remote), [])
@@ -226,6 +228,11 @@ test("a redrive uses the dead letter's copy of a deleted record, and skips dupli
       (await broker.records('orders')).slice(2).map(each => each.text),
       ['2', 'deleted', 'of an earlier topic with this name']
     )
+    t.strictSame(
+      (await broker.records('orders')).slice(2).map(each => each.headers.some(at => at.key.endsWith('.timestamp'))),
+      [true, false, false],
+      'only an original has a known time'
+    )
     t.strictSame(await broker.records('other'), [])
   }))
 
@@ -240,4 +247,76 @@ test('two dead letters for the same offset are both redriven if they contain dif
       (await broker.records('orders')).map(each => each.text),
       ['new', 'old', 'new']
     )
+  }))
+
+test('a record that is too large with the added headers is sent without them, in its order', t =>
+  withQueue(t, [], async (stage, broker) => {
+    const { remote } = stage
+    await alterSettings(remote, ofTopic('orders'), [{ name: 'max.message.bytes', value: '10000' }], [])
+    const writer = await RecordWriter.open(remote)
+    const headers = [{ key: 'own', value: Buffer.from('1') }]
+    for (const value of [randomBytes(9860), Buffer.from('small')])
+      await writer.write({ topic: 'orders', key: null, value, headers })
+    await writer.flush()
+    await writeLetters(stage, [{ offset: '0' }, { offset: '1' }])
+    const { sent, notes } = await redrive(remote, 'orders', {})
+    t.equal(sent, 2)
+    t.equal(notes.at(-1), 'Sent without origin and group headers, to fit the size limit: 1 record.')
+    t.strictSame(
+      (await broker.records('orders')).slice(2).map(each => [each.value?.length, each.headers.length]),
+      [
+        [9860, 1],
+        [5, 6]
+      ]
+    )
+  }))
+
+/** Writes a dead letter for each of the first three jobs, and deletes the first of these letters. */
+async function writeExpiredAndWaiting(stage: Stage): Promise<void> {
+  await writeLetters(stage, [{ offset: '0' }, { offset: '1' }, { offset: '2' }])
+  const topics = [{ name: 'dlq.orders', partitions: [{ partitionIndex: 0, offset: 1 }] }]
+  await stage.remote.any(deleteRecords, { topics, timeoutMs: 10_000 })
+}
+
+test('a declined or selective run keeps the report of expired dead letters', t =>
+  withQueue(t, numbers(3), async (stage, broker) => {
+    const { remote } = stage
+    const status = () => deadLetterStatus(remote, 'orders')
+    await writeExpiredAndWaiting(stage)
+    await setShareOffsets(remote, 'audit', [{ topic: 'orders', partition: 0, offset: 0 }])
+    await t.rejects(redrive(remote, 'orders', { onOtherReaders: () => Promise.reject(new Error('no')) }), /^no$/)
+    shows(t, await run(broker, ['group', 'dismiss', 'orders', '--filter', 'key=nomatch']), { code: 0 })
+    t.strictSame(await shareOffsets(remote, 'orders.redrive'), [])
+    shows(t, await redrive(remote, 'orders', { ids: ['0@1'] }), { sent: 1, remaining: 1 })
+    shows(t, await status(), { pending: 1, expired: 1 })
+    shows(t, await redrive(remote, 'orders', { ids: ['0@2'], dismisses: true }), { dismissed: 1, remaining: 0 })
+    shows(t, await status(), { pending: 0, expired: 1 })
+    shows(t, await redrive(remote, 'orders', {}), { sent: 0 })
+    t.strictSame(await status(), { topic: 'dlq.orders', pending: 0 })
+  }))
+
+test('the report of expired dead letters can be ended without giving up those that wait', t =>
+  withQueue(t, numbers(3), async stage => {
+    const { remote } = stage
+    await writeExpiredAndWaiting(stage)
+    t.match((await checkQueues(remote))[1]?.advice, /short; the next redrive of all dead letters ends this warning$/)
+    shows(t, await redrive(remote, 'orders', { dismisses: true, max: 0 }), { dismissed: 0, remaining: 2 })
+    t.strictSame(await deadLetterStatus(remote, 'orders'), { topic: 'dlq.orders', pending: 2 })
+  }))
+
+test('each group of a shared dead-letter topic ends its own count', t =>
+  withQueue(t, numbers(2), async stage => {
+    const { remote } = stage
+    const pendingOf = async (group: string) => (await deadLetterStatus(remote, group))?.pending
+    await configureGroup(remote, 'audit', { deadLetterTopic: 'dlq.orders' })
+    await setShareOffsets(remote, 'audit', [{ topic: 'orders', partition: 0, offset: 0 }])
+    await writeLetters(stage, [{ offset: '0' }, { offset: '1' }])
+    const notes = ['Not from this group, so only taken off its count: 2 records.']
+    shows(t, await redrive(remote, 'audit', { dismisses: true, dryRun: true }), { dismissed: 0, notes })
+    t.equal(await pendingOf('audit'), 2)
+    for (const options of [{}, { dismisses: true }, { dismisses: true, max: 0 }]) {
+      await setShareOffsets(remote, 'audit.redrive', [{ topic: 'dlq.orders', partition: 0, offset: 0 }])
+      await redrive(remote, 'audit', options)
+      t.strictSame([await pendingOf('audit'), await pendingOf('orders')], [0, 2])
+    }
   }))
