@@ -5,6 +5,7 @@ import { ignoreFailure, isFailure, MoldauError } from '../../protocol/failure.ts
 import type { Uuid } from '../../protocol/types.ts'
 import { deletedTopics, purgeTopic } from '../admin/deleted-topics.ts'
 import { ageText, bytesText, plural } from '../admin/quantities.ts'
+import { isExpiry } from '../admin/replace/effects.ts'
 import { forecastUndelete, type UndeleteForecast, undeleteOrReplace } from '../admin/replace/undelete.ts'
 import type { Remote } from '../remote/remote.ts'
 import { type ConfirmFlags, confirm, yesOption } from './base/confirm.ts'
@@ -23,7 +24,7 @@ import { watchedUntilSignal } from './store/watch.ts'
 export const PURGE_NOTE =
   'running brokers erase the copies in their journals within 30 s, and those in the object store in the background'
 
-interface UndeleteFlags extends ConnectionFlags, OutputFlags {
+interface UndeleteFlags extends ConnectionFlags, ConfirmFlags, OutputFlags {
   readonly dryRun?: boolean
   readonly keepOrder?: boolean
   readonly keepExpired?: boolean
@@ -51,6 +52,7 @@ export function defineUndelete(command: Command): void {
     .option('--accept-loss', 'continue without records whose brokers or files are gone, and abort open transactions')
     .option('--allow-new-readers', 'continue even if ACLs would give additional users read access to the topic')
     .option('--ignore-space', 'with --replace: continue even if the records do not seem to fit on the disks')
+    .addOption(yesOption())
     .action(undelete)
 }
 
@@ -102,6 +104,11 @@ async function undelete(name: string, flags: UndeleteFlags): Promise<void> {
     const planning = forecastUndelete(remote, wanted)
     const expected = await (flags.keepExpired ? planning : planning.catch(ignoreFailure))
     for (const line of effectLines(expected?.effects ?? [])) note(line)
+    if (expected?.effects.some(isExpiry))
+      await confirm(flags, () => ({
+        lines: [],
+        question: `Undelete ${name} in ${clusterText(remote, flags)}, and lose its expired records?`
+      }))
     const done = await watchedUntilSignal(watch => undeleteOrReplace(remote, wanted, watch))
     if (isJson) return printJson({ isChanged: true, ...expected, ...done })
     printLine(`undeleted ${name}${done.name === name ? '' : ` as ${done.name}`}`)

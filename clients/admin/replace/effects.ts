@@ -55,6 +55,7 @@ export interface Situation {
   readonly hasOneBroker: boolean
 }
 
+const EXPIRED = 'expired; see --keep-expired'
 const NOT_SAVED = 'deleted before a snapshot had them; transactions that were open there are left out too'
 
 export const compacts = (settings: Situation['presentSettings']): boolean =>
@@ -88,8 +89,10 @@ function effect(kind: Effect['kind'], records: Affected | null, reason: string, 
 }
 
 export function expiredEffect(range: PartitionRange): Effect {
-  return effect('missing', inRecovered(range), 'expired; see --keep-expired')
+  return effect('missing', inRecovered(range), EXPIRED)
 }
+
+export const isExpiry = ({ reason }: Effect): boolean => reason === EXPIRED
 
 function* ofRecords({ recovered, present, keyless }: Situation): Generator<Effect> {
   const { source, isOfPresent, partitions, softDeletedFrom } = recovered

@@ -57,7 +57,9 @@ test('a topic can be created, changed and deleted in the console', options, asyn
 
   await page.getByRole('cell', { name: /User:ANONYMOUS/ }).waitFor()
   await page.getByRole('button', { name: 'Undelete orders' }).click()
+  const undelete = page.waitForRequest('**/undelete')
   await page.getByRole('button', { name: 'Undelete', exact: true }).click()
+  t.equal((await undelete).postDataJSON().keepExpired, true)
   await page.getByRole('link', { name: 'Partitions' }).click()
   await page.getByText('5 partitions').waitFor()
 })

@@ -3,7 +3,7 @@
 import { Type } from 'typebox'
 import { isFailure } from '../../../../protocol/failure.ts'
 import { deletedTopics } from '../../../admin/deleted-topics.ts'
-import { undeleteOrReplace } from '../../../admin/replace/undelete.ts'
+import { forecastUndelete, undeleteOrReplace } from '../../../admin/replace/undelete.ts'
 import { DeletedTopicList, Undeleted, Undeletion } from '../../contract/deleted-topics.ts'
 import { type Route, route } from './route.ts'
 
@@ -32,7 +32,13 @@ export const deletedTopicRoutes: readonly Route[] = [
     response: Undeleted,
     handle: async ({ params, body }, cluster) => {
       const wanted = { name: params.topic, topicId: body.topicId, newName: body.as, keepsExpired: body.keepExpired }
-      const { name, notes } = await undeleteOrReplace(await cluster.remote(), wanted)
+      const remote = await cluster.remote()
+      // An older broker would ignore the field. The undelete reports other refusals itself.
+      if (body.keepExpired)
+        await forecastUndelete(remote, wanted).catch(error => {
+          if (!isFailure(error) || isFailure(error, 'ERR_UNSUPPORTED_VERSION')) throw error
+        })
+      const { name, notes } = await undeleteOrReplace(remote, wanted)
       return { topic: name, notes: [...notes] }
     }
   })

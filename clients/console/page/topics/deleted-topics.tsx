@@ -6,7 +6,7 @@ import { request, useList } from '../state/api.ts'
 import { usePermissions } from '../state/permissions.ts'
 import { goTo, linkTo } from '../state/router.ts'
 import { bytes, count, time } from '../text/format.ts'
-import { commandLine } from '../text/terminal.ts'
+import { commandLine, flag } from '../text/terminal.ts'
 
 const REFRESH_MS = 5000
 const SHOWN_MAX = 25
@@ -79,6 +79,7 @@ function Undelete({
   onClose: () => void
 }) {
   const [name, setName] = useState(topic)
+  const [keepExpired, setKeepExpired] = useState(true)
   const [notes, setNotes] = useState<readonly string[]>([])
   const { isBusy, error, run } = useAction()
   const open = (): void => goTo(linkTo(['topics', name]))
@@ -87,7 +88,8 @@ function Undelete({
     void run(async () => {
       const done = await request<Undeleted>('POST', `deleted-topics/${encodeURIComponent(topic)}/undelete`, {
         topicId,
-        as: name
+        as: name,
+        keepExpired
       })
       if (done.notes.length > 0) setNotes(done.notes)
       else open()
@@ -117,9 +119,14 @@ function Undelete({
         >
           <input required autofocus spellcheck={false} value={name} onInput={inputOf(setName)} />
         </Field>
+        <label class="check">
+          <input type="checkbox" checked={keepExpired} onChange={() => setKeepExpired(!keepExpired)} />
+          Keep expired records (sets retention.ms=-1 if there are any)
+        </label>
         {error !== null && <Problem text={error} />}
+        {keepExpired && error?.includes('; upgrade ') && <p>To undelete it now, clear "Keep expired records".</p>}
         <Terminal
-          command={commandLine(bootstrap, ['topic', 'undelete', topic], {
+          command={commandLine(bootstrap, ['topic', 'undelete', topic, ...flag('--keep-expired', keepExpired)], {
             '--id': topicId,
             '--as': name === topic ? '' : name
           })}

@@ -1,6 +1,7 @@
 // Records that have expired while their topic was deleted: the undelete names them beforehand, and can keep them.
 import { type Test, test } from 'tap'
 import { run } from '../../../clients/commands/command-process.ts'
+import { startOnTerminal } from '../../../clients/commands/terminal.ts'
 import { startBroker } from '../../../harness/brokers.ts'
 import { shows } from '../../../harness/shows.ts'
 
@@ -19,7 +20,7 @@ async function deletedTopic(t: Test) {
     await broker.advance(0)
     return (await broker.records('clicks')).map(each => each.offset)
   }
-  return { moldau, offsets }
+  return { moldau, offsets, broker }
 }
 
 const EXPIRED = /missing: partition 0 of the recovered topic, 2 offsets from 0 on: expired; see --keep-expired/
@@ -42,3 +43,24 @@ for (const flags of ['--keep-expired', '--keep-expired --replace']) {
     t.strictSame(await offsets(), [0, 1, 2])
   })
 }
+
+test('on a terminal, expired records are given up only after a yes', async t => {
+  const { offsets, broker } = await deletedTopic(t)
+  const answering = (answer: string) => {
+    const { child, ended } = startOnTerminal(['topic', 'undelete', 'clicks'], { MOLDAU_BOOTSTRAP: broker.bootstrap })
+    child.stdin.end(answer)
+    return ended
+  }
+  shows(t, await answering('\n'), { code: 1, err: /lose its expired records\? \[y\/N\] moldau: nothing was changed/ })
+  shows(t, await answering('y\n'), { code: 0, out: 'undeleted clicks\n' })
+  t.strictSame(await offsets(), [2])
+})
+
+test('--keep-expired changes no setting if nothing has expired', async t => {
+  const { moldau } = await deletedTopic(t)
+  await moldau('topic create fresh -p 1 -s retention.ms=3600000')
+  await moldau('produce fresh', 'a\n')
+  await moldau('topic delete fresh')
+  shows(t, await moldau('topic undelete fresh --keep-expired'), { code: 0, err: '' })
+  t.match((await moldau('config get topic:fresh retention.ms')).out, /\b3600000\b/)
+})

@@ -36,6 +36,15 @@ test('neither another name nor a later ACL opens a deleted topic', async t => {
   shows(t, JSON.parse(await ask(admin, 'undelete', { allowsNewReaders: true })), { name: 'secret', notes: [] })
 })
 
+test('keeping expired records needs no permission to alter settings', async t => {
+  const { admin, alice } = await securedCluster(t, 1)
+  const topics = [{ name: 'secret', numPartitions: 1, replicationFactor: 1 }]
+  await admin.send(createTopics, 7, { topics, timeoutMs: 30_000 })
+  await setAcls(admin, [aclOf('CREATE TOPIC'), aclOf('DELETE TOPIC')])
+  await admin.send(deleteTopics, 5, { topicNames: ['secret'], timeoutMs: 30_000 })
+  shows(t, JSON.parse(await ask(alice, 'undelete', { keepsExpired: true })), { name: 'secret', notes: [] })
+})
+
 test('a replacement needs permissions on both names, and its temporary name opens nothing', async t => {
   const { admin, alice } = await securedCluster(t, 1)
   const manages = (name: string) => (['CREATE', 'DELETE', 'READ'] as const).map(each => aclOf(`${each} TOPIC`, name))
