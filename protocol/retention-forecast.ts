@@ -39,8 +39,11 @@ export function raisedRetention(
   defaultOf: (name: (typeof RETENTION_LIMITS)[number]) => string | null | undefined
 ): { name: string; value: string }[] {
   const limitOf = (text: string | null): number => (Number(text) < 0 ? Number.POSITIVE_INFINITY : Number(text))
+  // A topic that is only compacted loses no record by age, whatever its retention.ms.
+  const isAgeless = others.some(each => each.name === 'cleanup.policy' && each.value?.includes('delete') === false)
+  const limits = isAgeless ? [...others, { name: 'retention.ms', value: '-1' }] : others
   return RETENTION_LIMITS.flatMap(name => {
-    const values = others.flatMap(each => (each.name === name && each.value !== null ? each.value : []))
+    const values = limits.flatMap(each => (each.name === name && each.value !== null ? each.value : []))
     const [longest] = values.sort((a, b) => limitOf(b) - limitOf(a) || 0)
     const usual = limitOf(defaultOf(name) ?? String(Number.MAX_VALUE))
     return longest !== undefined && limitOf(longest) > usual ? { name, value: longest } : []

@@ -141,7 +141,7 @@ async function limitsFor(
   sources: readonly string[]
 ): Promise<{ name: string; value: string }[]> {
   if (sources.length === 0) return []
-  const names = [MAX_BYTES, ...RETENTION_LIMITS]
+  const names = [MAX_BYTES, 'cleanup.policy', ...RETENTION_LIMITS]
   const found = ((await settingsOf(remote, sources.map(ofTopic), names).catch(ignoreFailure)) ?? []).flat()
   const largest = Math.max(...found.map(each => (each.name === MAX_BYTES ? Number(each.value) : 0)))
   const size = largest > 0 ? [{ name: MAX_BYTES, value: String(Math.min(largest + ADDED_BYTES, 2 ** 31 - 1)) }] : []

@@ -138,6 +138,10 @@ test("a new dead-letter topic keeps records as long as the group's topics, and a
     await setShareOffsets(remote, 'started', [{ topic: 'monthly', partition: 0, offset: 0 }])
     t.equal(await retentionOf('started'), '2592000000')
     t.equal(await retentionOf('c', ['monthly', 'brief']), '-1')
+    await alterSettings(remote, ofTopic('monthly'), [{ name: 'cleanup.policy', value: 'compact,delete' }], [])
+    t.equal(await retentionOf('d', ['monthly']), '2592000000')
+    await alterSettings(remote, ofTopic('monthly'), [{ name: 'cleanup.policy', value: 'compact' }], [])
+    t.equal(await retentionOf('e', ['monthly']), '-1')
   })
 })
 
