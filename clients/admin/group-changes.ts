@@ -10,11 +10,12 @@ import { unlessDenied } from '../remote/denied.ts'
 import { removeOffsets } from '../remote/group-offsets.ts'
 import type { GroupInfo } from '../remote/group-types.ts'
 import { type Position, positionsOf, requestGroupDeletion } from '../remote/groups.ts'
+import { boundsOf } from '../remote/places.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
-import { shareOffsets } from '../remote/share-offsets.ts'
+import { setShareOffsets, shareOffsets } from '../remote/share-offsets.ts'
 import { requestCreation } from '../remote/topic-changes.ts'
-import { topicsOf } from '../remote/topics.ts'
-import { DEAD_LETTER_TOPIC } from './dead-letters.ts'
+import { type TopicInfo, topicsOf } from '../remote/topics.ts'
+import { DEAD_LETTER_TOPIC, deadLetterTopicOf, progressGroupOf } from './dead-letters.ts'
 import type { TopicChoice } from './partitions/choice.ts'
 import { plural } from './quantities.ts'
 import { checkSettingNames, runningBroker, type SettingChanges, splitChanges } from './settings.ts'
@@ -33,7 +34,8 @@ export interface GroupChange {
 const PREFIX = 'errors.deadletterqueue.topic.name.prefix'
 const DEFAULT_PREFIX = 'dlq.'
 const COPY = 'errors.deadletterqueue.copy.record.enable'
-const TOPIC_SETTINGS = [{ name: 'errors.deadletterqueue.group.enable', value: 'true' }]
+const ENABLE = 'errors.deadletterqueue.group.enable'
+const TOPIC_SETTINGS = [{ name: ENABLE, value: 'true' }]
 /** The replication factor of a new dead-letter topic, capped at the number of brokers. The cluster's default is not
  *  used, because a dead letter may be the last copy of a record. */
 const REPLICAS = 3
@@ -111,7 +113,7 @@ export async function configureGroup(remote: Remote, group: string, change: Grou
   // Validates the settings first, so that an invalid value or a missing permission fails before a topic is created.
   await alterSettings(remote, ofGroup(group), given.set, given.unset, { validateOnly: true })
   const topic = deadLetterTopic === undefined ? null : await checkedTopicName(remote, group, deadLetterTopic)
-  const lines = topic === null ? [] : [await prepareTopic(remote, topic, group, change.topics)]
+  const lines = topic === null ? [] : await prepareTopic(remote, topic, group, change.topics)
   const { set, unset } =
     topic === null ? given : splitChanges({ [COPY]: 'true', ...settings, [DEAD_LETTER_TOPIC]: topic })
   await alterSettings(remote, ofGroup(group), set, unset)
@@ -133,16 +135,20 @@ async function checkedTopicName(remote: Remote, group: string, name: string): Pr
   )
 }
 
-/** The limits under which the new topic accepts the records of all sources, and keeps them as long. Unknown ones are
- *  omitted. */
+/** The limits under which the new topic accepts the records of the group's topics, and keeps them as long. Unknown ones
+ *  are omitted. A group without topics may come to read any of `all`, which then decide only the retention. */
 async function limitsFor(
   remote: Remote,
   name: string,
-  sources: readonly string[]
+  read: readonly string[],
+  all: readonly TopicInfo[]
 ): Promise<{ name: string; value: string }[]> {
-  if (sources.length === 0) return []
-  const names = [MAX_BYTES, 'cleanup.policy', ...RETENTION_LIMITS]
-  const found = ((await settingsOf(remote, sources.map(ofTopic), names).catch(ignoreFailure)) ?? []).flat()
+  const isGuess = read.length === 0
+  const sources = isGuess ? all.map(each => each.name).filter(each => !each.startsWith('_')) : [...new Set(read)]
+  const names = [isGuess ? ENABLE : MAX_BYTES, 'cleanup.policy', ...RETENTION_LIMITS]
+  const found = ((await settingsOf(remote, sources.map(ofTopic), names).catch(ignoreFailure)) ?? [])
+    .filter(settings => !settings.some(each => each.name === ENABLE && each.value === 'true'))
+    .flat()
   const largest = Math.max(...found.map(each => (each.name === MAX_BYTES ? Number(each.value) : 0)))
   const size = largest > 0 ? [{ name: MAX_BYTES, value: String(Math.min(largest + ADDED_BYTES, 2 ** 31 - 1)) }] : []
   const own = found.filter(each => each.isSetHere)
@@ -153,20 +159,36 @@ async function limitsFor(
   return [...size, ...raisedRetention(own, key => trial?.configs?.find(each => each.name === key)?.value)]
 }
 
-async function prepareTopic(remote: Remote, name: string, group: string, given?: readonly string[]): Promise<string> {
+async function prepareTopic(remote: Remote, name: string, group: string, given?: readonly string[]): Promise<string[]> {
   const topics = await topicsOf(remote, null)
-  if (topics.some(each => each.name === name)) {
+  const existing = topics.find(each => each.name === name)
+  if (existing !== undefined) {
     await alterSettings(remote, ofTopic(name), TOPIC_SETTINGS, [])
-    return `allowed dead letters in topic ${name}`
+    // This needs further permissions, and only corrects a count.
+    await skipEarlierDeletions(remote, group, existing).catch(ignoreFailure)
+    return [`allowed dead letters in topic ${name}`]
   }
   const replicas = Math.min(REPLICAS, (await remote.metadata([])).brokers.length)
   const read = given ?? (await shareOffsets(remote, group).catch(ignoreFailure))?.map(each => each.topic) ?? []
-  // A group that has not started yet may read any topic.
-  const sources = read.length > 0 ? read : topics.map(each => each.name).filter(each => !each.startsWith('_'))
-  const settings = [...TOPIC_SETTINGS, ...(await limitsFor(remote, name, [...new Set(sources)]))]
+  const settings = [...TOPIC_SETTINGS, ...(await limitsFor(remote, name, read, topics))]
   const [created] = await createEach(remote, [{ name, partitions: 1, replicas, settings }])
   // Workers that start together all try to create the topic.
   if (created?.error && created.error.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS) throw created.error
   await whenKnown(remote, name)
-  return `created topic ${name}`
+  const retention = (await settingsOf(remote, [ofTopic(name)], RETENTION_LIMITS).catch(ignoreFailure))?.flat() ?? []
+  const limits = retention.map(each => `${each.name}=${each.value}`).sort()
+  return [`created topic ${name}`, ...(limits.length > 0 ? [`topic ${name} has ${limits.join(' and ')}`] : [])]
+}
+
+/** Records that were deleted before the group began to use the topic must not count as its expired dead letters. */
+async function skipEarlierDeletions(remote: Remote, group: string, { name, partitions }: TopicInfo): Promise<void> {
+  if (partitions.some(each => each.leader < 0) || (await deadLetterTopicOf(remote, group)) === name) return
+  const bounds = await boundsOf(
+    remote,
+    partitions.map(({ partition }) => ({ topic: name, partition }))
+  )
+  const starts = bounds.flatMap(({ partition, start }) => (start > 0 ? { topic: name, partition, offset: start } : []))
+  if (starts.length === 0) return
+  const progress = await shareOffsets(remote, progressGroupOf(group))
+  if (!progress.some(each => each.topic === name)) await setShareOffsets(remote, progressGroupOf(group), starts)
 }

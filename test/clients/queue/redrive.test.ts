@@ -145,6 +145,24 @@ test("a new dead-letter topic keeps records as long as the group's topics, and a
   })
 })
 
+test('a group without topics inherits no limits from other dead-letter topics', t =>
+  withQueue(t, [], async ({ remote }) => {
+    await alterSettings(remote, ofTopic('dlq.orders'), [{ name: 'retention.ms', value: '-1' }], [])
+    const lines = await configureGroup(remote, 'new', { deadLetterTopic: '' })
+    t.equal(lines[1], 'topic dlq.new has retention.bytes=-1 and retention.ms=604800000')
+    shows(t, await settingsOf(remote, [ofTopic('dlq.new')], ['max.message.bytes']), [[{ isSetHere: false }]])
+  }))
+
+test('earlier deletions in a dead-letter topic are not the expired letters of a new group', t =>
+  withQueue(t, [], async (stage, broker) => {
+    await writeLetters(stage, [{ offset: '0' }, { offset: '1' }])
+    await broker.advance('8d')
+    const topic = 'dlq.orders'
+    for (const group of ['new', 'orders']) await configureGroup(stage.remote, group, { deadLetterTopic: topic })
+    t.strictSame(await deadLetterStatus(stage.remote, 'new'), { topic, pending: 0 })
+    t.strictSame(await deadLetterStatus(stage.remote, 'orders'), { topic, pending: 0, expired: 2 })
+  }))
+
 test('dead letters that were chosen by a filter or an id are not sent a second time', t =>
   withQueue(t, ['a', 'b', 'c', 'd'], async (stage, broker) => {
     await writeLetters(
