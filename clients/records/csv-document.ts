@@ -46,9 +46,12 @@ export async function csvDocument(text: Text, options: CsvOptions): Promise<Docu
   const header = await headerOf(table, delimiter)
   const names = withIndexName(header)
   checkHeader(names, table.headerRow, options)
-  const dialect = await dialectOf(table, delimiter)
+  const { dialect, notes } = await dialectOf(table, delimiter)
+  if (names[0] !== header[0] && (await hasFirstCell(table, dialect)))
+    notes.push(`column 1 has no name, so it becomes the field "${names[0]}"; ${TITLE_ADVICE}`)
   return {
     unit: 'row',
+    notes,
     async *entries() {
       for await (const { number, cells } of rowsOf(table, dialect)) {
         if (number > table.headerRow) yield { number, parse: () => recordOf(header, names, cells, options) }
@@ -101,16 +104,25 @@ async function* textFrom(text: Text, start: number): AsyncGenerator<string> {
 }
 
 /** Spreadsheets quote cells between tabs as in CSV, but databases and scripts write quotes as they are. One file comes
- *  from one program, so a single quote that breaks the rules decides for all cells. */
-async function dialectOf(table: Table, delimiter: string[]): Promise<Options> {
-  if (delimiter.join() !== '\t' || table.hasQuotedHeader) return { delimiter }
+ *  from one program, so a single quote that breaks the rules decides for all cells, provided that the
+ *  rows then have equal lengths. */
+async function dialectOf(table: Table, delimiter: string[]): Promise<{ dialect: Options; notes: string[] }> {
+  const strict = { dialect: { delimiter }, notes: [] }
+  if (delimiter.join() !== '\t' || table.hasQuotedHeader) return strict
   try {
     for await (const _ of rowsOf(table, { delimiter }));
-    return { delimiter }
+    return strict
   } catch (error) {
     if (!isFailure(error)) throw error
-    return { delimiter, quote: false }
+    const dialect: Options = { delimiter, quote: false }
+    if (!(await hasColumns(table, dialect, 1))) return strict
+    return { dialect, notes: [`all quotes in the file are kept as data, because of ${error.message}`] }
   }
+}
+
+async function hasFirstCell(table: Table, dialect: Options): Promise<boolean> {
+  for await (const { cells } of rowsOf(table, dialect)) if (cells[0]?.trim()) return true
+  return false
 }
 
 /** pandas and R write the index as a first column without a name. It gets the name that `reset_index()` would give it. */
@@ -127,19 +139,19 @@ async function detectSeparators(table: Table): Promise<string[]> {
   if (inHeader.length === 1) return inHeader
   if (inHeader.length === 0 && (await headerOf(table, SEPARATORS)).length <= 1) return SEPARATORS
   const inAllRows: string[] = []
-  for (const each of inHeader) if (await hasColumns(table, await dialectOf(table, [each]))) inAllRows.push(each)
+  for (const each of inHeader) if (await hasColumns(table, (await dialectOf(table, [each])).dialect)) inAllRows.push(each)
   if (inAllRows.length === 1) return inAllRows
   const choices = (inHeader.length > 0 ? inHeader : SEPARATORS).map(each => JSON.stringify(each))
   throw invalid(`the separator is ambiguous: it could be ${choices.join(' or ')}; give --separator`)
 }
 
-/** Whether all rows have the same number of cells, and more than one. */
-async function hasColumns(table: Table, options: Options): Promise<boolean> {
+/** Whether all rows have the same number of cells, and at least `widthMin`. */
+async function hasColumns(table: Table, options: Options, widthMin = 2): Promise<boolean> {
   let width: number | undefined
   try {
     for await (const { cells } of rowsOf(table, options)) {
       width ??= cells.length
-      if (width === 1 || cells.length !== width) return false
+      if (width < widthMin || cells.length !== width) return false
     }
     return true
   } catch (error) {

@@ -9,6 +9,8 @@ const NOT_UTF8 = 'the input is not UTF-8 text; save it as UTF-8'
 export interface Document {
   /** What the numbers of the entries count. */
   readonly unit: 'row' | 'item'
+  /** The guesses about the form of the input, one line each. */
+  readonly notes?: readonly string[]
   /** Each call starts again. Throws ERR_INVALID_RECORD with the place of a syntax error. */
   entries(): AsyncIterable<Entry>
 }

@@ -10,6 +10,7 @@ import { beginsDocument, type JsonOptions, jsonDocument } from '../../records/js
 import { linesOf, MAX_LINE_BYTES } from '../../records/lines.ts'
 import { type RepeatableInput, repeatableFile, spooled } from '../../records/repeatable-input.ts'
 import { withoutByteOrderMark } from '../../records/text-input.ts'
+import { note } from '../base/print.ts'
 import { parsed } from '../base/record-flags.ts'
 import { encodedSides, type SchemaFlags } from './produce-schemas.ts'
 
@@ -90,6 +91,7 @@ async function documentIn(input: RepeatableInput, flags: InputFlags, signal: Abo
     const document = flags.csv
       ? await (await import('../../records/csv-document.ts')).csvDocument(text, flags)
       : await jsonDocument(text, flags, encodedSides(flags))
+    for (const line of document.notes ?? []) note(line)
     return { ...document, close: input.close }
   } catch (error) {
     await input.close()

@@ -3,7 +3,9 @@ import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'tap'
 import { type InputFlags, openInput } from '../../../clients/commands/records/produce-input.ts'
+import { csvDocument } from '../../../clients/records/csv-document.ts'
 import { parseJsonLine } from '../../../clients/records/json-line.ts'
+import { shows } from '../../harness/shows.ts'
 
 /** Each record as `KEY VALUE`. */
 async function read(text: string | Buffer, flags: Partial<InputFlags>, chunkBytes = 65_536): Promise<string[]> {
@@ -86,6 +88,16 @@ test('between tabs, quotes are data unless all of them follow the rules of CSV',
   t.strictSame(await csv('a\tb\n1\t{"c": "d"}', { jsonColumns: ['b'] }), ['null {"a":"1","b":{"c":"d"}}'])
   t.strictSame(await csv('a\tb\n"x\ty"\t"5"" disk"'), [String.raw`null {"a":"x\ty","b":"5\" disk"}`])
   await t.rejects(csv('"a"\t"b"\n"x"\t5" disk'), /^row 2: a quote is inside a cell/)
+})
+
+test('a truncated file with tabs is refused for its quote', t =>
+  t.rejects(csv('a\tb\n"x\ty"\t1\n2\t"cu'), /^row 3: a quote is not closed/))
+
+test('each guess about CSV has a note', async t => {
+  const notesOf = async (text: string) => (await csvDocument(() => Readable.from([text]), {})).notes
+  shows(t, await notesOf(',Sales report\nid,n\n1,2'), [/^column 1 has no name.*"index".*--header-row$/])
+  shows(t, await notesOf('a\tb\n"x"\t5" disk'), [/^all quotes .* row 2: a quote is inside a cell/])
+  for (const text of [',a\n,x', 'a\tb\n"x"\ty']) t.strictSame(await notesOf(text), [])
 })
 
 test('records and errors do not depend on where the chunks of the input end', async t => {
