@@ -1,7 +1,7 @@
 // Lists, undeletes and purges deleted topics that the cluster still keeps. Any broker answers for all.
 
 import { servedOutcome, unpackOutcome } from '../../protocol/calls/outcome.ts'
-import type { UndeleteAnswers } from '../../protocol/calls/undelete.ts'
+import { type UndeleteAnswers, uncheckedExpiryNote } from '../../protocol/calls/undelete.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
@@ -32,9 +32,10 @@ export function undeleteTopic(remote: AnyBroker, wanted: Undeletion): Promise<Un
 
 export async function previewUndeletion(remote: AnyBroker, wanted: Undeletion): Promise<UndeleteAnswers['preview']> {
   const preview = await askAboutDeleted(remote, 'preview', wanted, permissionsToUndelete(wanted))
-  if (wanted.keepsExpired && preview.expired === undefined)
+  if (preview.expired !== undefined) return preview
+  if (wanted.keepsExpired)
     throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker cannot keep expired records; upgrade it')
-  return preview
+  return { ...preview, notes: [...preview.notes, uncheckedExpiryNote('the broker is')] }
 }
 
 function permissionsToUndelete({ name, newName = name }: Undeletion): string {

@@ -80,3 +80,7 @@ export interface UndeleteAnswers extends ReplacementAnswers {
 export function lastOfNameNote(count: number): string {
   return `this is the last of ${count} deleted topics of that name; 'moldau topic list --deleted' shows the others`
 }
+
+export function uncheckedExpiryNote(subject: string): string {
+  return `expiry could not be checked, because ${subject} older than 0.7.0; records past their retention.ms are deleted right after the undelete`
+}

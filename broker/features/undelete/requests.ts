@@ -3,12 +3,12 @@
 import { CLUSTER_NAME } from '../../../protocol/acls.ts'
 import type { PartitionRange } from '../../../protocol/calls/replacement.ts'
 import { finalName, isStagedName } from '../../../protocol/calls/replacement.ts'
-import { lastOfNameNote, type UndeleteAnswers } from '../../../protocol/calls/undelete.ts'
+import { type CopiesReport, lastOfNameNote, type UndeleteAnswers, uncheckedExpiryNote } from '../../../protocol/calls/undelete.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { softDeletionRefusal } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
 import { purgeableIds } from '../../../replication/controller/undelete/steps.ts'
 import { decideUndelete } from '../../../replication/controller/undelete/undelete.ts'
-import { LISTS_QUEUE_TOPICS, nodeWithout } from '../../../replication/metadata/programs.ts'
+import { hasMark, LISTS_QUEUE_TOPICS, nodeWithout } from '../../../replication/metadata/programs.ts'
 import {
   aclsOfTopic,
   isSoftDeleted,
@@ -122,6 +122,7 @@ async function preview(
   if (response.refusal !== null || !isSoftDeleted(image, topicId))
     throw new MoldauError('ERR_REQUEST_FAILED', response.refusal ?? 'it has just been undeleted')
   if (!areOfAllBrokers(o, positions)) notes.push('a broker has not reported its groups, so they are not considered')
+  if (!isExpiryKnown(o, reports)) notes.push(uncheckedExpiryNote('all replicas of a partition are on brokers'))
   const ends = new Array<number>(softDeleted.partitionCount).fill(0)
   const expired = new Map<number, PartitionRange>()
   for (const { partition, endOffset, expired: range } of reports.flatMap(each => each.copies)) {
@@ -137,6 +138,17 @@ async function preview(
     groups: positions.flat().filter(each => isVisible(each.groupId)),
     notes: [...response.notes, ...notes]
   }
+}
+
+/** The release that has added the mark also reports expired records. */
+function isExpiryKnown({ metadata: { image } }: UndeleteParts, reports: readonly CopiesReport[]): boolean {
+  const partitionsIn = (some: readonly CopiesReport[]): number =>
+    new Set(some.flatMap(each => each.copies).map(each => each.partition)).size
+  const current = reports.filter(({ brokerId }) => {
+    const broker = image.brokers.get(brokerId)
+    return broker !== undefined && hasMark(broker, LISTS_QUEUE_TOPICS)
+  })
+  return partitionsIn(current) === partitionsIn(reports)
 }
 
 function chosenTopic(

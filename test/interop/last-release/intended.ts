@@ -60,7 +60,7 @@ export const INTENDED: readonly Intended[] = [
     reason: 'An import warns of expired records.'
   },
   {
-    lines: /^deletions > .*undelete.* > (stderrLines: 0 -> 2$|\w+\.(effects|notes): added .*--keep-expired)/,
+    lines: /^deletions > .*undelete.* > (stderrLines: 0 -> 2$|\w+\.(effects|notes): added .*(--keep-expired|expiry))/,
     kind: 'addition',
     reason: 'An undelete forecasts retention.'
   }
