@@ -139,7 +139,8 @@ async function detectSeparators(table: Table): Promise<string[]> {
   if (inHeader.length === 1) return inHeader
   if (inHeader.length === 0 && (await headerOf(table, SEPARATORS)).length <= 1) return SEPARATORS
   const inAllRows: string[] = []
-  for (const each of inHeader) if (await hasColumns(table, (await dialectOf(table, [each])).dialect)) inAllRows.push(each)
+  for (const each of inHeader)
+    if (await hasColumns(table, (await dialectOf(table, [each])).dialect)) inAllRows.push(each)
   if (inAllRows.length === 1) return inAllRows
   const choices = (inHeader.length > 0 ? inHeader : SEPARATORS).map(each => JSON.stringify(each))
   throw invalid(`the separator is ambiguous: it could be ${choices.join(' or ')}; give --separator`)

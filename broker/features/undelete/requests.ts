@@ -3,7 +3,12 @@
 import { CLUSTER_NAME } from '../../../protocol/acls.ts'
 import type { PartitionRange } from '../../../protocol/calls/replacement.ts'
 import { finalName, isStagedName } from '../../../protocol/calls/replacement.ts'
-import { type CopiesReport, lastOfNameNote, type UndeleteAnswers, uncheckedExpiryNote } from '../../../protocol/calls/undelete.ts'
+import {
+  type CopiesReport,
+  lastOfNameNote,
+  type UndeleteAnswers,
+  uncheckedExpiryNote
+} from '../../../protocol/calls/undelete.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { softDeletionRefusal } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
 import { purgeableIds } from '../../../replication/controller/undelete/steps.ts'

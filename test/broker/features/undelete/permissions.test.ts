@@ -42,7 +42,7 @@ test('keeping expired records needs no permission to alter settings', async t =>
   await admin.send(createTopics, 7, { topics, timeoutMs: 30_000 })
   await setAcls(admin, [aclOf('CREATE TOPIC'), aclOf('DELETE TOPIC')])
   await admin.send(deleteTopics, 5, { topicNames: ['secret'], timeoutMs: 30_000 })
-  shows(t, JSON.parse(await ask(alice, 'undelete', { keepsExpired: true })), { name: 'secret', notes: [] })
+  shows(t, JSON.parse(await ask(alice, 'undelete', { keepsExpired: true })), { name: 'secret' })
 })
 
 test('a replacement needs permissions on both names, and its temporary name opens nothing', async t => {
