@@ -39,6 +39,7 @@ test('the queue page can enable dead letters and redrive them', LONG_IN_CHROMIUM
     await page.getByText('moldau group configure orders --retry-pause 7s').waitFor()
     await isAccessible(t, page, 'the dialog for retries')
     t.strictSame(await savedBy(page), { settings: { 'moldau.share.retry.backoff.ms': '7s' } })
+    await page.getByRole('heading', { name: 'Settings' }).click()
     await page.getByRole('row', { name: /moldau.share.retry.backoff.ms .* 7s 7000 milliseconds/ }).waitFor()
     await page
       .getByRole('row', { name: /^share.delivery.count.limit/ })

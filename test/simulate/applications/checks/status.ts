@@ -62,6 +62,9 @@ export class StatusCheck {
     if (!isClassic || !topics.includes(TOPICS[1]) || sizes.size > 1 || site.sizeOf(TOPICS[0]) % members.size !== 0)
       return
     if (site.coordinatorOf(groupId)?.sizeOf(groupId) !== members.size) return
+    // A partition that has just been added has no owner yet.
+    const owned = [...members].flatMap(each => each.status().partitions)
+    if (topics.some(topic => owned.filter(each => each.topic === topic).length < site.sizeOf(topic))) return
     for (const member of members) {
       const { partitions } = member.status()
       const [first, second] = TOPICS.map(topic =>
