@@ -1,8 +1,9 @@
 // What a member needs of a group protocol. ../protocols/ has the classic one and that of KIP-848.
-import { describeGroups } from '../../../../protocol/messages/describe-groups.ts'
-import type { Coordinator } from '../../../cluster/coordinator.ts'
+
 import type { TopicPartitions } from 'kafkajs'
+import { describeGroups } from '../../../../protocol/messages/describe-groups.ts'
 import type { Connection } from '../../../cluster/connection.ts'
+import type { Coordinator } from '../../../cluster/coordinator.ts'
 import type { Failure } from '../../errors.ts'
 import { means } from '../../errors.ts'
 import type { MemberIdentity } from '../../siblings.ts'

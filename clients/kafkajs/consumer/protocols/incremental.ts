@@ -14,7 +14,14 @@ import { ignore } from '../../../cluster/waiting.ts'
 import { errorOf } from '../../errors.ts'
 import { kafkajs } from '../../hooks/stock.ts'
 import type { MemberIdentity } from '../../siblings.ts'
-import { describeMembers, type Membership, type Report, requiresRejoin, type Session, type Timing } from '../group/membership.ts'
+import {
+  describeMembers,
+  type Membership,
+  type Report,
+  requiresRejoin,
+  type Session,
+  type Timing
+} from '../group/membership.ts'
 import type { Shapes, Subscription } from '../group/subscription.ts'
 import type { Identity } from '../identity.ts'
 import type { Settings } from '../settings.ts'
