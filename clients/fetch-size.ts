@@ -11,8 +11,12 @@ export class FetchSize {
 
   before(gaps: readonly Gap[], offset: Offset): number {
     const next = gaps.find(each => each.to > offset)
-    if (next === undefined) return Number.POSITIVE_INFINITY
-    return Math.max(this.#leastBytes, Math.ceil((next.from - offset) * this.#bytesPerOffset) + FIRST_BYTES)
+    return this.between(offset, next?.from ?? Number.POSITIVE_INFINITY)
+  }
+
+  between(from: Offset, to: Offset): number {
+    if (to === Number.POSITIVE_INFINITY) return to
+    return Math.max(this.#leastBytes, Math.ceil((to - from) * this.#bytesPerOffset) + FIRST_BYTES)
   }
 
   /** Only one partition of a response gets a batch above its limit (KIP-74), so the limit grows while nothing arrives. */

@@ -218,10 +218,11 @@ async function searchedFacts(bounds: readonly Bounds[], request: RangeRequest, l
 export async function resolveRanges(
   bounds: readonly Bounds[],
   request: RangeRequest,
-  lookups: Lookups
+  lookups: Lookups,
+  knownStableEnds?: readonly Offset[]
 ): Promise<Resolved> {
   const stops = request.openTransactions === 'stop'
-  const stableEnds = await lookups.stableEnds(bounds)
+  const stableEnds = knownStableEnds ?? (await lookups.stableEnds(bounds))
   const firstPlaceOf = (partition: TopicPartition, index: number): Place => {
     const place = request.from(partition)
     if (!stops || (place.kind !== 'end' && place.kind !== 'last')) return place

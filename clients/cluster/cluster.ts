@@ -105,11 +105,11 @@ export class Cluster {
     if (this.isOlder(ms)) await this.refresh()
   }
 
-  /** Loads these topics, or all if `names` is null. */
-  async load(names: readonly string[] | null, mayCreate = false): Promise<ClusterMetadata> {
+  /** Loads these topics, or all if `names` is null. With `first`, the request is queued there before this returns. */
+  async load(names: readonly string[] | null, mayCreate = false, first?: Connection): Promise<ClusterMetadata> {
     const brokers = this.#brokers
     const question = (connection: Connection) => askForMetadata(connection, names, mayCreate)
-    let response = await brokers.askAny(question)
+    let response = await (first === undefined ? brokers.askAny(question) : question(first))
     // A broker may not have heard of a new topic or partition yet, so a loss needs a second opinion.
     const hasLoss = response.topics.some(each => each.partitions.length < this.partitionCount(each.name ?? ''))
     if (hasLoss || response.isIsolated) response = await brokers.askAny(question)
@@ -152,6 +152,12 @@ export class Cluster {
   /** -1 if the partition has no leader, and undefined if there is no such partition. */
   leaderOf(place: TopicPartition): number | undefined {
     return this.topics.partition(place)?.leaderId
+  }
+
+  /** Starts the connections to the leaders of these partitions, which saves a later request two round trips or more. */
+  connectAhead(places: readonly TopicPartition[], purposes: readonly Purpose[]): void {
+    for (const nodeId of new Set(places.map(each => this.leaderOf(each) ?? -1)))
+      for (const purpose of purposes) this.#brokers.listed.get(nodeId)?.connection(purpose).catch(ignore)
   }
 
   /** A connection that is ready. If there is none, the metadata is refreshed before this rejects. */

@@ -32,6 +32,11 @@ export class Coordinator {
     this.#persist = persist
   }
 
+  /** Saves the search, if a node is known. */
+  assume(node: Node | undefined): void {
+    this.#node ??= node
+  }
+
   /** Ends all retries, which would otherwise reconnect a client that has disconnected. */
   close(): void {
     this.#isClosed = true
@@ -91,11 +96,17 @@ export class Coordinator {
       if (this.#isClosed) throw closedError()
       // Without the list of brokers, nobody else could be asked when the bootstrap broker fails.
       if (latest === undefined) await this.#cluster.refresh()
-      return await brokers.askAny(async connection => {
-        const found = await connection.send(findCoordinator, { key: this.#key, keyType: KEY_TYPES[this.#kind] }, FIND)
-        this.check(found.errorCode)
-        return found
-      })
+      return await brokers.askAny(connection => askForCoordinator(connection, this.#kind, this.#key))
     })
   }
+}
+
+export async function askForCoordinator(
+  connection: Connection,
+  kind: keyof typeof KEY_TYPES,
+  key: string
+): Promise<Node> {
+  const found = await connection.send(findCoordinator, { key, keyType: KEY_TYPES[kind] }, FIND)
+  if (found.errorCode !== ErrorCode.NONE) throw new ResponseError(found.errorCode, `${kind} ${key}`)
+  return found
 }

@@ -68,6 +68,9 @@ export class Handover {
     if (added.length === 0) return
     for (const each of added) this.#controls.applyTo(each, generation.member.groupGenerationId)
     generation.add(added)
+    const { cluster, rackId } = this.#runner.settings
+    // With a rack, the records may come from other replicas.
+    if (rackId === '') cluster.connectAhead(added, ['main', 'fetch'])
     const prepared = this.#prepare(added)
     for (const each of added) this.#preparing.set(each, prepared)
   }

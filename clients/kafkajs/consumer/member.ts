@@ -2,7 +2,7 @@
 import type { Logger, TopicOffsets, TopicPartitions } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { Coordinator } from '../../cluster/coordinator.ts'
-import { ignore, Latch, pauseMsAfter, SILENCE_MS, within } from '../../cluster/waiting.ts'
+import { ignore, Latch, pauseMsAfter, SILENCE_MS, transferMsWithin, within } from '../../cluster/waiting.ts'
 import { pause } from '../../pause.ts'
 import { byTopic, flatten, keyOf, type Place } from '../by-topic.ts'
 import type { Failure } from '../errors.ts'
@@ -81,9 +81,11 @@ export class Member implements GenerationOwner {
     this.#logger = settings.logger.namespace('ConsumerGroup')
     this.#patience = new Patience(settings.retry, this.#logger)
     this.coordinator = new Coordinator(settings.cluster, 'group', settings.groupId, this.#patience.repeat)
+    this.coordinator.assume(subscription.takeCoordinator())
     this.#fetcher = new Fetcher({
       ...settings,
       logger: withoutRepeats(this.#logger),
+      transferMs: transferMsWithin(settings.cluster.options.requestTimeout),
       onFetched: buffer => this.#runner.update(buffer),
       onFailure: error => this.fail(error)
     })

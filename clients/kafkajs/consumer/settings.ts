@@ -92,6 +92,7 @@ export function settingsOf(given: GivenOptions): Settings {
     minBytes: given.minBytes ?? 1,
     maxBytes,
     maxBytesPerPartition: given.maxBytesPerPartition ?? MIB,
+    fillsResponses: given.maxBytesPerPartition === undefined,
     maxWaitMs: given.maxWaitTimeInMs ?? 5000,
     maxBufferedBytes: given.maxBufferedBytes ?? Math.max(32 * MIB, 2 * maxBytes),
     isolationLevel: given.isolationLevel ?? READ_COMMITTED,

@@ -1,5 +1,6 @@
 // The fetch loop for one broker. It has one request in flight, and runs while any of its partitions has free buffer space.
 import type { Logger } from 'kafkajs'
+import { READ_COMMITTED } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
@@ -43,6 +44,8 @@ export interface FetchOptions extends FetchSizes {
   readonly logger: Logger
   readonly emitter: Emitter
   readonly isolationLevel: number
+  /** How long a response may take to arrive, at the bandwidth of the one before it. */
+  readonly transferMs: number
   /** The buffer has got records or a failure. */
   onFetched(buffer: PartitionBuffer): void
   /** A whole request has failed, and a retry cannot help. */
@@ -72,6 +75,8 @@ export class BrokerLoop {
   #wasAborted = false
   /** Responses with FENCED_LEADER_EPOCH since the metadata was loaded from this broker. */
   #fencedResponses = 0
+  /** Of the latest response. It is a lower bound, because the broker may have waited for records. */
+  #bytesPerMs = 0
 
   constructor(nodeId: number, options: FetchOptions, owner: LoopOwner) {
     this.#nodeId = nodeId
@@ -123,13 +128,12 @@ export class BrokerLoop {
 
   #plan(): Plan | undefined {
     const { shareBytes, isIdle } = this.#owner
-    return planFetch(
-      this.#targets,
-      this.#options,
-      shareBytes,
-      performance.now(),
-      isIdle ? IDLE_WAIT_MS : LONGEST_WAIT_MS
-    )
+    const budget = {
+      memoryBytes: shareBytes,
+      linkBytes: this.#bytesPerMs * this.#options.transferMs,
+      waitMs: isIdle ? IDLE_WAIT_MS : LONGEST_WAIT_MS
+    }
+    return planFetch(this.#targets, this.#options, budget, performance.now())
   }
 
   async #run(): Promise<void> {
@@ -141,6 +145,7 @@ export class BrokerLoop {
         failures = 0
       } catch (error) {
         this.#open = undefined
+        this.#bytesPerMs = 0
         this.#session.reset()
         if (this.#wasAborted || this.#targets.size === 0) continue
         if (!mayPass(error)) {
@@ -178,7 +183,8 @@ export class BrokerLoop {
       rackId: this.#owner.replicas.rackId
     }
     this.#open = { plan, connection }
-    this.#dueMs = performance.now() + plan.maxWaitMs
+    const sentMs = performance.now()
+    this.#dueMs = sentMs + plan.maxWaitMs
     emitter.emit('consumer.fetch_start', { nodeId })
     const timeoutMs = plan.maxWaitMs + cluster.transport.requestTimeoutMs
     const response = await connection.send(fetch, request, {
@@ -186,6 +192,7 @@ export class BrokerLoop {
       timeoutMs
     })
     this.#open = undefined
+    this.#bytesPerMs = recordBytesOf(response) / Math.max(performance.now() - sentMs, 1)
     // kafkajs always reports 0 batches.
     emitter.emit('consumer.fetch', { numberOfBatches: 0, duration: Date.now() - startMs, nodeId })
     if (response.errorCode === ErrorCode.NONE) this.#accept(response, plan)
@@ -256,6 +263,8 @@ export class BrokerLoop {
     target.failures = 0
     buffer.highWatermark = fetched.highWatermark
     buffer.lastStableOffset = fetched.lastStableOffset
+    buffer.readableEnd =
+      this.#options.isolationLevel === READ_COMMITTED ? buffer.lastStableOffset : buffer.highWatermark
     if (!fetched.records?.length) return
     this.#owner.activeMs = performance.now()
     buffer.append(fetched.records, fetched.abortedTransactions)
@@ -298,4 +307,10 @@ export class BrokerLoop {
     this.#owner.route()
     await pause(pauseMs)
   }
+}
+
+function recordBytesOf({ responses }: Response): number {
+  let bytes = 0
+  for (const { partitions } of responses) for (const each of partitions) bytes += each.records?.length ?? 0
+  return bytes
 }

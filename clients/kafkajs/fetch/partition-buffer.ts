@@ -44,6 +44,8 @@ export class PartitionBuffer implements Place {
   bytes = 0
   highWatermark = -1
   lastStableOffset = -1
+  /** One of those two, by the isolation level. */
+  readableEnd = -1
   /** Undefined while the reader has no position. */
   fetchOffset: number | undefined
   /** Why `fetchOffset` cannot be fetched. It concerns the reader only after the last chunk. */
@@ -71,8 +73,15 @@ export class PartitionBuffer implements Place {
     this.key = keyOf(place)
   }
 
-  /** The size limit for the next fetch. */
-  wantedBytes(maxBytes: number): number {
+  /** True if the last response has shown further records that the reader can get. */
+  get isBehind(): boolean {
+    return this.fetchOffset! < this.readableEnd
+  }
+
+  /** The size limit for the next fetch. A partition that is behind gets up to `backlogBytes`. */
+  wantedBytes(usualBytes: number, backlogBytes: number): number {
+    const restBytes = this.isBehind ? this.fetchSize.between(this.fetchOffset!, this.fetchEnd) : 0
+    const maxBytes = Math.max(usualBytes, Math.min(backlogBytes, restBytes))
     return Math.min(maxBytes, this.fetchSize.before(this.skipped, this.fetchOffset!))
   }
 

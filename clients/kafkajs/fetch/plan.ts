@@ -8,11 +8,15 @@ export const LONGEST_WAIT_MS = 500
 /** While no records arrive. A seek or a resume then closes the connection of the open fetch. */
 export const IDLE_WAIT_MS = 5000
 const SHORTEST_WAIT_MS = 2
+/** The part of the memory limit that partitions may hold for long, or fill with a backlog. The rest keeps the others going. */
+const HELD_SHARE = 3 / 4
 
 export interface FetchSizes {
   readonly minBytes: number
   readonly maxBytes: number
   readonly maxBytesPerPartition: number
+  /** If true, partitions that are behind may exceed `maxBytesPerPartition`, so that together they fill a response. */
+  readonly fillsResponses: boolean
   readonly maxWaitMs: number
 }
 
@@ -26,6 +30,15 @@ export interface Target {
   omittedSinceMs: number | undefined
 }
 
+/** What the next request may use. */
+export interface Budget {
+  /** The memory limit for this broker. */
+  readonly memoryBytes: number
+  /** What the link is known to deliver in time. */
+  readonly linkBytes: number
+  readonly waitMs: number
+}
+
 export interface Plan {
   readonly wanted: ByKey<Wanted>
   readonly minBytes: number
@@ -36,19 +49,22 @@ export interface Plan {
 export function isFetchable({ buffer, isBackingOff }: Target, sizes: FetchSizes): boolean {
   if (isBackingOff || buffer.isSuspended || buffer.failure !== undefined) return false
   if (buffer.fetchOffset === undefined || buffer.fetchOffset >= buffer.fetchEnd) return false
-  return buffer.bytes <= sizes.maxBytesPerPartition
+  return buffer.bytes <= sizes.maxBytesPerPartition || (sizes.fillsResponses && buffer.chunks.length === 1)
 }
 
 /** Undefined if nothing can be fetched before the reader has made progress. */
 export function planFetch(
   targets: ByKey<Target>,
   sizes: FetchSizes,
-  limitBytes: number,
-  nowMs: number,
-  longestWaitMs = LONGEST_WAIT_MS
+  { memoryBytes, linkBytes, waitMs: longestWaitMs }: Budget,
+  nowMs: number
 ): Plan | undefined {
-  const freeBytes = limitBytes - reclaim(targets, limitBytes / 2)
-  if (freeBytes < limitBytes / 2) return undefined
+  const { heldBytes, waitingBytes } = reclaim(targets, sizes, memoryBytes * HELD_SHARE)
+  const freeBytes = memoryBytes - heldBytes - waitingBytes
+  if (freeBytes < waitingBytes) return undefined
+  const backlogBytes = Math.min(sizes.maxBytes, linkBytes, memoryBytes * HELD_SHARE - heldBytes - waitingBytes)
+  const behind = sizes.fillsResponses ? countBehind(targets, sizes) : 0
+  const bytesEach = behind === 0 ? 0 : Math.floor(backlogBytes / behind)
   const wanted = new Map<string, Wanted>()
   // With a larger `minBytes`, the application relies on the wait to get larger batches.
   let maxWaitMs = sizes.minBytes > 1 ? sizes.maxWaitMs : Math.min(sizes.maxWaitMs, longestWaitMs)
@@ -63,7 +79,7 @@ export function planFetch(
         topicId,
         partition,
         fetchOffset: fetchOffset!,
-        partitionMaxBytes: target.buffer.wantedBytes(sizes.maxBytesPerPartition),
+        partitionMaxBytes: target.buffer.wantedBytes(sizes.maxBytesPerPartition, bytesEach),
         currentLeaderEpoch
       })
     } else {
@@ -77,15 +93,26 @@ export function planFetch(
   return { wanted, minBytes: Math.min(sizes.minBytes, maxBytes), maxBytes, maxWaitMs }
 }
 
-/** Drops records of suspended partitions while they alone exceed `goalBytes`. Returns the bytes that remain buffered. */
-function reclaim(targets: ByKey<Target>, goalBytes: number): number {
-  let bytes = 0
-  let suspendedBytes = 0
+function countBehind(targets: ByKey<Target>, sizes: FetchSizes): number {
+  let count = 0
+  for (const each of targets.values()) if (each.buffer.isBehind && isFetchable(each, sizes)) count++
+  return count
+}
+
+/** Drops records of suspended partitions while the held bytes exceed `goalBytes`. Bytes are held if their partition is
+ *  suspended, or in use and beyond its usual two responses. The others are waiting for their turn. */
+function reclaim(targets: ByKey<Target>, { maxBytesPerPartition }: FetchSizes, goalBytes: number) {
+  let heldBytes = 0
+  let waitingBytes = 0
+  for (const { buffer } of targets.values())
+    if (buffer.isInUse) heldBytes += Math.max(0, buffer.bytes - 2 * maxBytesPerPartition)
+  // One batch can exceed any limit, and the limit falls when partitions move to further brokers.
+  heldBytes = Math.min(heldBytes, goalBytes)
   for (const { buffer } of targets.values()) {
     if (buffer.isInUse) continue
-    if (buffer.isSuspended && suspendedBytes + buffer.bytes > goalBytes) buffer.clear()
-    if (buffer.isSuspended) suspendedBytes += buffer.bytes
-    bytes += buffer.bytes
+    if (buffer.isSuspended && heldBytes + buffer.bytes > goalBytes) buffer.clear()
+    if (buffer.isSuspended) heldBytes += buffer.bytes
+    else waitingBytes += buffer.bytes
   }
-  return bytes
+  return { heldBytes, waitingBytes }
 }

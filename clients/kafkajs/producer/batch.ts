@@ -35,6 +35,8 @@ export interface Stamp {
 
 export class Batch {
   readonly firstSend: Send
+  /** The number of parts that the partition has got before those of this batch. */
+  readonly order: number
   readonly parts: Part[] = []
   readonly failures: Failures = { count: 0, sinceMs: 0 }
   recordCount = 0
@@ -42,6 +44,8 @@ export class Batch {
   isOpen = true
   /** True if the batch must not share a request with other sends. */
   isIsolated = false
+  /** True if the latest attempt began while an earlier batch of the partition was in flight. */
+  isFollower = false
   /** True if an attempt may have stored the batch. */
   isInDoubt = false
   /** The same in all attempts, so that the leader recognizes a duplicate. */
@@ -59,8 +63,9 @@ export class Batch {
   #baseTimestamp = NO_TIMESTAMP
   #maxTimestamp = NO_TIMESTAMP
 
-  constructor(firstSend: Send, expectedBytes: number) {
+  constructor(firstSend: Send, order: number, expectedBytes: number) {
     this.firstSend = firstSend
+    this.order = order
     this.#writer = new RecordsWriter(expectedBytes, BATCH_HEADER_BYTES)
   }
 
@@ -110,7 +115,7 @@ export class Batch {
     const cursor = new RecordCursor(this.#withHeader(this.#writer.written, 0), 0)
     const pieces: Batch[] = []
     for (const [index, part] of this.parts.entries()) {
-      if (index % sendsEach === 0) pieces.push(this.#emptyPiece(part.send))
+      if (index % sendsEach === 0) pieces.push(this.#emptyPiece(index))
       const piece = pieces.at(-1)!
       piece.parts.push(part)
       for (let left = part.count; left > 0 && cursor.next(); left--) {
@@ -121,8 +126,8 @@ export class Batch {
     return pieces
   }
 
-  #emptyPiece(firstSend: Send): Batch {
-    const piece = new Batch(firstSend, 0)
+  #emptyPiece(firstPart: number): Batch {
+    const piece = new Batch(this.parts[firstPart]!.send, this.order + firstPart, 0)
     piece.isOpen = false
     piece.losses = this.losses
     piece.whole = this.isInDoubt ? this : this.whole

@@ -9,7 +9,7 @@ import { produce } from '../../../protocol/messages/produce.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { isLost } from '../../cluster/errors.ts'
-import { ignore, pauseMsAfter, Shared } from '../../cluster/waiting.ts'
+import { ignore, pauseMsAfter, Shared, transferMsWithin } from '../../cluster/waiting.ts'
 import { pause } from '../../pause.ts'
 import { byTopic, type Place } from '../by-topic.ts'
 import type { Cluster } from '../cluster.ts'
@@ -20,12 +20,13 @@ import type { Patience } from '../patience.ts'
 import { logRetry } from '../quiet-logger.ts'
 import type { Batch } from './batch.ts'
 import { Dispatcher, type Entry, type Request } from './dispatcher.ts'
-import type { Identities } from './identity.ts'
+import type { Identities, Identity } from './identity.ts'
 import type { CheckedMessage } from './messages.ts'
-import type { OpenSends, Send } from './open-sends.ts'
+import type { Limits, OpenSends, Send } from './open-sends.ts'
 import { PartitionQueue, type PartitionResponse } from './partition-queue.ts'
 import type { Partitioner } from './partitioner.ts'
 import { RequestLimit } from './request-limit.ts'
+import { REMEMBERED_BATCHES, Sequences } from './sequences.ts'
 
 export interface Surroundings {
   readonly cluster: Cluster
@@ -53,7 +54,7 @@ export class Delivery {
   readonly #backoffs = new Shared<number | undefined, void>()
 
   constructor(
-    surroundings: Surroundings & { readonly partitioner: Partitioner },
+    surroundings: Surroundings & { readonly partitioner: Partitioner; readonly limits: Limits },
     sends: OpenSends,
     identities: Identities | undefined
   ) {
@@ -61,8 +62,8 @@ export class Delivery {
     this.#sends = sends
     this.#identities = identities
     this.#dispatcher = new Dispatcher({
-      isSequential: identities !== undefined || surroundings.isSequential,
       limit: this.#limit,
+      transferMs: transferMsWithin(surroundings.cluster.options.requestTimeout, surroundings.limits.timeoutMs),
       leaderOf: place => surroundings.cluster.leaderOf(place),
       deliver: request => this.#deliver(request)
     })
@@ -75,7 +76,9 @@ export class Delivery {
   add({ topic, partition }: Place, send: Send, index: number, messages: readonly CheckedMessage[]): void {
     let queue = this.#queues.get(topic)?.get(partition)
     if (queue === undefined) {
-      queue = new PartitionQueue(topic, partition)
+      const maxInFlight = this.#identities ? REMEMBERED_BATCHES : Number.POSITIVE_INFINITY
+      const sequences = this.#identities && new Sequences()
+      queue = new PartitionQueue({ topic, partition }, this.#with.isSequential ? 1 : maxInFlight, sequences)
       this.#queues.set(topic, (this.#queues.get(topic) ?? new Map()).set(partition, queue))
     }
     const batches = queue.waiting.length
@@ -90,10 +93,9 @@ export class Delivery {
     for (const [topic, queues] of this.#queues) {
       for (const queue of queues.values()) {
         if (queue.inFlight > 0) continue
-        for (const batch of queue.waiting.splice(0)) {
-          const isMoved = this.#isMisplaced(queue, batch) && this.#repartition(topic, batch, partitioner)
-          if (!isMoved) queue.waiting.push(batch)
-        }
+        const misplaced = new Set(queue.waiting.filter(each => this.#isMisplaced(queue, each)))
+        queue.waiting = queue.waiting.filter(each => !misplaced.has(each))
+        for (const batch of misplaced) if (!this.#repartition(topic, batch, partitioner)) queue.putBack(batch)
       }
     }
   }
@@ -144,7 +146,9 @@ export class Delivery {
     }
   }
 
-  async #deliver(request: Request): Promise<void> {
+  async #deliver(taken: Request): Promise<boolean> {
+    // #stamp removes the entries that are not written.
+    const request = { ...taken, entries: [...taken.entries] }
     const { leader = -1, entries } = request
     const { firstSend } = entries[0]!.batch
     const startMs = this.#sends.nowMs()
@@ -156,7 +160,7 @@ export class Delivery {
       const error = kafkajsErrorOf(thrown)
       const isShared = entries.some(({ batch }) => batch.parts.some(each => each.send !== firstSend))
       for (const entry of entries) this.#fail(entry, error, isShared)
-      return
+      return false
     }
     const results = new Map<PartitionQueue | undefined, PartitionResponse>()
     for (const { name, partitionResponses } of response?.responses ?? []) {
@@ -171,6 +175,7 @@ export class Delivery {
       else this.#fail(entry, errorOf(code), entry.batch.parts.length > 1)
     }
     if (hasStored) this.#sends.noteProgress(response?.throttleTimeMs ?? 0)
+    return hasStored && response !== undefined
   }
 
   #confirm({ queue, batch }: Entry, result: PartitionResponse | undefined): void {
@@ -195,7 +200,8 @@ export class Delivery {
     const connection = await cluster.connectionTo(leader)
     failIfAbandoned(entries)
     if (identity !== undefined)
-      for (const { queue, batch } of entries) queue.stamp(batch, identity, this.#topicIdOf(queue))
+      for (const each of entries.splice(0)) if (this.#stamp(each, identity)) entries.push(each)
+    if (entries.length === 0) return undefined
     const transactionalId = this.#identities?.transactionalId ?? null
     const topicData = byTopic(entries).map(({ topic: name, partitions }) => ({
       name,
@@ -226,6 +232,20 @@ export class Delivery {
     }
   }
 
+  /** Returns false if the batch is not to be written. */
+  #stamp({ queue, batch }: Entry, identity: Identity): boolean {
+    if (batch.stamp === undefined) {
+      batch.topicId = this.#topicIdOf(queue)
+      if (queue.sequences!.isOvertaken(batch)) {
+        this.#giveUp(queue, batch, errorOf(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER))
+        return false
+      }
+    }
+    if (queue.sequences!.stamp(batch, identity)) return true
+    queue.putBack(batch)
+    return false
+  }
+
   #topicIdOf({ topic }: Place): string | undefined {
     return this.#with.cluster.topics.get(topic)?.topicId
   }
@@ -236,6 +256,7 @@ export class Delivery {
     const mayRetry = error instanceof kafkajs.KafkaJSError && isRetriable(error)
     // Even NOT_LEADER_OR_FOLLOWER can follow an append that the next leader keeps.
     batch.isInDoubt ||= batch.stamp !== undefined && mayRetry && !means(error, 'busy')
+    queue.sequences?.noteFailure()
     if (batch.stamp !== undefined && means(error, 'sequence-gap')) this.#afterGap(queue, batch, error)
     else if (batch.isAbandoned) this.#giveUp(queue, batch, error)
     else if (batch.stamp && !batch.whole && this.#identities?.replaceIfExpired?.(batch.stamp.identity, error)) {
@@ -243,13 +264,20 @@ export class Delivery {
       batch.isInDoubt = false
       queue.putBack(batch)
     } else if (mayRetry) this.#retry(queue, batch, error)
-    else if (isShared && !batch.isIsolated) queue.isolate(batch, means(error, 'too-large'))
+    else if (means(error, 'too-large') && queue.mayDivide(batch)) queue.lowerLimit(batch)
+    else if (isShared && !batch.isIsolated) queue.isolate(batch)
     else this.#giveUp(queue, batch, error)
   }
 
   /** This leader has neither the batch nor the one before it. If it is outdated, another one may have both, so only a
    *  batch that is certainly not in the topic gets a new identity. */
   #afterGap(queue: PartitionQueue, batch: Batch, error: Failure): void {
+    // This was its first attempt. The cause is the failure of an earlier batch, which decides what comes next.
+    if (batch.isFollower) {
+      batch.stamp = undefined
+      queue.putBack(batch)
+      return
+    }
     if (batch.whole !== undefined) {
       queue.reunite(batch.whole)
       return

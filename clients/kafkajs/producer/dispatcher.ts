@@ -1,19 +1,24 @@
 // Decides when a Produce request starts, and which batches it contains. An idle producer sends immediately. Under load,
-// the limit on requests in flight makes batches grow, without a linger timer.
+// the limit on requests in flight makes batches grow.
 
 import { afterIo } from '../../cluster/waiting.ts'
 import type { Place } from '../by-topic.ts'
 import type { Batch } from './batch.ts'
-import type { PartitionQueue } from './partition-queue.ts'
+import { Link } from './link.ts'
+import { type PartitionQueue, SHARED_BYTES } from './partition-queue.ts'
 import type { RequestLimit } from './request-limit.ts'
 
 /** For the fields around a batch in a request, without the topic's name. */
 const ENTRY_BYTES = 16
-/** For each broker. */
-const MAX_IN_FLIGHT = 5
-/** With this many sends in flight to a broker, only a full batch starts another request. A request costs a replicated
- *  cluster as much CPU time as hundreds of records, so waiting for the next response is then faster. */
+/** Whatever the link. The size of text is an estimate until it is encoded, so a batch can exceed SHARED_BYTES. */
+const USUAL_BATCH_BYTES = 1.5 * SHARED_BYTES
+/** For each broker. Only a backlog gets more, as far as the link's window allows. */
+const USUAL_IN_FLIGHT = 5
+/** With this many sends in flight to a broker, the requests are spread evenly over a round trip, unless there is a backlog. */
 const BUSY_SENDS = 16
+/** A request costs a replicated cluster as much CPU time as hundreds of records, so a busy producer is faster if it waits
+ *  for the next response of a near broker. */
+const SHORTEST_INTERVAL_MS = 5
 
 export interface Entry extends Place {
   readonly queue: PartitionQueue
@@ -29,20 +34,25 @@ export interface Request {
 }
 
 interface Options {
-  /** One batch per partition in flight, so that a retry keeps the order and leaves no gap in the sequence numbers. */
-  readonly isSequential: boolean
   readonly limit: RequestLimit
+  readonly transferMs: number
   leaderOf(place: Place): number | undefined
-  /** Never rejects. */
-  deliver(request: Request): Promise<void>
+  /** Never rejects. Resolves with true if the leader has acknowledged records. */
+  deliver(request: Request): Promise<boolean>
 }
 
 interface Destination {
   readonly leader: number | undefined
   readonly due: Set<PartitionQueue>
+  readonly link: Link
   inFlight: number
   sendsInFlight: number
-  unwritten: Request | undefined
+  /** A small request counts like a full batch, which limits their number. */
+  bytesInFlight: number
+  /** Of the latest request. */
+  startMs: number
+  unwritten?: Request | undefined
+  timer?: NodeJS.Timeout | undefined
 }
 
 export class Dispatcher {
@@ -61,7 +71,8 @@ export class Dispatcher {
     const leader = this.#options.leaderOf(queue)
     let destination = this.#destinations.get(leader ?? queue.topic)
     if (destination === undefined) {
-      destination = { leader, due: new Set(), inFlight: 0, sendsInFlight: 0, unwritten: undefined }
+      const link = new Link(this.#options.transferMs)
+      destination = { leader, due: new Set(), link, inFlight: 0, sendsInFlight: 0, bytesInFlight: 0, startMs: 0 }
       this.#destinations.set(leader ?? queue.topic, destination)
     }
     destination.due.add(queue)
@@ -86,22 +97,32 @@ export class Dispatcher {
   readonly #dispatch = (): void => {
     this.#isScheduled = false
     for (const destination of this.#destinations.values()) {
-      const entries = mayStart(destination) && isWorthStarting(destination) ? this.#take(destination) : []
+      if (!mayStart(destination)) continue
+      const waitMs = waitMsOf(destination)
+      const entries = waitMs > 0 ? [] : this.#take(destination)
       if (entries.length > 0) void this.#start(destination, entries)
+      else if (waitMs > 0) this.#scheduleIn(waitMs, destination)
     }
   }
 
-  #take({ leader, due }: Destination): Entry[] {
+  #scheduleIn(ms: number, destination: Destination): void {
+    destination.timer ??= setTimeout(() => {
+      destination.timer = undefined
+      this.#schedule(destination)
+    }, Math.ceil(ms))
+  }
+
+  #take({ leader, due, link }: Destination): Entry[] {
     const entries: Entry[] = []
     const maxBytes = this.#options.limit.bytes
+    const maxBatchBytes = Math.min(maxBytes, Math.max(USUAL_BATCH_BYTES, link.transferBytes))
     let bytes = 0
     for (const queue of due) {
-      const mayOverlap = !this.#options.isSequential && queue.mayOverlapAt(leader)
-      if (queue.waiting.length === 0 || queue.isBackingOff || (queue.inFlight > 0 && !mayOverlap)) {
+      if (!queue.maySendTo(leader)) {
         due.delete(queue)
         continue
       }
-      const batch = queue.firstWithin(maxBytes)
+      const batch = queue.firstWithin(maxBatchBytes)
       const first = entries[0]?.batch
       if (first !== undefined && bytes + batch.bytes > maxBytes) break
       if (first !== undefined && !mayShareRequest(first, batch)) continue
@@ -121,11 +142,18 @@ export class Dispatcher {
     const request = { leader: destination.leader, entries, markWritten }
     destination.unwritten = request
     const sends = sendCountOf(entries)
+    const bytes = entries.reduce((sum, each) => sum + each.batch.bytes, 0)
+    const noteEnd = destination.link.measure(bytes)
+    destination.startMs = performance.now()
     destination.sendsInFlight += sends
+    destination.bytesInFlight += Math.max(bytes, SHARED_BYTES)
     destination.inFlight++
     this.#inFlight++
-    await this.#options.deliver(request)
+    noteEnd(await this.#options.deliver(request))
+    clearTimeout(destination.timer)
+    destination.timer = undefined
     destination.sendsInFlight -= sends
+    destination.bytesInFlight -= Math.max(bytes, SHARED_BYTES)
     destination.inFlight--
     for (const { queue } of entries) {
       queue.inFlight--
@@ -136,12 +164,20 @@ export class Dispatcher {
   }
 }
 
-function mayStart({ due, inFlight, unwritten }: Destination): boolean {
-  return due.size > 0 && unwritten === undefined && inFlight < MAX_IN_FLIGHT
+function mayStart(destination: Destination): boolean {
+  const { due, inFlight, unwritten, bytesInFlight, link } = destination
+  if (due.size === 0 || unwritten !== undefined) return false
+  return inFlight < USUAL_IN_FLIGHT || (bytesInFlight < link.windowBytes && hasBacklog(destination))
 }
 
-function isWorthStarting({ due, sendsInFlight }: Destination): boolean {
-  if (sendsInFlight < BUSY_SENDS) return true
+/** How long the next request waits, unless a response comes first. */
+function waitMsOf(destination: Destination): number {
+  const { sendsInFlight, startMs, link } = destination
+  if (sendsInFlight < BUSY_SENDS || hasBacklog(destination)) return 0
+  return startMs + Math.max(SHORTEST_INTERVAL_MS, link.latencyMs / USUAL_IN_FLIGHT) - performance.now()
+}
+
+function hasBacklog({ due }: Destination): boolean {
   for (const queue of due) if (queue.waiting.length > 1) return true
   return false
 }

@@ -35,7 +35,6 @@ export interface Settings {
 }
 
 export class Send {
-  readonly id: number
   readonly settings: Settings
   /** On the clock of `OpenSends`. */
   readonly calledMs: number
@@ -55,9 +54,8 @@ export class Send {
   #resolve!: (results: RecordMetadata[]) => void
   #reject!: (error: unknown) => void
 
-  constructor(owner: OpenSends, id: number, settings: Settings) {
+  constructor(owner: OpenSends, settings: Settings) {
     this.#owner = owner
-    this.id = id
     this.calledMs = owner.nowMs()
     this.settings = settings
     this.outcome = new Promise((resolve, reject) => {
@@ -121,7 +119,6 @@ export class OpenSends {
   #first: Send | undefined
   #last: Send | undefined
   #bytes = 0
-  #nextId = 0
   #timer: NodeJS.Timeout | undefined
   #checkDueMs = Number.POSITIVE_INFINITY
   #suspendedMs = 0
@@ -147,7 +144,7 @@ export class OpenSends {
   }
 
   add(settings: Settings): Send {
-    const send = new Send(this, this.#nextId++, settings)
+    const send = new Send(this, settings)
     if (this.#last === undefined) {
       this.#first = send
       this.#busySinceMs = send.calledMs

@@ -1,22 +1,25 @@
 // The batches that wait for one partition, in the order of their sends. Sends that wait together share a batch.
 import type { produce } from '../../../protocol/messages/produce.ts'
-import { sequenceAfter } from '../../../protocol/records/batch.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { Place } from '../by-topic.ts'
-import { Batch, type Stamp } from './batch.ts'
-import type { Identity } from './identity.ts'
+import { Batch } from './batch.ts'
 import { bytesOf, type CheckedMessage } from './messages.ts'
 import type { Send } from './open-sends.ts'
+import type { Sequences } from './sequences.ts'
 
 export type PartitionResponse = ResponseOf<typeof produce>['responses'][number]['partitionResponses'][number]
 
-const SHARED_BYTES = 256 * 1024
+export const SHARED_BYTES = 256 * 1024
+/** For a backlog behind the batches that may be in flight. It fits the default limits of a request and of a topic. */
+const BACKLOG_BYTES = 960_000
 /** The sends of a batch exhaust their retries together, so they must be of about the same age. */
 const SHARED_MS = 1000
 
 export class PartitionQueue implements Place {
   readonly topic: string
   readonly partition: number
+  /** Only for an idempotent producer. */
+  readonly sequences: Sequences | undefined
   waiting: Batch[] = []
   inFlight = 0
   /** The broker that has the batches in flight. */
@@ -27,18 +30,22 @@ export class PartitionQueue implements Place {
   isFailing = false
   /** The last acknowledgement, or the start of a later request that followed neither a failure nor an open request. */
   progressMs = 0
-  #sharedBytes = SHARED_BYTES
+  readonly #maxInFlight: number
+  #parts = 0
+  /** Lowered when the partition rejects a batch as too large. */
+  #limitBytes = Number.POSITIVE_INFINITY
   /** The size of the last batch predicts that of the next, which saves growing its buffer. */
   #lastBytes = 0
   /** The size of the largest batch that the partition has stored. */
   #acceptedBytes = 0
   /** True if the last batch taken may be rejected only because sends were combined. */
   #mayBeTooLarge = false
-  #next: Stamp | undefined
 
-  constructor(topic: string, partition: number) {
+  constructor({ topic, partition }: Place, maxInFlight: number, sequences: Sequences | undefined) {
     this.topic = topic
     this.partition = partition
+    this.#maxInFlight = maxInFlight
+    this.sequences = sequences
   }
 
   /** The messages stay in one batch, so that the partition stores all or none of them. */
@@ -46,26 +53,31 @@ export class PartitionQueue implements Place {
     const bytes = bytesOf(messages)
     let batch = this.waiting.at(-1)
     if (batch === undefined || !this.#mayShare(batch, send, bytes)) {
-      batch = new Batch(send, Math.max(bytes, Math.min(Math.ceil(1.5 * this.#lastBytes), SHARED_BYTES)))
+      batch = new Batch(send, this.#parts, Math.max(bytes, Math.min(Math.ceil(1.5 * this.#lastBytes), SHARED_BYTES)))
       this.waiting.push(batch)
     }
     batch.append(send, index, messages)
+    this.#parts++
     this.#lastBytes = batch.bytes
     if (this.isFailing) send.blockedBy = this
   }
 
   #mayShare(batch: Batch, send: Send, bytes: number): boolean {
+    const sharedBytes = this.waiting.length > this.#maxInFlight ? BACKLOG_BYTES : SHARED_BYTES
     return (
       batch.isOpen &&
-      batch.bytes + bytes <= this.#sharedBytes &&
+      batch.bytes + bytes <= Math.min(sharedBytes, this.#limitBytes) &&
       batch.hasSettings(send.settings) &&
       send.calledMs < batch.firstSend.calledMs + SHARED_MS
     )
   }
 
-  /** Whether another batch may be sent before those in flight are acknowledged. It would overtake their retries. */
-  mayOverlapAt(leader: number | undefined): boolean {
-    return !this.isFailing && !this.#mayBeTooLarge && this.leader === leader
+  /** Without sequence numbers, a batch overtakes the retries of those in flight. */
+  maySendTo(leader: number | undefined): boolean {
+    if (this.waiting.length === 0 || this.isBackingOff) return false
+    if (this.inFlight === 0) return true
+    if (this.inFlight >= this.#maxInFlight || this.isFailing || this.leader !== leader) return false
+    return this.sequences?.mayFollow(this.waiting[0]!) ?? !this.#mayBeTooLarge
   }
 
   noteFailure(batch: Batch): void {
@@ -79,28 +91,37 @@ export class PartitionQueue implements Place {
   firstWithin(maxBytes: number): Batch {
     for (;;) {
       const batch = this.waiting[0]!
-      if (batch.bytes <= maxBytes || batch.parts.length === 1 || batch.isIsolated) return batch
+      if (batch.bytes <= Math.min(maxBytes, this.#limitBytes) || !this.mayDivide(batch)) return batch
       this.waiting.splice(0, 1, ...batch.split(Math.ceil(batch.parts.length / 2)))
     }
+  }
+
+  mayDivide(batch: Batch): boolean {
+    return batch.parts.length > 1 && !batch.isIsolated && !this.sequences?.isOvertaken(batch)
   }
 
   take(leader: number | undefined): Batch {
     const batch = this.waiting.shift()!
     batch.isOpen = false
     this.#mayBeTooLarge = batch.parts.length > 1 && batch.bytes > this.#acceptedBytes
-    this.inFlight++
+    batch.isFollower = this.inFlight++ > 0
     this.leader = leader
     return batch
   }
 
   putBack(...batches: Batch[]): void {
-    const later = this.waiting.findIndex(each => each.firstSend.id > batches[0]!.firstSend.id)
+    const later = this.waiting.findIndex(each => each.order > batches[0]!.order)
     this.waiting.splice(later < 0 ? this.waiting.length : later, 0, ...batches)
   }
 
+  /** For a batch that is too large. It is divided when its turn comes. */
+  lowerLimit(batch: Batch): void {
+    this.#limitBytes = Math.min(this.#limitBytes, batch.bytes / 2)
+    this.putBack(batch)
+  }
+
   /** Gives each send of a rejected batch its own request, so that only the one at fault fails. */
-  isolate(batch: Batch, isTooLarge: boolean): void {
-    if (isTooLarge) this.#sharedBytes = Math.min(this.#sharedBytes, batch.bytes / 2)
+  isolate(batch: Batch): void {
     const singles = batch.parts.length === 1 ? [batch] : batch.split(1)
     for (const each of singles) each.isIsolated = true
     this.putBack(...singles)
@@ -120,14 +141,9 @@ export class PartitionQueue implements Place {
     for (const each of this.waiting) if (each.whole !== undefined) each.fail(error)
   }
 
-  stamp(batch: Batch, identity: Identity, topicId: string | undefined): void {
-    if (batch.stamp !== undefined) return
-    batch.topicId = topicId
-    batch.stamp = this.#next?.identity === identity ? this.#next : { identity, sequence: 0 }
-  }
-
   /** There is no response with acks 0. */
-  confirm({ parts, stamp, recordCount, bytes, whole }: Batch, response: PartitionResponse | undefined): void {
+  confirm(batch: Batch, response: PartitionResponse | undefined): void {
+    const { parts, bytes, whole } = batch
     const { topic: topicName, partition } = this
     const logAppendTime = String(response?.logAppendTimeMs)
     const logStartOffset = String(response?.logStartOffset)
@@ -149,6 +165,6 @@ export class PartitionQueue implements Place {
     }
     this.isFailing = false
     this.#acceptedBytes = Math.max(this.#acceptedBytes, bytes)
-    this.#next = stamp && { identity: stamp.identity, sequence: sequenceAfter(stamp.sequence, recordCount) }
+    this.sequences?.noteStored(batch)
   }
 }

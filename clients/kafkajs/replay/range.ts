@@ -31,10 +31,14 @@ export async function lookUpRanges(
       `The replay has no partition ${partition} of topic ${topics.join(' or ')}`
     )
   }
-  const ends = await lookups.offsetsAt(places, LATEST)
-  const starts = await lookups.offsetsAt(places, EARLIEST)
+  // In this order, so that an open transaction is the only reason for a stable end before the end.
+  const [ends, starts, stableEnds] = await Promise.all([
+    lookups.offsetsAt(places, LATEST),
+    lookups.offsetsAt(places, EARLIEST),
+    lookups.stableEnds(places)
+  ])
   const bounds = places.map((each, at) => ({ ...each, start: starts[at]!, end: Math.max(starts[at]!, ends[at]!) }))
-  const resolved = await resolveRanges(bounds, settings, lookups).catch(error => {
+  const resolved = await resolveRanges(bounds, settings, lookups, stableEnds).catch(error => {
     if (!isFailure(error, 'ERR_USAGE')) throw error
     throw new kafkajs.KafkaJSNonRetriableError(`from and to must be a Date to mean a time: ${error.message}`)
   })

@@ -3,7 +3,7 @@ import type { Logger, RetryOptions } from 'kafkajs'
 import { EARLIEST, LATEST, READ_COMMITTED } from '../../../protocol/constants.ts'
 import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
-import { afterIo, ignore, Latch, pauseMsAfter } from '../../cluster/waiting.ts'
+import { afterIo, ignore, Latch, pauseMsAfter, transferMsWithin } from '../../cluster/waiting.ts'
 import { pause } from '../../pause.ts'
 import type { DeletedRange, ResolvedRange } from '../../ranges.ts'
 import { keyOf } from '../by-topic.ts'
@@ -79,12 +79,14 @@ export class Source implements OrderOwner {
 
   async #prepare(): Promise<void> {
     await this.#learn()
+    const { cluster } = this.#parts
+    if (this.#isWanted) cluster.connectAhead(selectedPartitions(cluster, this.#settings), ['fetch'])
     const { ranges, deleted } = await lookUpRanges(this.#parts, this.#lookups, this.#settings)
     this.#skip(deleted)
     for (const range of ranges) this.#add(range)
     this.hasRange = true
     // A replay that is never iterated must not keep the process alive.
-    if (!this.#isWanted) await this.#parts.cluster.disconnect()
+    if (!this.#isWanted) await cluster.disconnect()
   }
 
   #add(range: ResolvedRange): void {
@@ -106,7 +108,7 @@ export class Source implements OrderOwner {
     this.#isWanted = true
     await this.#prepared
     const { cluster, logger, instrumentationEmitter: emitter } = this.#parts
-    const { topics, maxBufferedBytes } = this.#settings
+    const { topics, maxBufferedBytes, stallTimeout } = this.#settings
     if (!topics.every(each => cluster.knows(each))) await this.#learn()
     if (this.#isClosed) return
     const order = this.#order
@@ -121,6 +123,8 @@ export class Source implements OrderOwner {
       maxBytes: RESPONSE_BYTES,
       maxWaitMs: LONGEST_WAIT_MS,
       maxBufferedBytes,
+      transferMs: transferMsWithin(cluster.options.requestTimeout, stallTimeout),
+      fillsResponses: order instanceof ArrivalOrder,
       get maxBytesPerPartition() {
         return order.maxBytesPerPartition
       },

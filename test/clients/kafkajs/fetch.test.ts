@@ -10,7 +10,8 @@ import { FetchSession } from '../../../clients/kafkajs/fetch/session.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 
 const ALL = { maxBytes: Number.POSITIVE_INFINITY, maxMessages: Number.POSITIVE_INFINITY }
-const SIZES = { minBytes: 1, maxBytes: 10_000, maxBytesPerPartition: 1000, maxWaitMs: 5000 }
+const SIZES = { minBytes: 1, maxBytes: 10_000, maxBytesPerPartition: 1000, fillsResponses: false, maxWaitMs: 5000 }
+const budgetOf = (memoryBytes: number, linkBytes = 0) => ({ memoryBytes, linkBytes, waitMs: 500 })
 
 /** A batch of four offsets, of which compaction has left these. */
 const batchAt = (baseOffset: number, deltas = [0, 1, 2, 3], bytes = 1): Buffer =>
@@ -99,17 +100,17 @@ test("a broker that applies a session's requests has exactly the wanted partitio
 test('a request stays within the free memory, which a partition in its handler does not reduce', async t => {
   const full = bufferOf(0, batchAt(0, [0], 2000))
   const targets = targetsOf(full, bufferOf(1))
-  t.equal(planFetch(targets, SIZES, 5000, 0)?.maxBytes, 5000 - full.bytes)
-  t.equal(planFetch(targets, SIZES, 3000, 0), undefined)
+  t.equal(planFetch(targets, SIZES, budgetOf(5000), 0)?.maxBytes, 5000 - full.bytes)
+  t.equal(planFetch(targets, SIZES, budgetOf(3000), 0), undefined)
   full.isInUse = true
-  t.strictSame([...planFetch(targets, SIZES, 3000, 0)!.wanted.keys()], ['orders:1'])
+  t.strictSame([...planFetch(targets, SIZES, budgetOf(3000), 0)!.wanted.keys()], ['orders:1'])
 })
 
 test('a request waits briefly while an omitted partition may soon be wanted again', async t => {
   const targets = targetsOf(Object.assign(bufferOf(0), { isSuspended: true }), bufferOf(1))
   t.strictSame(
-    [0, 100, 60_000].map(nowMs => planFetch(targets, SIZES, 5000, nowMs)?.maxWaitMs),
+    [0, 100, 60_000].map(nowMs => planFetch(targets, SIZES, budgetOf(5000), nowMs)?.maxWaitMs),
     [2, 50, 500]
   )
-  t.equal(planFetch(targets, { ...SIZES, minBytes: 100 }, 5000, 60_000)?.maxWaitMs, 5000)
+  t.equal(planFetch(targets, { ...SIZES, minBytes: 100 }, budgetOf(5000), 60_000)?.maxWaitMs, 5000)
 })

@@ -1,7 +1,9 @@
 // The topics of a consumer. Brokers do not announce new topics or partitions, so their metadata is polled.
 import { INTERNAL_TOPICS } from '../../../../protocol/constants.ts'
 import { ZERO_UUID } from '../../../../protocol/types.ts'
-import { ignore } from '../../../cluster/waiting.ts'
+import type { Node } from '../../../cluster/brokers.ts'
+import { askForCoordinator } from '../../../cluster/coordinator.ts'
+import { ignore, SILENCE_MS } from '../../../cluster/waiting.ts'
 import { kafkajs } from '../../hooks/stock.ts'
 import type { Settings } from '../settings.ts'
 
@@ -33,6 +35,7 @@ export class Subscription {
   readonly #jitter = 1 - Math.random() / 4
   #searchDueMs = 0
   #adding: Promise<unknown> = Promise.resolve()
+  #coordinator: { node: Node; foundMs: number } | undefined
 
   constructor(settings: Settings) {
     this.#settings = settings
@@ -65,7 +68,24 @@ export class Subscription {
       if (typeof each === 'string') this.#named.add(each)
       else if (followNewTopics) this.#followed.push({ pattern: each, fromBeginning })
     }
+    this.#findCoordinator().catch(ignore)
     await cluster.addMultipleTargetTopics(names)
+  }
+
+  /** run() usually follows, and then needs one round trip less. */
+  async #findCoordinator(): Promise<void> {
+    const { cluster, groupId } = this.#settings
+    const connection = cluster.brokers.connected()[0]?.openConnection()
+    if (connection === undefined) return
+    const node = await askForCoordinator(connection, 'group', groupId)
+    this.#coordinator = { node, foundMs: performance.now() }
+  }
+
+  /** The group's coordinator, if it has just been found. */
+  takeCoordinator(): Node | undefined {
+    const found = this.#coordinator
+    this.#coordinator = undefined
+    return found !== undefined && performance.now() < found.foundMs + SILENCE_MS ? found.node : undefined
   }
 
   #matches(pattern: RegExp, topic: string): boolean {

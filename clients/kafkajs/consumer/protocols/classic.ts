@@ -8,7 +8,7 @@ import { syncGroup } from '../../../../protocol/messages/sync-group.ts'
 import { closedError } from '../../../cluster/brokers.ts'
 import type { Connection } from '../../../cluster/connection.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
-import { ignore } from '../../../cluster/waiting.ts'
+import { ignore, SILENCE_MS } from '../../../cluster/waiting.ts'
 import type { Failure } from '../../errors.ts'
 import { kafkajs } from '../../hooks/stock.ts'
 import type { Patience } from '../../patience.ts'
@@ -45,6 +45,8 @@ export class ClassicMembership implements Membership {
   readonly #identity: Identity
   /** The connection of a request that waits for the other members. It can carry no other request meanwhile. */
   #joining: Connection | undefined
+  /** The request for metadata that was sent together with the latest join. */
+  #metadata: { sentMs: number; loaded: Promise<unknown> } | undefined
   #hasLeft = false
   #previous = NOTHING
 
@@ -146,8 +148,13 @@ export class ClassicMembership implements Membership {
     const versions = groupInstanceId === null ? { upTo: 6 } : { from: STATIC_FROM }
     const { generationId, leader, memberId, protocolName, members, skipAssignment } = await this.#askInRebalance(
       async connection => {
-        const send = () =>
-          connection.send(joinGroup, { ...request, memberId: this.#identity.memberId }, { ...versions, timeoutMs })
+        const send = () => {
+          const { memberId } = this.#identity
+          const joined = connection.send(joinGroup, { ...request, memberId }, { ...versions, timeoutMs })
+          const loaded = cluster.load([...cluster.targetTopics], false, connection).catch(ignore)
+          this.#metadata = { sentMs: performance.now(), loaded }
+          return joined
+        }
         let response = await send()
         if (response.errorCode === ErrorCode.MEMBER_ID_REQUIRED) {
           // A retry keeps this id. Otherwise the group waits for a member that does not exist.
@@ -173,7 +180,9 @@ export class ClassicMembership implements Membership {
     const { cluster, groupId, groupInstanceId } = this.#settings
     const { generationId, memberId, leaderId, groupProtocol, skipAssignment } = response
     const identity = { groupId, generationId, memberId, groupInstanceId }
-    await cluster.refresh().catch(ignore)
+    const { sentMs, loaded } = this.#metadata!
+    // The topics may have changed while the join has waited for other members.
+    if (performance.now() > sentMs + SILENCE_MS || !(await loaded)) await cluster.refresh().catch(ignore)
     if (this.#hasLeft) throw closedError()
     const shapes = this.#subscription.shapes()
     const groupAssignment = memberId === leaderId && !skipAssignment ? await this.#assign(response) : []

@@ -1,0 +1,56 @@
+// The sequence numbers of an idempotent producer in one partition, and when several of its batches may be in flight.
+//
+// A leader refuses a batch whose predecessor it lacks, so a batch may follow another without waiting for its response. After
+// any failure, the batches that have stamps are repeated one at a time, each with its stamp unless it is certainly not stored.
+// The numbers before a batch in doubt go only to records that were ahead of it, so they never reach into its own.
+import { sequenceAfter } from '../../../protocol/records/batch.ts'
+import type { Batch, Stamp } from './batch.ts'
+import type { Identity } from './identity.ts'
+
+/** A leader recognizes the duplicates of this many batches of a producer (Kafka's ProducerStateEntry). */
+export const REMEMBERED_BATCHES = 5
+/** A leader accepts any sequence number from a producer that it does not know, and would store a batch whose predecessor
+ *  it has refused (KAFKA-15591). An acknowledgement counts for this long as proof that it knows the producer. */
+const KNOWN_MS = 5000
+
+export class Sequences {
+  /** The number after the last batch that is stored. */
+  readonly #next = new WeakMap<Identity, number>()
+  #stored: { readonly order: number; readonly identity: Identity; readonly ms: number } | undefined
+  /** The stamp of a batch that follows those in flight. Undefined if none may. */
+  #following: Stamp | undefined
+
+  mayFollow(batch: Batch): boolean {
+    if (this.#following === undefined || batch.identity !== undefined) return false
+    return this.#following.identity === this.#stored?.identity && performance.now() < this.#stored.ms + KNOWN_MS
+  }
+
+  /** True if the partition has stored a later batch. Only its own stamp can then show that this one is stored too. */
+  isOvertaken(batch: Batch): boolean {
+    return batch.order < (this.#stored?.order ?? 0)
+  }
+
+  /** Returns false if the batch must wait until those in flight have ended. */
+  stamp(batch: Batch, identity: Identity): boolean {
+    const isRepeated = batch.identity !== undefined
+    const following = this.#following
+    this.#following = undefined
+    if (batch.isFollower && following?.identity !== identity) return false
+    // A piece takes the place of the whole, so that the leader refuses it if it has the whole.
+    const first = batch.whole?.stamp ?? { identity, sequence: this.#next.get(identity) ?? 0 }
+    batch.stamp ??= batch.isFollower ? following! : first
+    if (!isRepeated) this.#following = { identity, sequence: sequenceAfter(batch.stamp.sequence, batch.recordCount) }
+    return true
+  }
+
+  noteFailure(): void {
+    this.#following = undefined
+  }
+
+  noteStored(batch: Batch): void {
+    if (batch.stamp === undefined || this.isOvertaken(batch)) return
+    const { identity, sequence } = batch.stamp
+    this.#next.set(identity, sequenceAfter(sequence, batch.recordCount))
+    this.#stored = { order: batch.order, identity, ms: performance.now() }
+  }
+}
