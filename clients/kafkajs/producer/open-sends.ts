@@ -238,7 +238,8 @@ export class OpenSends {
         if (isTimeoutHard) nextMs = Math.ceil(send.calledMs - expiredMs)
         break
       }
-      const progressMs = send.blockedBy?.isFailing ? send.blockedBy.progressMs : this.#progressMs
+      const { blockedBy } = send
+      const progressMs = blockedBy?.isFailing ? Math.min(blockedBy.progressMs, this.#progressMs) : this.#progressMs
       if (!isTimeoutHard && progressMs > expiredMs) continue
       error ??= this.#timeoutOf(send)
       send.fail(error)

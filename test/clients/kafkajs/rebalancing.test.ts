@@ -272,10 +272,16 @@ test('a group changes its protocol and back by replacing its members', async t =
   const stage = await new Stage(t, broker).create(4)
   const members = await Promise.all([start(stage, {}), start(stage, {})])
   for (const [step, config] of [INCREMENTAL, INCREMENTAL, {}, {}].entries()) {
-    const written = broker.produce(stage.topic, spread(numbers(40, 40 * step), 4))
+    const write = () => broker.produce(stage.topic, spread(numbers(40, 40 * step), 4))
+    // As in Kafka, the change back to a classic group refuses the commits of members that lack the latest epoch.
+    const isChangeBack = step === 3
+    const isCommitted = (offsets: string[]): boolean => offsets.every(each => each === '30')
+    if (isChangeBack) await eventually(() => stage.committed(), isCommitted)
+    const written = isChangeBack || write()
     members.push(await start(stage, config))
     await Promise.all([members.shift()!.disconnect(), written])
     await untilEachHas(2, members)
+    if (isChangeBack) await write()
   }
   t.strictSame(await stage.handledWith(numbers(160)), numbers(160))
 })

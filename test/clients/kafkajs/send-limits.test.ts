@@ -71,6 +71,13 @@ for (const isHard of [false, true]) {
   })
 }
 
+withClock("a partition's late first request does not extend the deadline", false, (t, { add, wait }) => {
+  const send = add()
+  send.blockedBy = { isFailing: true, progressMs: 30_000 }
+  wait(45)
+  t.ok(send.hasEnded)
+})
+
 withClock('sends that end out of order or twice leave the others their deadlines', true, (t, { sends, add, wait }) => {
   const all = Array.from({ length: 6 }, add)
   for (const send of all.slice(0, 3)) sends.reserve(send, 0)
