@@ -10,8 +10,6 @@ import type { RequestLimit } from './request-limit.ts'
 
 /** For the fields around a batch in a request, without the topic's name. */
 const ENTRY_BYTES = 16
-/** Whatever the link. The size of text is an estimate until it is encoded, so a batch can exceed SHARED_BYTES. */
-const USUAL_BATCH_BYTES = 1.5 * SHARED_BYTES
 /** For each broker. Only a backlog gets more, as far as the link's window allows. */
 const USUAL_IN_FLIGHT = 5
 /** With this many sends in flight to a broker, the requests are spread evenly over a round trip, unless there is a backlog. */
@@ -115,7 +113,7 @@ export class Dispatcher {
   #take({ leader, due, link }: Destination): Entry[] {
     const entries: Entry[] = []
     const maxBytes = this.#options.limit.bytes
-    const maxBatchBytes = Math.min(maxBytes, Math.max(USUAL_BATCH_BYTES, link.transferBytes))
+    const maxBatchBytes = Math.min(maxBytes, Math.max(SHARED_BYTES, link.transferBytes))
     let bytes = 0
     for (const queue of due) {
       if (!queue.maySendTo(leader)) {

@@ -106,6 +106,29 @@ test('a request stays within the free memory, which a partition in its handler d
   t.strictSame([...planFetch(targets, SIZES, budgetOf(3000), 0)!.wanted.keys()], ['orders:1'])
 })
 
+test('partitions that are behind share a response, within the memory and the bandwidth', async t => {
+  const sizes = { ...SIZES, fillsResponses: true }
+  const behind = (partition: number) => Object.assign(bufferOf(partition), { readableEnd: 100 })
+  const targets = targetsOf(behind(0), behind(1), bufferOf(2))
+  const limitsOf = (memoryBytes: number, linkBytes: number) =>
+    Array.from(
+      planFetch(targets, sizes, budgetOf(memoryBytes, linkBytes), 0)!.wanted.values(),
+      each => each.partitionMaxBytes
+    )
+  t.strictSame(limitsOf(50_000, 50_000), [5000, 5000, 1000])
+  t.strictSame(limitsOf(8000, 50_000), [3000, 3000, 1000])
+  t.strictSame(limitsOf(50_000, 4000), [2000, 2000, 1000])
+  t.strictSame(limitsOf(50_000, 0), [1000, 1000, 1000])
+})
+
+test('the backlog of a slow handler counts towards the memory, and stops no other partition', async t => {
+  const slow = Object.assign(bufferOf(0, batchAt(0, [0], 9000)), { isInUse: true })
+  const maxBytesOf = (memoryBytes: number) =>
+    planFetch(targetsOf(slow, bufferOf(1)), SIZES, budgetOf(memoryBytes), 0)?.maxBytes
+  t.equal(maxBytesOf(12_000), 12_000 - (slow.bytes - 2 * SIZES.maxBytesPerPartition))
+  t.equal(maxBytesOf(4000), 1000)
+})
+
 test('a request waits briefly while an omitted partition may soon be wanted again', async t => {
   const targets = targetsOf(Object.assign(bufferOf(0), { isSuspended: true }), bufferOf(1))
   t.strictSame(

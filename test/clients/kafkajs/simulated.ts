@@ -109,6 +109,10 @@ export class Scene {
     await producer.disconnect()
   }
 
+  get nowMs(): number {
+    return this.#machine.clock.monotonicMs()
+  }
+
   pause(ms: number): Promise<void> {
     return pause(this.#machine.clock, ms)
   }

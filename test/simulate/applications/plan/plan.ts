@@ -45,6 +45,8 @@ export interface Producing {
   readonly size?: number
   /** Starts each send without waiting for the previous one. */
   readonly neverWaits?: boolean
+  /** Makes this many sends a millisecond apart each time, so that several batches of a partition are in flight. */
+  readonly burst?: number
   /** In a transaction, sends each record by itself and ignores the result. It keeps its producer after a failed commit. */
   readonly isCareless?: boolean
 }

@@ -53,13 +53,15 @@ function producing(dice: Dice, client: Options, draw: Draw, longMs: () => number
   const options: Options = { ...draw('producer'), ...kind }
   const isTransactional = options.transactionalId !== undefined
   const isIdempotent = isTransactional || options.idempotent === true
+  const burst = dice.of('burst').pick([1, 1, 4, 8])
   return {
     options: isIdempotent ? idempotent(options, client) : options,
     send: isIdempotent ? without(draw('send'), 'acks') : draw('send'),
     topic: dice.isOneIn(3) ? dice.pick(TOPICS) : TOPICS[0],
     everyMs: dice.pick([500, 2000, 10_000, longMs(), longMs()]),
     size: dice.pick([1, 1, 4]),
-    [isTransactional ? 'isCareless' : 'neverWaits']: dice.isOneIn(3)
+    [isTransactional ? 'isCareless' : 'neverWaits']: dice.isOneIn(3),
+    ...(burst > 1 && { burst, ...(isTransactional && { isCareless: true }) })
   }
 }
 

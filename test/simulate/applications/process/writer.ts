@@ -9,6 +9,8 @@ import type { Expectation } from './machine.ts'
 import { optionsOf } from './option-values.ts'
 
 const ABORT_ONE_IN = 6
+/** Keeps bursts from multiplying the cost of a run. */
+const PAUSE_MS_PER_SEND = 300
 
 export interface Outgoing {
   readonly topic: string
@@ -56,12 +58,18 @@ export class Writer {
     void this.#keepSending(part)
   }
 
-  async #keepSending({ topic, everyMs, size = 1, neverWaits, send: options }: Producing): Promise<void> {
+  async #keepSending({ topic, everyMs, size = 1, burst = 1, neverWaits, send: options }: Producing): Promise<void> {
     const instance = this.#instance
     while (!instance.isStopping && !instance.site.isEnding) {
-      const sent = this.write({ topic, messages: this.messages(topic, size), options })
-      if (!neverWaits) await sent
-      await instance.machine.wait(everyMs)
+      const write = (count: number) => this.write({ topic, messages: this.messages(topic, count), options })
+      const sent = [write(this.isTransactional ? Math.max(size, burst) : size)]
+      while (!this.isTransactional && sent.length < burst) {
+        await instance.machine.wait(1)
+        if (instance.isStopping) return
+        sent.push(write(size))
+      }
+      if (!neverWaits) await Promise.all(sent)
+      await instance.machine.wait(Math.max(everyMs, burst * PAUSE_MS_PER_SEND))
     }
   }
 
@@ -99,11 +107,12 @@ export class Writer {
   /** Like `send`, but awaits only some of the records. The client alone must keep the transaction whole. */
   async #sendEach(transaction: Client.Transaction, outgoing: Outgoing): Promise<() => void> {
     const { machine, site } = this.#instance
+    const { burst = 1 } = this.#instance.service.producer!
     const acknowledgements: (() => void)[] = []
     for (const message of outgoing.messages) {
       const sent = this.send(transaction, { ...outgoing, messages: [message] })
       const settled = sent.then(each => acknowledgements.push(each), ignore)
-      if (machine.host.random.isOneIn(2)) await settled
+      await (machine.host.random.isOneIn(burst + 1) ? settled : burst > 1 && machine.wait(1))
     }
     return () => {
       if (acknowledgements.length < outgoing.messages.length)

@@ -1,0 +1,127 @@
+// The round trips that `moldau/kafkajs` needs for a distant broker, and its limits there. The time is simulated.
+import { test } from 'tap'
+import type { ConsumerConfig, ProducerConfig } from '../../../clients/kafkajs/types.ts'
+import { DistantLink } from './distant-socket.ts'
+import { Scene, TOPIC } from './simulated.ts'
+
+const TRIP_MS = 100
+const MIB = 1024 * 1024
+const ONE = { topic: TOPIC, messages: [{ partition: 0, value: 'x' }] }
+const LARGE = { topic: TOPIC, messages: [{ partition: 0, value: Buffer.alloc(100_000) }] }
+
+function behindLink(scene: Scene, bytesPerMs = Number.POSITIVE_INFINITY) {
+  const link = new DistantLink({ tripMs: TRIP_MS, bytesPerMs, pause: ms => scene.pause(ms), nowMs: () => scene.nowMs })
+  const kafka = scene.kafka({ socketFactory: link.around(scene.defaults.socketFactory!) })
+  return { link, kafka }
+}
+
+async function tripsOf(scene: Scene, work: () => Promise<unknown>): Promise<number> {
+  const startMs = scene.nowMs
+  await work()
+  return (scene.nowMs - startMs) / TRIP_MS
+}
+
+async function producerOf(kafka: ReturnType<Scene['kafka']>, config: ProducerConfig) {
+  const producer = kafka.producer(config)
+  await producer.connect()
+  await producer.send(ONE)
+  return {
+    ...producer,
+    burst: (count: number) => Promise.all(Array.from({ length: count }, () => producer.send(LARGE)))
+  }
+}
+
+async function fill(scene: Scene, count: number, partition = 0): Promise<void> {
+  const producer = scene.kafka().producer()
+  await producer.connect()
+  for (let left = count; left > 0; left--)
+    await producer.send({ topic: TOPIC, messages: [{ ...LARGE.messages[0]!, partition }] })
+}
+
+/** Returns the sizes of the batches. */
+async function readAll(kafka: ReturnType<Scene['kafka']>, count: number, config: Partial<ConsumerConfig> = {}) {
+  const consumer = kafka.consumer({ groupId: 'reader', ...config })
+  const sizes: number[] = []
+  await consumer.connect()
+  await consumer.subscribe({ topic: TOPIC, fromBeginning: true })
+  await new Promise<void>(resolve => {
+    void consumer.run({
+      async eachBatch({ batch }) {
+        sizes.push(batch.messages.length)
+        if (Number(batch.lastOffset()) === count - 1) resolve()
+      }
+    })
+  })
+  return sizes
+}
+
+for (const idempotent of [false, true]) {
+  test(`a burst of 10 MB needs at most four round trips, with idempotent: ${idempotent}`, t =>
+    Scene.play(async scene => {
+      const { burst } = await producerOf(behindLink(scene).kafka, { idempotent })
+      t.ok((await tripsOf(scene, () => burst(100))) <= 4)
+    }))
+
+  test(`the sends of a busy producer wait for a part of a round trip, with idempotent: ${idempotent}`, t =>
+    Scene.play(async scene => {
+      const { send } = await producerOf(behindLink(scene).kafka, { idempotent })
+      const sends: Promise<number>[] = []
+      for (; sends.length < 1000; await scene.pause(2)) sends.push(tripsOf(scene, () => send(ONE)))
+      const settled = (await Promise.all(sends)).slice(500)
+      t.ok(settled.reduce((sum, each) => sum + each) / settled.length < 1.2)
+    }))
+
+  test(`a burst causes no timeout at 10 KB/s, with idempotent: ${idempotent}`, t =>
+    Scene.play(async scene => {
+      const { burst } = await producerOf(behindLink(scene, 10).kafka, { idempotent })
+      await burst(30)
+      t.strictSame(scene.logs, [])
+    }))
+}
+
+test('maxInFlightRequests stays a limit', t =>
+  Scene.play(async scene => {
+    for (const maxInFlightRequests of [1, 3]) {
+      const { kafka, link } = behindLink(scene)
+      await (await producerOf(kafka, { maxInFlightRequests })).burst(30)
+      t.equal(link.mostInFlight, maxInFlightRequests)
+    }
+  }))
+
+test('a consumer gets its first record within ten round trips, and a replay within seven', t =>
+  Scene.play(async scene => {
+    await fill(scene, 1)
+    const { kafka } = behindLink(scene)
+    // The first group creates the topic of the offsets.
+    await readAll(scene.kafka(), 1, { groupId: 'first' })
+    t.ok((await tripsOf(scene, () => readAll(kafka, 1))) < 10)
+    t.ok((await tripsOf(scene, () => kafka.replay({ topic: TOPIC }).next())) < 7)
+  }))
+
+test('a reader that is behind fills its responses, and its handler gets batches of the usual size', t =>
+  Scene.play(async scene => {
+    await fill(scene, 150)
+    const consuming = behindLink(scene)
+    t.equal(Math.max(...(await readAll(consuming.kafka, 150))), 10)
+    t.equal(Math.ceil(consuming.link.largestResponseBytes / MIB - 0.01), 10)
+    const replaying = behindLink(scene)
+    for await (const _ of replaying.kafka.replay({ topic: TOPIC, to: 40 }));
+    t.equal(Math.round(replaying.link.largestResponseBytes / 1e6), 3, 'it does not fetch far beyond its range')
+  }))
+
+test('limits that the application sets stay hard', t =>
+  Scene.play(async scene => {
+    await fill(scene, 60)
+    for (const option of ['maxBytesPerPartition', 'maxBytes', 'maxBufferedBytes']) {
+      const { kafka, link } = behindLink(scene)
+      await readAll(kafka, 60, { groupId: option, [option]: 2 * MIB })
+      t.ok(link.largestResponseBytes < 2 * MIB + 1000, option)
+    }
+  }))
+
+test('a backlog causes no timeout at 50 KB/s', t =>
+  Scene.play(async scene => {
+    await fill(scene, 40)
+    await readAll(behindLink(scene, 50).kafka, 40)
+    t.strictSame(scene.logs, [])
+  }))

@@ -1,0 +1,106 @@
+// A socket behind a link with delay and limited bandwidth, on which a test can damage single Produce requests.
+import { EventEmitter } from 'node:events'
+import type { Socket } from 'node:net'
+import type { ISocketFactory } from 'kafkajs'
+import { Frames, withSize } from '../../../clients/cluster/frames.ts'
+
+const PRODUCE = 0
+const LATE_MS = 400
+
+/**
+ * - `cut-before`, `cut-after`: the connection breaks, and the broker gets only the earlier requests, or this one too.
+ * - `late`: the connection breaks, and the broker gets this request after the client has begun its retries.
+ * - `refused`, `unconfirmed`: only this request fails, before or after its records are stored.
+ */
+export type Damage = 'cut-before' | 'cut-after' | 'late' | 'refused' | 'unconfirmed'
+
+export interface LinkOptions {
+  readonly tripMs: number
+  /** In each direction. */
+  readonly bytesPerMs?: number
+  /** Decides about each Produce request, whose topic must have this name. */
+  readonly damage?: { readonly topic: string; of(request: Buffer): Damage | undefined }
+  pause(ms: number): Promise<void>
+  nowMs(): number
+}
+
+export class DistantLink {
+  /** The most Produce requests that were in flight on one connection. */
+  mostInFlight = 0
+  largestResponseBytes = 0
+  readonly #options: LinkOptions
+
+  constructor(options: LinkOptions) {
+    this.#options = options
+  }
+
+  /** Returns a function that runs each step, in order, when its bytes have crossed the link. */
+  #direction(): (bytes: number, step: () => unknown) => void {
+    const { tripMs, bytesPerMs = Number.POSITIVE_INFINITY, pause, nowMs } = this.#options
+    let last: Promise<unknown> = Promise.resolve()
+    let freeMs = 0
+    return (bytes, step) => {
+      freeMs = Math.max(freeMs, nowMs()) + bytes / bytesPerMs
+      const dueMs = freeMs + tripMs / 2
+      last = last.then(() => (dueMs > nowMs() ? pause(dueMs - nowMs()) : undefined)).then(step)
+    }
+  }
+
+  around(factory: ISocketFactory): ISocketFactory {
+    const { tripMs, damage, pause } = this.#options
+    return ({ onConnect, ...address }) => {
+      const inner = factory({ ...address, onConnect: () => void pause(tripMs).then(onConnect) })
+      const outer = new EventEmitter()
+      const up = this.#direction()
+      const down = this.#direction()
+      const frames = new Frames()
+      const open: { isProduce: boolean; fate: Damage | undefined }[] = []
+      let isCut = false
+      let isClosed = false
+      const close = (): void => {
+        if (!isClosed) outer.emit('close')
+        isClosed = true
+      }
+      const end = (): void => {
+        isCut = true
+        up(0, () => pause(LATE_MS).then(() => inner.destroy()))
+      }
+      const write = (given: Buffer): boolean => {
+        if (isCut) return true
+        const isProduce = given.readInt16BE(4) === PRODUCE
+        const fate = isProduce ? damage?.of(given) : undefined
+        const bytes = fate === 'refused' ? withOtherTopic(given, damage!.topic) : given
+        open.push({ isProduce, fate })
+        this.mostInFlight = Math.max(this.mostInFlight, open.filter(each => each.isProduce).length)
+        if (fate === 'late') up(0, () => pause(LATE_MS))
+        if (fate !== 'cut-before') up(bytes.length, () => inner.destroyed || inner.write(bytes))
+        if (fate === 'cut-before' || fate === 'cut-after' || fate === 'late') {
+          end()
+          // Some of the earlier responses arrive before that.
+          void pause(tripMs * 0.6).then(close)
+        }
+        return true
+      }
+      const receive = (frame: Buffer): void => {
+        const { fate } = open.shift()!
+        if (!isClosed) outer.emit('data', fate === 'unconfirmed' ? withOtherTopic(frame, damage!.topic) : frame)
+      }
+      inner.on('data', (chunk: Buffer) => {
+        for (const frame of frames.push(chunk)) {
+          const copy = withSize(frame)
+          this.largestResponseBytes = Math.max(this.largestResponseBytes, copy.length)
+          down(copy.length, () => receive(copy))
+        }
+      })
+      inner.on('error', () => down(0, close)).on('close', () => down(0, close))
+      return Object.assign(outer, { write, end, destroy: end }) as unknown as Socket
+    }
+  }
+}
+
+/** The client then finds no result for its partitions, and retries. */
+function withOtherTopic(bytes: Buffer, topic: string): Buffer {
+  const copy = Buffer.from(bytes)
+  copy.write('_', copy.indexOf(topic))
+  return copy
+}
