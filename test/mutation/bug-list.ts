@@ -15,6 +15,8 @@ export interface KnownBug {
   readonly tests: readonly string[]
 }
 
+const SEQUENCES = 'clients/kafkajs/producer/sequences.js'
+const SEQUENCES_TEST = 'test/clients/kafkajs/sequences.test.ts'
 const DELETION_TEST = 'test/broker/features/tiering/deletion.test.ts'
 const FOLLOWING_TEST = 'test/broker/features/mirror/following.test.ts'
 const CHANGE_PERMISSIONS_TEST = 'test/broker/features/backup/permissions.test.ts'
@@ -153,6 +155,27 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     find: "situation.permissions.require('ALTER_CONFIGS', '');",
     replace: '',
     tests: [REGISTRY_PERMISSIONS_TEST]
+  },
+  {
+    name: 'piece-reuses-sequence-numbers',
+    file: SEQUENCES,
+    find: 'batch.whole?.stamp ?? ',
+    replace: '',
+    tests: [SEQUENCES_TEST]
+  },
+  {
+    name: 'batch-overtakes-under-new-identity',
+    file: SEQUENCES,
+    find: 'following?.identity !== identity',
+    replace: 'following === undefined',
+    tests: [SEQUENCES_TEST]
+  },
+  {
+    name: 'batch-in-doubt-is-pipelined',
+    file: SEQUENCES,
+    find: ' || batch.identity !== undefined)',
+    replace: ')',
+    tests: [SEQUENCES_TEST]
   },
   ...PLANTS.flatMap(asKnownBug)
 ]

@@ -58,8 +58,10 @@ async function readAll(kafka: ReturnType<Scene['kafka']>, count: number, config:
 for (const idempotent of [false, true]) {
   test(`a burst of 10 MB needs at most four round trips, with idempotent: ${idempotent}`, t =>
     Scene.play(async scene => {
-      const { burst } = await producerOf(behindLink(scene).kafka, { idempotent })
+      const { kafka, link } = behindLink(scene)
+      const { burst } = await producerOf(kafka, { idempotent })
       t.ok((await tripsOf(scene, () => burst(100))) <= 4)
+      t.equal(link.mostInFlight > 5, !idempotent, 'a leader remembers five batches of a producer')
     }))
 
   test(`the sends of a busy producer wait for a part of a round trip, with idempotent: ${idempotent}`, t =>

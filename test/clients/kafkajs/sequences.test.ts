@@ -1,0 +1,60 @@
+// The rules for the sequence numbers of batches in flight, in cases that random faults rarely reach.
+import { test } from 'tap'
+import { Batch } from '../../../clients/kafkajs/producer/batch.ts'
+import type { Send } from '../../../clients/kafkajs/producer/open-sends.ts'
+import { Sequences } from '../../../clients/kafkajs/producer/sequences.ts'
+
+const FIRST = { producerId: 1n, producerEpoch: 0 }
+const SECOND = { producerId: 2n, producerEpoch: 0 }
+
+const batchOf = (order: number, fields: Partial<Batch> = {}): Batch =>
+  Object.assign(new Batch({} as Send, order, 0), { recordCount: 10, ...fields })
+
+/** One batch is stored, and the next two are in flight, with the sequence numbers 10 and 20. */
+function pipeline() {
+  const sequences = new Sequences()
+  const stored = batchOf(0)
+  const head = batchOf(1)
+  const follower = batchOf(2, { isFollower: true })
+  sequences.stamp(stored, FIRST)
+  sequences.noteStored(stored)
+  sequences.stamp(head, FIRST)
+  sequences.stamp(follower, FIRST)
+  return { sequences, head, follower }
+}
+
+test('no batch follows the first one of an identity, which the leader may not know', async t => {
+  const sequences = new Sequences()
+  sequences.stamp(batchOf(0), FIRST)
+  t.notOk(sequences.mayFollow(batchOf(1)))
+})
+
+test('no batch follows after a failure, behind a repeated batch, or with an earlier stamp', async t => {
+  const { sequences, head, follower } = pipeline()
+  t.strictSame([sequences.mayFollow(batchOf(3)), sequences.mayFollow(follower)], [true, false])
+  sequences.noteFailure()
+  t.notOk(sequences.mayFollow(batchOf(3)))
+  sequences.stamp(head, FIRST)
+  t.notOk(sequences.mayFollow(batchOf(3)))
+})
+
+test('a batch under a new identity waits for those in flight', async t => {
+  t.notOk(pipeline().sequences.stamp(batchOf(3, { isFollower: true }), SECOND))
+})
+
+test('a piece of a batch in doubt does not take the numbers of a predecessor that was given up', async t => {
+  const { sequences, follower } = pipeline()
+  const piece = batchOf(2, { whole: follower })
+  sequences.stamp(piece, FIRST)
+  t.equal(piece.stamp?.sequence, 20)
+})
+
+test('a late acknowledgement does not take back the next sequence number', async t => {
+  const { sequences, head, follower } = pipeline()
+  const next = batchOf(3)
+  sequences.noteStored(follower)
+  t.ok(sequences.isOvertaken(head))
+  sequences.noteStored(head)
+  sequences.stamp(next, FIRST)
+  t.equal(next.stamp?.sequence, 30)
+})
