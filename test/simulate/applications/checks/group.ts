@@ -120,8 +120,12 @@ export class GroupHistory {
     if (open.length === 0 || !site.isCalmSince(site.nowMs) || !(this.#storesItsStart || isAlone)) return
     const held = [...this.members].flatMap(each => (each.isAbsent ? [] : each.status().partitions))
     const located = new Set(held.filter(each => each.position !== null).map(keyOf))
-    for (const topic of open)
+    const isBusy = [...this.members].some(each => each.isBusy)
+    for (const topic of open) {
+      // A busy member may still have the positions of an earlier topic with this name.
+      if (isBusy && this.#isFragile(topic)) continue
       if (site.placesOf(topic).every(each => located.has(keyOf(each)))) this.#coveredMs.set(topic, site.nowMs)
+    }
   }
 
   handled(value: string, place: Place & { offset: number }): void {

@@ -7,6 +7,7 @@ interface Running {
   readonly machine: Machine
   readonly key: string
   readonly sinceMs: number
+  readonly callbackMs: number
 }
 
 /** A rebalance continues a little before its timeout. */
@@ -30,9 +31,9 @@ export class Handlers {
     return this.#visits.get(keyOf(place))?.count ?? 0
   }
 
-  /** Returns a function for the end of the handler. */
-  begin(machine: Machine, place: Place): () => void {
-    const own = { machine, key: keyOf(place), sinceMs: machine.site.nowMs }
+  /** Returns a function for the end of the handler. `callbackMs` is the start of a callback that the member is running. */
+  begin(machine: Machine, place: Place, callbackMs: number): () => void {
+    const own = { machine, key: keyOf(place), sinceMs: machine.site.nowMs, callbackMs }
     const other = [...this.#running].find(each => each.key === own.key && !this.#isExcused(each, own))
     if (other !== undefined)
       machine.site.fail('one-handler', `${machine.name} handles ${own.key} while ${other.machine.name} does`)
@@ -53,6 +54,8 @@ export class Handlers {
     const hasOutlasted = second.sinceMs - first.sinceMs > MARGIN * Math.min(rebalanceMs, handlerMs)
     // After stop(), a process may run the consumer again beside a handler that it has given up.
     if (first.machine === second.machine) return hasOutlasted && this.#group.changedMs > first.sinceMs
+    // The coordinator removes a member whose callback holds up a rebalance, although its other partitions are running.
+    if (second.sinceMs - first.callbackMs > MARGIN * rebalanceMs) return true
     const calmSinceMs = first.sinceMs - sessionMs
     return hasOutlasted || this.#hasIds || ![first, second].every(each => each.machine.isCalmSince(calmSinceMs))
   }

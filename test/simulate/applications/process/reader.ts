@@ -25,6 +25,8 @@ export class Reader implements Member {
   readonly #receipts: Receipts | undefined
   /** The handlers and callbacks that are running. */
   readonly #running = new Set<{ readonly beganMs: number }>()
+  /** The start of the callback that is running. */
+  #callbackMs = Number.POSITIVE_INFINITY
   #busyMs = 0
   #longestWorkMs = 0
   #hasThrown = false
@@ -206,14 +208,20 @@ export class Reader implements Member {
   }
 
   async #callback(): Promise<void> {
-    await this.#instance.perform('callback')
-    await this.#instance.work(this.part.callbacks)
+    const startMs = this.#instance.site.nowMs
+    this.#callbackMs = Math.min(this.#callbackMs, startMs)
+    try {
+      await this.#instance.perform('callback')
+      await this.#instance.work(this.part.callbacks)
+    } finally {
+      if (this.#callbackMs === startMs) this.#callbackMs = Number.POSITIVE_INFINITY
+    }
   }
 
   async #handle(place: Place, work: () => Promise<void>): Promise<void> {
     const { machine, supervisor } = this.#instance
     if (machine.isDead) await machine.wait(0)
-    const end = supervisor.handlers!.begin(machine, place)
+    const end = supervisor.handlers!.begin(machine, place, this.#callbackMs)
     try {
       await this.#whileBusy(work)
     } finally {
