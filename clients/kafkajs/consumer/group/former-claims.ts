@@ -22,7 +22,10 @@ export function stoppedClaim(settings: Settings, memberId: string): Claim {
   // Copied at the first use, because the client's table also gets the offsets of transactions that are aborted later.
   let copy: Offsets | undefined
   const known = (): Offsets => {
-    copy ??= structuredClone(cluster.committedOffsets({ groupId }))
+    // Older versions of Jest have no structuredClone.
+    copy ??= Object.fromEntries(
+      Object.entries(cluster.committedOffsets({ groupId })).map(([topic, offsets]) => [topic, { ...offsets }])
+    )
     return copy
   }
   return {
