@@ -40,9 +40,6 @@ export const jittered = (ms: number): number => Math.ceil(ms * (1 - Math.random(
 export const pauseMsAfter = (failures: number): number =>
   jittered(backoffMs(failures, FIRST_PAUSE_MS, LONGEST_PAUSE_MS))
 
-/** How long a transfer may take at the measured bandwidth. A link can get several times slower before a timeout expires. */
-export const transferMsWithin = (...timeoutsMs: number[]): number => Math.min(...timeoutsMs, 30_000) / 5
-
 /** Calls `check` at intervals until `work` has ended. A check that fails changes nothing. */
 export function whileSilent<T>(work: Promise<T>, check: (isWaiting: () => boolean) => Promise<unknown>): Promise<T> {
   let isWaiting = true

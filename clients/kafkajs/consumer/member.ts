@@ -2,7 +2,7 @@
 import type { Logger, TopicOffsets, TopicPartitions } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { Coordinator } from '../../cluster/coordinator.ts'
-import { ignore, Latch, pauseMsAfter, SILENCE_MS, transferMsWithin, within } from '../../cluster/waiting.ts'
+import { ignore, Latch, pauseMsAfter, SILENCE_MS, within } from '../../cluster/waiting.ts'
 import { pause } from '../../pause.ts'
 import { byTopic, flatten, keyOf, type Place } from '../by-topic.ts'
 import type { Failure } from '../errors.ts'
@@ -85,7 +85,7 @@ export class Member implements GenerationOwner {
     this.#fetcher = new Fetcher({
       ...settings,
       logger: withoutRepeats(this.#logger),
-      transferMs: transferMsWithin(settings.cluster.options.requestTimeout),
+      timeoutMs: settings.cluster.options.requestTimeout,
       onFetched: buffer => this.#runner.update(buffer),
       onFailure: error => this.fail(error)
     })

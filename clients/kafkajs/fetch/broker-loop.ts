@@ -36,6 +36,8 @@ const FETCH_BY_NAME = 12
 const FETCH_BY_ID = 13
 /** Waiting this long for an open request is cheaper than reconnecting. */
 const TOLERATED_WAIT_MS = 50
+/** The part of the timeout that a backlog's response may take at the measured bandwidth. */
+const TRANSFER_SHARE = 1 / 15
 const FENCED_RESPONSES = 4
 const SESSION_ERRORS: number[] = [ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH]
 
@@ -44,8 +46,8 @@ export interface FetchOptions extends FetchSizes {
   readonly logger: Logger
   readonly emitter: Emitter
   readonly isolationLevel: number
-  /** How long a response may take to arrive, at the bandwidth of the one before it. */
-  readonly transferMs: number
+  /** The shortest timeout that a slow response could exceed. */
+  readonly timeoutMs: number
   /** The buffer has got records or a failure. */
   onFetched(buffer: PartitionBuffer): void
   /** A whole request has failed, and a retry cannot help. */
@@ -130,7 +132,7 @@ export class BrokerLoop {
     const { shareBytes, isIdle } = this.#owner
     const budget = {
       memoryBytes: shareBytes,
-      linkBytes: this.#bytesPerMs * this.#options.transferMs,
+      linkBytes: this.#bytesPerMs * this.#options.timeoutMs * TRANSFER_SHARE,
       waitMs: isIdle ? IDLE_WAIT_MS : LONGEST_WAIT_MS
     }
     return planFetch(this.#targets, this.#options, budget, performance.now())

@@ -65,6 +65,8 @@ export class PartitionBuffer implements Place {
   required: { readonly offset: number; readonly leaderEpoch: number } | undefined
   readonly fetchSize = new FetchSize()
   #position: number | undefined
+  /** The bytes that were dropped, less those that were read since. Frequent pauses or seeks keep it above 0. */
+  #wastedBytes = 0
 
   constructor(place: Place & { readonly topicId?: string | undefined }) {
     this.topicId = place.topicId
@@ -73,14 +75,14 @@ export class PartitionBuffer implements Place {
     this.key = keyOf(place)
   }
 
-  /** True if the last response has shown further records that the reader can get. */
-  get isBehind(): boolean {
-    return this.fetchOffset! < this.readableEnd
+  /** True if the last response has shown further records, and fetching many of them is likely to be worth it. */
+  get hasBacklog(): boolean {
+    return this.fetchOffset! < this.readableEnd && this.#wastedBytes === 0
   }
 
-  /** The size limit for the next fetch. A partition that is behind gets up to `backlogBytes`. */
+  /** The size limit for the next fetch. A backlog gets up to `backlogBytes`. */
   wantedBytes(usualBytes: number, backlogBytes: number): number {
-    const restBytes = this.isBehind ? this.fetchSize.between(this.fetchOffset!, this.fetchEnd) : 0
+    const restBytes = this.hasBacklog ? this.fetchSize.between(this.fetchOffset!, this.fetchEnd) : 0
     const maxBytes = Math.max(usualBytes, Math.min(backlogBytes, restBytes))
     return Math.min(maxBytes, this.fetchSize.before(this.skipped, this.fetchOffset!))
   }
@@ -90,12 +92,16 @@ export class PartitionBuffer implements Place {
     this.#position = position
     const firstOffset = this.chunks[0]?.fromOffset ?? this.fetchOffset
     if (firstOffset === undefined || position < firstOffset || position > this.fetchOffset!) this.clear()
-    while (this.chunks.length > 0 && this.chunks[0]!.endOffset <= position)
-      this.bytes -= this.chunks.shift()!.records.length
+    while (this.chunks.length > 0 && this.chunks[0]!.endOffset <= position) {
+      const { length } = this.chunks.shift()!.records
+      this.bytes -= length
+      this.#wastedBytes = Math.max(0, this.#wastedBytes - length)
+    }
   }
 
   /** The records from the reader's position on will be fetched again. */
   clear(): void {
+    this.#wastedBytes += this.bytes
     this.chunks.length = 0
     this.bytes = 0
     this.failure = undefined

@@ -10,6 +10,8 @@ export const IDLE_WAIT_MS = 5000
 const SHORTEST_WAIT_MS = 2
 /** The part of the memory limit that partitions may hold for long, or fill with a backlog. The rest keeps the others going. */
 const HELD_SHARE = 3 / 4
+/** With less free memory, a request would cost more than it brings. */
+const LEAST_FREE_SHARE = 1 / 8
 
 export interface FetchSizes {
   readonly minBytes: number
@@ -49,7 +51,10 @@ export interface Plan {
 export function isFetchable({ buffer, isBackingOff }: Target, sizes: FetchSizes): boolean {
   if (isBackingOff || buffer.isSuspended || buffer.failure !== undefined) return false
   if (buffer.fetchOffset === undefined || buffer.fetchOffset >= buffer.fetchEnd) return false
-  return buffer.bytes <= sizes.maxBytesPerPartition || (sizes.fillsResponses && buffer.chunks.length === 1)
+  return (
+    buffer.bytes <= sizes.maxBytesPerPartition ||
+    (sizes.fillsResponses && buffer.hasBacklog && buffer.chunks.length === 1)
+  )
 }
 
 /** Undefined if nothing can be fetched before the reader has made progress. */
@@ -59,10 +64,10 @@ export function planFetch(
   { memoryBytes, linkBytes, waitMs: longestWaitMs }: Budget,
   nowMs: number
 ): Plan | undefined {
-  const { heldBytes, waitingBytes } = reclaim(targets, sizes, memoryBytes * HELD_SHARE)
-  const freeBytes = memoryBytes - heldBytes - waitingBytes
-  if (freeBytes < waitingBytes) return undefined
-  const backlogBytes = Math.min(sizes.maxBytes, linkBytes, memoryBytes * HELD_SHARE - heldBytes - waitingBytes)
+  const usedBytes = reclaim(targets, sizes, memoryBytes * HELD_SHARE)
+  const freeBytes = memoryBytes - usedBytes
+  if (freeBytes < memoryBytes * LEAST_FREE_SHARE) return undefined
+  const backlogBytes = Math.min(sizes.maxBytes, linkBytes, memoryBytes * HELD_SHARE - usedBytes)
   const behind = sizes.fillsResponses ? countBehind(targets, sizes) : 0
   const bytesEach = behind === 0 ? 0 : Math.floor(backlogBytes / behind)
   const wanted = new Map<string, Wanted>()
@@ -95,13 +100,13 @@ export function planFetch(
 
 function countBehind(targets: ByKey<Target>, sizes: FetchSizes): number {
   let count = 0
-  for (const each of targets.values()) if (each.buffer.isBehind && isFetchable(each, sizes)) count++
+  for (const each of targets.values()) if (each.buffer.hasBacklog && isFetchable(each, sizes)) count++
   return count
 }
 
 /** Drops records of suspended partitions while the held bytes exceed `goalBytes`. Bytes are held if their partition is
- *  suspended, or in use and beyond its usual two responses. The others are waiting for their turn. */
-function reclaim(targets: ByKey<Target>, { maxBytesPerPartition }: FetchSizes, goalBytes: number) {
+ *  suspended, or in use and beyond its usual two responses. Returns the bytes that count towards the limit. */
+function reclaim(targets: ByKey<Target>, { maxBytesPerPartition }: FetchSizes, goalBytes: number): number {
   let heldBytes = 0
   let waitingBytes = 0
   for (const { buffer } of targets.values())
@@ -114,5 +119,5 @@ function reclaim(targets: ByKey<Target>, { maxBytesPerPartition }: FetchSizes, g
     if (buffer.isSuspended) heldBytes += buffer.bytes
     else waitingBytes += buffer.bytes
   }
-  return { heldBytes, waitingBytes }
+  return heldBytes + waitingBytes
 }

@@ -74,6 +74,10 @@ export class Batch {
     return this.#writer.sizeInBytes
   }
 
+  get sentBytes(): number {
+    return this.#compressed?.length ?? this.bytes
+  }
+
   /** The identity that the batch must keep, if any. */
   get identity(): Identity | undefined {
     return (this.stamp ?? this.whole?.stamp)?.identity

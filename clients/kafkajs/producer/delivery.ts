@@ -7,9 +7,9 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
-import { ZERO_UUID } from '../../../protocol/types.ts'
+import { type Uuid, ZERO_UUID } from '../../../protocol/types.ts'
 import { isLost } from '../../cluster/errors.ts'
-import { ignore, pauseMsAfter, Shared, transferMsWithin } from '../../cluster/waiting.ts'
+import { ignore, pauseMsAfter, Shared } from '../../cluster/waiting.ts'
 import { pause } from '../../pause.ts'
 import { byTopic, type Place } from '../by-topic.ts'
 import type { Cluster } from '../cluster.ts'
@@ -39,6 +39,9 @@ export interface Surroundings {
 const VERSIONS = { upTo: 8 }
 /** With this version, the leader adds the partition to the transaction (KIP-890). */
 const ADDING_VERSIONS = { from: 12, upTo: 12 }
+/** This version names topics by their ids. A topic that is created again does not know the producer, and would otherwise
+ *  store a batch whose predecessor has found no topic. */
+const BY_ID = { from: 13, upTo: 13 }
 /** A leader that has stopped responding closes no connection, and nothing else tells a producer with acks 0. */
 const UNACKNOWLEDGED_METADATA_MS = 5000
 const STORED: number[] = [ErrorCode.NONE, ErrorCode.DUPLICATE_SEQUENCE_NUMBER]
@@ -63,7 +66,7 @@ export class Delivery {
     this.#identities = identities
     this.#dispatcher = new Dispatcher({
       limit: this.#limit,
-      transferMs: transferMsWithin(surroundings.cluster.options.requestTimeout, surroundings.limits.timeoutMs),
+      timeoutMs: Math.min(surroundings.cluster.options.requestTimeout, surroundings.limits.timeoutMs),
       leaderOf: place => surroundings.cluster.leaderOf(place),
       deliver: request => this.#deliver(request)
     })
@@ -146,7 +149,7 @@ export class Delivery {
     }
   }
 
-  async #deliver(taken: Request): Promise<boolean> {
+  async #deliver(taken: Request): Promise<number> {
     // #stamp removes the entries that are not written.
     const request = { ...taken, entries: [...taken.entries] }
     const { leader = -1, entries } = request
@@ -160,7 +163,7 @@ export class Delivery {
       const error = kafkajsErrorOf(thrown)
       const isShared = entries.some(({ batch }) => batch.parts.some(each => each.send !== firstSend))
       for (const entry of entries) this.#fail(entry, error, isShared)
-      return false
+      return 0
     }
     const results = new Map<PartitionQueue | undefined, PartitionResponse>()
     for (const { name, partitionResponses } of response?.responses ?? []) {
@@ -175,7 +178,7 @@ export class Delivery {
       else this.#fail(entry, errorOf(code), entry.batch.parts.length > 1)
     }
     if (hasStored) this.#sends.noteProgress(response?.throttleTimeMs ?? 0)
-    return hasStored && response !== undefined
+    return hasStored && response !== undefined ? entries.reduce((sum, each) => sum + each.batch.sentBytes, 0) : 0
   }
 
   #confirm({ queue, batch }: Entry, result: PartitionResponse | undefined): void {
@@ -205,6 +208,7 @@ export class Delivery {
     const transactionalId = this.#identities?.transactionalId ?? null
     const topicData = byTopic(entries).map(({ topic: name, partitions }) => ({
       name,
+      topicId: (this.#topicIdOf({ topic: name }) ?? ZERO_UUID) as Uuid,
       partitionData: partitions.map(each => ({
         index: each.partition,
         records: each.batch.seal(transactionalId !== null)
@@ -217,12 +221,20 @@ export class Delivery {
       cluster.refreshIfOlder(UNACKNOWLEDGED_METADATA_MS).catch(ignore)
       return await written
     }
-    const response = connection.send(produce, body, identity?.transactionVersion === 2 ? ADDING_VERSIONS : VERSIONS)
+    const isById =
+      identity !== undefined &&
+      identity.transactionVersion !== 1 &&
+      entries.some(each => each.batch.isFollower) &&
+      (connection.offers.get(produce.key)?.maxVersion ?? 0) >= BY_ID.from
+    const byName = identity?.transactionVersion === 2 ? ADDING_VERSIONS : VERSIONS
+    const response = connection.send(produce, body, isById ? BY_ID : byName)
     markWritten()
     const bytes = entries.reduce((sum, each) => sum + each.batch.bytes, 0)
     try {
       const result = await response
       if (compression === 0) this.#limit.noteAccepted(bytes)
+      if (isById)
+        for (const each of result.responses) each.name = topicData.find(own => own.topicId === each.topicId)?.name ?? ''
       return result
     } catch (error) {
       if (!isLost(error)) throw error
@@ -246,7 +258,7 @@ export class Delivery {
     return false
   }
 
-  #topicIdOf({ topic }: Place): string | undefined {
+  #topicIdOf({ topic }: Pick<Place, 'topic'>): string | undefined {
     return this.#with.cluster.topics.get(topic)?.topicId
   }
 
@@ -256,7 +268,7 @@ export class Delivery {
     const mayRetry = error instanceof kafkajs.KafkaJSError && isRetriable(error)
     // Even NOT_LEADER_OR_FOLLOWER can follow an append that the next leader keeps.
     batch.isInDoubt ||= batch.stamp !== undefined && mayRetry && !means(error, 'busy')
-    queue.sequences?.noteFailure()
+    queue.sequences?.noteFailure(batch)
     if (batch.stamp !== undefined && means(error, 'sequence-gap')) this.#afterGap(queue, batch, error)
     else if (batch.isAbandoned) this.#giveUp(queue, batch, error)
     else if (batch.stamp && !batch.whole && this.#identities?.replaceIfExpired?.(batch.stamp.identity, error)) {
@@ -278,7 +290,8 @@ export class Delivery {
       queue.putBack(batch)
       return
     }
-    if (batch.whole !== undefined) {
+    const isAbsent = queue.sequences!.isBehindGap(batch)
+    if (batch.whole !== undefined && !isAbsent) {
       queue.reunite(batch.whole)
       return
     }
@@ -286,11 +299,12 @@ export class Delivery {
     const topicId = this.#topicIdOf(queue)
     const isNewTopic = topicId !== batch.topicId && topicId !== ZERO_UUID && batch.topicId !== ZERO_UUID
     identities.retire(batch.stamp!.identity, error)
-    if (identities.transactionalId !== undefined || (batch.isInDoubt && !isNewTopic)) {
+    if (identities.transactionalId !== undefined || (batch.isInDoubt && !isNewTopic && !isAbsent)) {
       this.#giveUp(queue, batch, error)
       return
     }
     batch.stamp = undefined
+    batch.whole = undefined
     batch.isInDoubt = false
     this.#retry(queue, batch, Object.assign(error, { retriable: true }))
   }

@@ -33,10 +33,11 @@ export interface Request {
 
 interface Options {
   readonly limit: RequestLimit
-  readonly transferMs: number
+  /** The shorter of the timeouts of a request and of a send. */
+  readonly timeoutMs: number
   leaderOf(place: Place): number | undefined
-  /** Never rejects. Resolves with true if the leader has acknowledged records. */
-  deliver(request: Request): Promise<boolean>
+  /** Never rejects. Resolves with the bytes that the leader has acknowledged, as they were sent. */
+  deliver(request: Request): Promise<number>
 }
 
 interface Destination {
@@ -69,7 +70,7 @@ export class Dispatcher {
     const leader = this.#options.leaderOf(queue)
     let destination = this.#destinations.get(leader ?? queue.topic)
     if (destination === undefined) {
-      const link = new Link(this.#options.transferMs)
+      const link = new Link(this.#options.timeoutMs)
       destination = { leader, due: new Set(), link, inFlight: 0, sendsInFlight: 0, bytesInFlight: 0, startMs: 0 }
       this.#destinations.set(leader ?? queue.topic, destination)
     }
@@ -99,7 +100,7 @@ export class Dispatcher {
       const waitMs = waitMsOf(destination)
       const entries = waitMs > 0 ? [] : this.#take(destination)
       if (entries.length > 0) void this.#start(destination, entries)
-      else if (waitMs > 0) this.#scheduleIn(waitMs, destination)
+      else if (waitMs > 0 && Number.isFinite(waitMs)) this.#scheduleIn(waitMs, destination)
     }
   }
 
@@ -113,7 +114,7 @@ export class Dispatcher {
   #take({ leader, due, link }: Destination): Entry[] {
     const entries: Entry[] = []
     const maxBytes = this.#options.limit.bytes
-    const maxBatchBytes = Math.min(maxBytes, Math.max(SHARED_BYTES, link.transferBytes))
+    const maxBatchBytes = Math.min(maxBytes, Math.max(SHARED_BYTES, link.batchBytes))
     let bytes = 0
     for (const queue of due) {
       if (!queue.maySendTo(leader)) {
@@ -141,7 +142,7 @@ export class Dispatcher {
     destination.unwritten = request
     const sends = sendCountOf(entries)
     const bytes = entries.reduce((sum, each) => sum + each.batch.bytes, 0)
-    const noteEnd = destination.link.measure(bytes)
+    const noteEnd = destination.link.measure()
     destination.startMs = performance.now()
     destination.sendsInFlight += sends
     destination.bytesInFlight += Math.max(bytes, SHARED_BYTES)
@@ -162,22 +163,16 @@ export class Dispatcher {
   }
 }
 
-function mayStart(destination: Destination): boolean {
-  const { due, inFlight, unwritten, bytesInFlight, link } = destination
-  if (due.size === 0 || unwritten !== undefined) return false
-  return inFlight < USUAL_IN_FLIGHT || (bytesInFlight < link.windowBytes && hasBacklog(destination))
+function mayStart({ due, inFlight, unwritten, bytesInFlight, link }: Destination): boolean {
+  return due.size > 0 && unwritten === undefined && (inFlight < USUAL_IN_FLIGHT || bytesInFlight < link.windowBytes)
 }
 
 /** How long the next request waits, unless a response comes first. */
-function waitMsOf(destination: Destination): number {
-  const { sendsInFlight, startMs, link } = destination
-  if (sendsInFlight < BUSY_SENDS || hasBacklog(destination)) return 0
+function waitMsOf({ due, inFlight, sendsInFlight, startMs, link }: Destination): number {
+  if (inFlight < USUAL_IN_FLIGHT && sendsInFlight < BUSY_SENDS) return 0
+  for (const queue of due) if (queue.waiting.length > 1) return 0
+  if (inFlight >= USUAL_IN_FLIGHT) return Number.POSITIVE_INFINITY
   return startMs + Math.max(SHORTEST_INTERVAL_MS, link.latencyMs / USUAL_IN_FLIGHT) - performance.now()
-}
-
-function hasBacklog({ due }: Destination): boolean {
-  for (const queue of due) if (queue.waiting.length > 1) return true
-  return false
 }
 
 /** Counts no further than is needed. */

@@ -4,39 +4,42 @@
 /** A request that is written cannot be dropped at its deadline, and other requests wait behind it. So the bytes in flight
  *  are limited to what the link carries in this many of its shortest round trips. */
 const WINDOW_ROUND_TRIPS = 64
+/** The parts of the timeout that the window and one batch may take at the measured bandwidth. A batch has the wider
+ *  margin, because its sends fail if the link gets so slow that it times out. */
+const WINDOW_SHARE = 1 / 5
+const BATCH_SHARE = 1 / 50
 /** The socket has a copy of each request. */
 const MAX_WINDOW_BYTES = 16 * 1024 * 1024
 
 export class Link {
   /** The time from the start of the latest request to its response. */
   latencyMs = 0
-  readonly #transferMs: number
+  readonly #timeoutMs: number
   #shortestMs = Number.POSITIVE_INFINITY
   #acknowledgedBytes = 0
   /** A lower bound. */
   #bytesPerMs = 0
 
-  /** `transferMs` is how long a transfer may take without the risk of a timeout. */
-  constructor(transferMs: number) {
-    this.#transferMs = transferMs
+  constructor(timeoutMs: number) {
+    this.#timeoutMs = timeoutMs
   }
 
-  get transferBytes(): number {
-    return this.#bytesPerMs * this.#transferMs
+  get batchBytes(): number {
+    return this.#bytesPerMs * this.#timeoutMs * BATCH_SHARE
   }
 
   get windowBytes(): number {
-    if (this.#bytesPerMs === 0) return 0
-    return Math.min(this.transferBytes, this.#bytesPerMs * this.#shortestMs * WINDOW_ROUND_TRIPS, MAX_WINDOW_BYTES)
+    const windowMs = Math.min(this.#shortestMs * WINDOW_ROUND_TRIPS, this.#timeoutMs * WINDOW_SHARE)
+    return Math.min(this.#bytesPerMs * windowMs, MAX_WINDOW_BYTES)
   }
 
-  /** Called at the start of a request. The result must be called at its end. */
-  measure(bytes: number): (isAcknowledged: boolean) => void {
+  /** Called at the start of a request. The result must be called at its end, with the bytes that were acknowledged. */
+  measure(): (bytes: number) => void {
     const startMs = performance.now()
     const earlierBytes = this.#acknowledgedBytes
-    return isAcknowledged => {
+    return bytes => {
       this.#bytesPerMs = 0
-      if (!isAcknowledged) return
+      if (bytes === 0) return
       this.#acknowledgedBytes += bytes
       this.latencyMs = Math.max(performance.now() - startMs, 0.1)
       this.#shortestMs = Math.min(this.#shortestMs, this.latencyMs)

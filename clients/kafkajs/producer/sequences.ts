@@ -13,12 +13,23 @@ export const REMEMBERED_BATCHES = 5
  *  it has refused (KAFKA-15591). An acknowledgement counts for this long as proof that it knows the producer. */
 const KNOWN_MS = 5000
 
-export class Sequences {
+interface Numbers {
   /** The number after the last batch that is stored. */
-  readonly #next = new WeakMap<Identity, number>()
+  next: number
+  /** The first numbers of the batches that may be stored. */
+  readonly inDoubt: Set<number>
+}
+
+export class Sequences {
+  readonly #numbers = new WeakMap<Identity, Numbers>()
   #stored: { readonly order: number; readonly identity: Identity; readonly ms: number } | undefined
   /** The stamp of a batch that follows those in flight. Undefined if none may. */
   #following: Stamp | undefined
+
+  #numbersOf(identity: Identity): Numbers {
+    if (!this.#numbers.has(identity)) this.#numbers.set(identity, { next: 0, inDoubt: new Set() })
+    return this.#numbers.get(identity)!
+  }
 
   mayFollow(batch: Batch): boolean {
     if (this.#following === undefined || batch.identity !== undefined) return false
@@ -30,6 +41,12 @@ export class Sequences {
     return batch.order < (this.#stored?.order ?? 0)
   }
 
+  /** True if records before this batch were refused for good, so that no leader can have reached its stamp. */
+  isBehindGap(batch: Batch): boolean {
+    const { next, inDoubt } = this.#numbersOf(batch.stamp!.identity)
+    return batch.stamp!.sequence !== next && !inDoubt.has(next) && !this.isOvertaken(batch)
+  }
+
   /** Returns false if the batch must wait until those in flight have ended. */
   stamp(batch: Batch, identity: Identity): boolean {
     const isRepeated = batch.identity !== undefined
@@ -37,20 +54,23 @@ export class Sequences {
     this.#following = undefined
     if (batch.isFollower && following?.identity !== identity) return false
     // A piece takes the place of the whole, so that the leader refuses it if it has the whole.
-    const first = batch.whole?.stamp ?? { identity, sequence: this.#next.get(identity) ?? 0 }
+    const first = batch.whole?.stamp ?? { identity, sequence: this.#numbersOf(identity).next }
     batch.stamp ??= batch.isFollower ? following! : first
     if (!isRepeated) this.#following = { identity, sequence: sequenceAfter(batch.stamp.sequence, batch.recordCount) }
     return true
   }
 
-  noteFailure(): void {
+  noteFailure({ stamp, isInDoubt }: Batch): void {
+    if (isInDoubt) this.#numbersOf(stamp!.identity).inDoubt.add(stamp!.sequence)
     this.#following = undefined
   }
 
   noteStored(batch: Batch): void {
-    if (batch.stamp === undefined || this.isOvertaken(batch)) return
-    const { identity, sequence } = batch.stamp
-    this.#next.set(identity, sequenceAfter(sequence, batch.recordCount))
+    const { identity, sequence } = batch.stamp!
+    const numbers = this.#numbersOf(identity)
+    numbers.inDoubt.delete(sequence)
+    if (this.isOvertaken(batch)) return
+    numbers.next = sequenceAfter(sequence, batch.recordCount)
     this.#stored = { order: batch.order, identity, ms: performance.now() }
   }
 }

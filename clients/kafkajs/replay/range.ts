@@ -31,14 +31,15 @@ export async function lookUpRanges(
       `The replay has no partition ${partition} of topic ${topics.join(' or ')}`
     )
   }
-  // In this order, so that an open transaction is the only reason for a stable end before the end.
   const [ends, starts, stableEnds] = await Promise.all([
     lookups.offsetsAt(places, LATEST),
     lookups.offsetsAt(places, EARLIEST),
     lookups.stableEnds(places)
   ])
   const bounds = places.map((each, at) => ({ ...each, start: starts[at]!, end: Math.max(starts[at]!, ends[at]!) }))
-  const resolved = await resolveRanges(bounds, settings, lookups, stableEnds).catch(error => {
+  // Only a stable end that is newer than the end proves an open transaction.
+  const known = bounds.every((each, at) => stableEnds[at]! >= each.end) ? stableEnds : undefined
+  const resolved = await resolveRanges(bounds, settings, lookups, known).catch(error => {
     if (!isFailure(error, 'ERR_USAGE')) throw error
     throw new kafkajs.KafkaJSNonRetriableError(`from and to must be a Date to mean a time: ${error.message}`)
   })

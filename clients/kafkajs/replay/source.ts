@@ -3,7 +3,7 @@ import type { Logger, RetryOptions } from 'kafkajs'
 import { EARLIEST, LATEST, READ_COMMITTED } from '../../../protocol/constants.ts'
 import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
-import { afterIo, ignore, Latch, pauseMsAfter, transferMsWithin } from '../../cluster/waiting.ts'
+import { afterIo, ignore, Latch, pauseMsAfter } from '../../cluster/waiting.ts'
 import { pause } from '../../pause.ts'
 import type { DeletedRange, ResolvedRange } from '../../ranges.ts'
 import { keyOf } from '../by-topic.ts'
@@ -123,7 +123,7 @@ export class Source implements OrderOwner {
       maxBytes: RESPONSE_BYTES,
       maxWaitMs: LONGEST_WAIT_MS,
       maxBufferedBytes,
-      transferMs: transferMsWithin(cluster.options.requestTimeout, stallTimeout),
+      timeoutMs: Math.min(cluster.options.requestTimeout, stallTimeout),
       fillsResponses: order instanceof ArrivalOrder,
       get maxBytesPerPartition() {
         return order.maxBytesPerPartition

@@ -1,12 +1,15 @@
 // The round trips that `moldau/kafkajs` needs for a distant broker, and its limits there. The time is simulated.
+import { randomBytes } from 'node:crypto'
+import { CompressionTypes } from 'kafkajs'
 import { test } from 'tap'
 import type { ConsumerConfig, ProducerConfig } from '../../../clients/kafkajs/types.ts'
 import { DistantLink } from './distant-socket.ts'
 import { Scene, TOPIC } from './simulated.ts'
 
 const TRIP_MS = 100
+const LIST_OFFSETS = 2
 const MIB = 1024 * 1024
-const ONE = { topic: TOPIC, messages: [{ partition: 0, value: 'x' }] }
+const ONE = { topic: TOPIC, messages: [{ partition: 0, key: 'key', value: 'x' }] }
 const LARGE = { topic: TOPIC, messages: [{ partition: 0, value: Buffer.alloc(100_000) }] }
 
 function behindLink(scene: Scene, bytesPerMs = Number.POSITIVE_INFINITY) {
@@ -81,6 +84,44 @@ for (const idempotent of [false, true]) {
     }))
 }
 
+test('compressible records do not make a slow link seem fast', t =>
+  Scene.play(async scene => {
+    const { send } = await producerOf(behindLink(scene, 25).kafka, { idempotent: true })
+    const values = Array.from({ length: 170 }, (_, at) => (at < 70 ? Buffer.alloc(30_000) : randomBytes(30_000)))
+    const compression = CompressionTypes.Snappy
+    await Promise.all(values.map(value => send({ topic: TOPIC, compression, messages: [{ partition: 0, value }] })))
+    t.strictSame(scene.logs, [])
+  }))
+
+test('an invalid record fails alone, although the batch behind it exceeds the limit of a request', t =>
+  Scene.play(
+    async scene => {
+      const { send } = await producerOf(behindLink(scene).kafka, { idempotent: true })
+      const sendOne = (key: string | null) =>
+        send({ topic: TOPIC, messages: [{ partition: 0, key, value: Buffer.alloc(15_000) }] })
+      const outcomes = await Promise.allSettled(
+        Array.from({ length: 300 }, (_, at) => sendOne(at === 45 ? null : 'key'))
+      )
+      t.strictSame(
+        outcomes.flatMap((each, at) => (each.status === 'rejected' ? at : [])),
+        [45]
+      )
+    },
+    { 'socket.request.max.bytes': 500_000, 'log.cleanup.policy': 'compact' }
+  ))
+
+test('a topic that is created again does not store a batch ahead of its predecessor', t =>
+  Scene.play(async scene => {
+    const admin = scene.kafka().admin()
+    const { send } = await producerOf(behindLink(scene).kafka, { idempotent: true, allowAutoTopicCreation: false })
+    const sends: Promise<unknown>[] = []
+    for (; sends.length < 100; await scene.pause(5)) sends.push(send(ONE).then(() => undefined, String))
+    await admin.deleteTopics({ topics: [TOPIC] })
+    await scene.pause(25)
+    await admin.createTopics({ topics: [{ topic: TOPIC, numPartitions: 2 }], waitForLeaders: false })
+    t.strictSame((await Promise.all(sends)).filter(Boolean), [])
+  }))
+
 test('maxInFlightRequests stays a limit', t =>
   Scene.play(async scene => {
     for (const maxInFlightRequests of [1, 3]) {
@@ -119,6 +160,19 @@ test('limits that the application sets stay hard', t =>
       await readAll(kafka, 60, { groupId: option, [option]: 2 * MIB })
       t.ok(link.largestResponseBytes < 2 * MIB + 1000, option)
     }
+  }))
+
+test('a replay whose lookups are answered out of order reports no open transaction', t =>
+  Scene.play(async scene => {
+    const { send } = await producerOf(scene.kafka(), {})
+    let lookups = 0
+    // Only the first lookup, which asks for the end, is repeated.
+    scene.rewrites = request => {
+      if (request.readInt16BE(4) === LIST_OFFSETS && lookups++ === 0) request.write('_', request.indexOf(TOPIC))
+    }
+    const first = scene.kafka().replay({ topic: TOPIC, openTransactions: 'stop' }).next()
+    while ((await scene.outcomeAfter(1, first)) === 'open') await send(ONE)
+    t.notOk(scene.hasLogged(/open transaction/))
   }))
 
 test('a backlog causes no timeout at 50 KB/s', t =>

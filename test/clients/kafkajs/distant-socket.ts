@@ -3,8 +3,9 @@ import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
 import type { ISocketFactory } from 'kafkajs'
 import { Frames, withSize } from '../../../clients/cluster/frames.ts'
+import { decodeRequest, parseRequestHeader } from '../../../protocol/frame.ts'
+import { produce } from '../../../protocol/messages/produce.ts'
 
-const PRODUCE = 0
 const LATE_MS = 400
 
 /**
@@ -18,8 +19,8 @@ export interface LinkOptions {
   readonly tripMs: number
   /** In each direction. */
   readonly bytesPerMs?: number
-  /** Decides about each Produce request, whose topic must have this name. */
-  readonly damage?: { readonly topic: string; of(request: Buffer): Damage | undefined }
+  /** Decides about each Produce request. */
+  damage?(): Damage | undefined
   pause(ms: number): Promise<void>
   nowMs(): number
 }
@@ -54,7 +55,7 @@ export class DistantLink {
       const up = this.#direction()
       const down = this.#direction()
       const frames = new Frames()
-      const open: { isProduce: boolean; fate: Damage | undefined }[] = []
+      const open: { isProduce: boolean; hidden: Buffer | undefined }[] = []
       let isCut = false
       let isClosed = false
       const close = (): void => {
@@ -67,10 +68,11 @@ export class DistantLink {
       }
       const write = (given: Buffer): boolean => {
         if (isCut) return true
-        const isProduce = given.readInt16BE(4) === PRODUCE
-        const fate = isProduce ? damage?.of(given) : undefined
-        const bytes = fate === 'refused' ? withOtherTopic(given, damage!.topic) : given
-        open.push({ isProduce, fate })
+        const isProduce = given.readInt16BE(4) === produce.key
+        const fate = isProduce ? damage?.() : undefined
+        const topic = fate && topicOf(given)
+        const bytes = fate === 'refused' ? withOtherTopic(given, topic!) : given
+        open.push({ isProduce, hidden: fate === 'unconfirmed' ? topic : undefined })
         this.mostInFlight = Math.max(this.mostInFlight, open.filter(each => each.isProduce).length)
         if (fate === 'late') up(0, () => pause(LATE_MS))
         if (fate !== 'cut-before') up(bytes.length, () => inner.destroyed || inner.write(bytes))
@@ -82,8 +84,8 @@ export class DistantLink {
         return true
       }
       const receive = (frame: Buffer): void => {
-        const { fate } = open.shift()!
-        if (!isClosed) outer.emit('data', fate === 'unconfirmed' ? withOtherTopic(frame, damage!.topic) : frame)
+        const { hidden } = open.shift()!
+        if (!isClosed) outer.emit('data', hidden ? withOtherTopic(frame, hidden) : frame)
       }
       inner.on('data', (chunk: Buffer) => {
         for (const frame of frames.push(chunk)) {
@@ -98,9 +100,17 @@ export class DistantLink {
   }
 }
 
+/** The name or the id of the first topic, as the request has it. */
+function topicOf(request: Buffer): Buffer {
+  const frame = request.subarray(4)
+  const { apiVersion, position } = parseRequestHeader(frame)
+  const { name, topicId } = decodeRequest(produce, apiVersion, frame, position).topicData[0]!
+  return name ? Buffer.from(name) : Buffer.from(topicId, 'base64url')
+}
+
 /** The client then finds no result for its partitions, and retries. */
-function withOtherTopic(bytes: Buffer, topic: string): Buffer {
+function withOtherTopic(bytes: Buffer, topic: Buffer): Buffer {
   const copy = Buffer.from(bytes)
-  copy.write('_', copy.indexOf(topic))
+  copy[copy.indexOf(topic)]! ^= 1
   return copy
 }

@@ -101,7 +101,7 @@ test('a request stays within the free memory, which a partition in its handler d
   const full = bufferOf(0, batchAt(0, [0], 2000))
   const targets = targetsOf(full, bufferOf(1))
   t.equal(planFetch(targets, SIZES, budgetOf(5000), 0)?.maxBytes, 5000 - full.bytes)
-  t.equal(planFetch(targets, SIZES, budgetOf(3000), 0), undefined)
+  t.equal(planFetch(targets, SIZES, budgetOf(2200), 0), undefined)
   full.isInUse = true
   t.strictSame([...planFetch(targets, SIZES, budgetOf(3000), 0)!.wanted.keys()], ['orders:1'])
 })
@@ -119,6 +119,21 @@ test('partitions that are behind share a response, within the memory and the ban
   t.strictSame(limitsOf(8000, 50_000), [3000, 3000, 1000])
   t.strictSame(limitsOf(50_000, 4000), [2000, 2000, 1000])
   t.strictSame(limitsOf(50_000, 0), [1000, 1000, 1000])
+})
+
+test('a partition whose records were dropped gets no backlog until it has read as much', async t => {
+  const buffer = Object.assign(bufferOf(0, batchAt(0)), { readableEnd: 100 })
+  t.ok(buffer.hasBacklog)
+  buffer.clear()
+  buffer.append(batchAt(0), null)
+  t.notOk(buffer.hasBacklog)
+  buffer.moveTo(4)
+  t.ok(buffer.hasBacklog)
+})
+
+test('a backlog that waits for its turn stops no other partition', async t => {
+  const targets = targetsOf(bufferOf(0, batchAt(0, [0], 7400)), bufferOf(1))
+  t.ok(planFetch(targets, SIZES, budgetOf(10_000), 0)?.wanted.has('orders:1'))
 })
 
 test('the backlog of a slow handler counts towards the memory, and stops no other partition', async t => {

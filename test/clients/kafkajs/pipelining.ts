@@ -53,14 +53,14 @@ export async function checkPipelining(surroundings: Surroundings, topic: string,
     { name: 'max.message.bytes', value: String(round.maxBatchBytes) }
   ]
   await admin.createTopics({ topics: [{ topic, numPartitions: PARTITIONS, configEntries }] })
-  const of = () => (dice.isOneIn(7) ? dice.pick(damages) : undefined)
-  const link = new DistantLink({ ...surroundings, tripMs: TRIP_MS, damage: { topic, of } })
+  const damage = () => (dice.isOneIn(7) ? dice.pick(damages) : undefined)
+  const link = new DistantLink({ ...surroundings, tripMs: TRIP_MS, damage })
   const producer = surroundings.kafka({ socketFactory: link.around(surroundings.socketFactory) }).producer({
     idempotent: true,
     allowAutoTopicCreation: false,
     retry: { retries: 100 },
     ...(deliveryTimeout && { deliveryTimeout }),
-    ...(isTransactional && { transactionalId: topic })
+    ...(isTransactional && { transactionalId: `writer-${seed}` })
   })
   const all: Sent[] = []
   const sendMany = async (sender: Pick<Library.Producer, 'send'>, count: number): Promise<Sent[]> => {
@@ -93,7 +93,7 @@ export async function checkPipelining(surroundings: Surroundings, topic: string,
   await producer.disconnect().catch(ignore)
   // For the requests that are late.
   await pause(1000)
-  // A send may have an unknown outcome after a deadline, or if an invalid record is in flight when a request fails.
+  // A send may have an unknown outcome after a deadline, or if the response to an invalid record is lost.
   const mayFail = deliveryTimeout !== undefined || (hasInvalid && (damages.length > 0 || isTransactional))
   await compare(surroundings, topic, all, mayFail).catch(cause => {
     throw new Error(`seed ${seed}, ${JSON.stringify(round)}: ${cause.message}`, { cause })

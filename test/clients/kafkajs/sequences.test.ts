@@ -32,7 +32,7 @@ test('no batch follows the first one of an identity, which the leader may not kn
 test('no batch follows after a failure, behind a repeated batch, or with an earlier stamp', async t => {
   const { sequences, head, follower } = pipeline()
   t.strictSame([sequences.mayFollow(batchOf(3)), sequences.mayFollow(follower)], [true, false])
-  sequences.noteFailure()
+  sequences.noteFailure(head)
   t.notOk(sequences.mayFollow(batchOf(3)))
   sequences.stamp(head, FIRST)
   t.notOk(sequences.mayFollow(batchOf(3)))
@@ -47,6 +47,18 @@ test('a piece of a batch in doubt does not take the numbers of a predecessor tha
   const piece = batchOf(2, { whole: follower })
   sequences.stamp(piece, FIRST)
   t.equal(piece.stamp?.sequence, 20)
+})
+
+test('a batch is certainly not stored only if its predecessor is not in doubt', async t => {
+  const { sequences, head, follower } = pipeline()
+  sequences.noteFailure(head)
+  t.strictSame([sequences.isBehindGap(head), sequences.isBehindGap(follower)], [false, true])
+  sequences.noteFailure(Object.assign(head, { isInDoubt: true }))
+  t.notOk(sequences.isBehindGap(follower))
+  const piece = batchOf(1, { whole: head, recordCount: 4 })
+  sequences.stamp(piece, FIRST)
+  sequences.noteStored(piece)
+  t.ok(sequences.isBehindGap(follower), 'a stored piece proves that the whole is not stored')
 })
 
 test('a late acknowledgement does not take back the next sequence number', async t => {

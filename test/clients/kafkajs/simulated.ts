@@ -35,6 +35,8 @@ export class Scene {
   dials = 0
   /** From the first request for which this is true, the broker gets nothing more on that connection. */
   drops: (apiKey: number) => boolean = () => false
+  /** May modify each request. */
+  rewrites: (request: Buffer) => void = () => {}
   readonly #machine: ReturnType<SimulatedCluster['client']>
   readonly #library: typeof Library
 
@@ -80,6 +82,7 @@ export class Scene {
         stream.once('connect', onConnect)
         let isCut = false
         const filtered = (bytes: Buffer): boolean => {
+          this.rewrites(bytes)
           isCut ||= this.drops(bytes.readInt16BE(4))
           return isCut || write(bytes)
         }

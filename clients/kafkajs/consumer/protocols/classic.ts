@@ -45,8 +45,8 @@ export class ClassicMembership implements Membership {
   readonly #identity: Identity
   /** The connection of a request that waits for the other members. It can carry no other request meanwhile. */
   #joining: Connection | undefined
-  /** The request for metadata that was sent together with the latest join. */
-  #metadata: { sentMs: number; loaded: Promise<unknown> } | undefined
+  /** The request for metadata that was sent just before the latest join. */
+  #metadata: { sentMs: number; loaded: Promise<unknown> | undefined } | undefined
   #hasLeft = false
   #previous = NOTHING
 
@@ -150,10 +150,11 @@ export class ClassicMembership implements Membership {
       async connection => {
         const send = () => {
           const { memberId } = this.#identity
-          const joined = connection.send(joinGroup, { ...request, memberId }, { ...versions, timeoutMs })
-          const loaded = cluster.load([...cluster.targetTopics], false, connection).catch(ignore)
+          // Without an id, the response is usually a request to join again.
+          const loaded =
+            memberId === '' ? undefined : cluster.load([...cluster.targetTopics], false, connection).catch(ignore)
           this.#metadata = { sentMs: performance.now(), loaded }
-          return joined
+          return connection.send(joinGroup, { ...request, memberId }, { ...versions, timeoutMs })
         }
         let response = await send()
         if (response.errorCode === ErrorCode.MEMBER_ID_REQUIRED) {
