@@ -7,6 +7,7 @@ import { benchCluster } from './bench/cluster.ts'
 import { command } from './bench/command.ts'
 import { restartWithReno } from './bench/congestion-control.ts'
 import { benchDeploy } from './bench/deploy/command.ts'
+import { benchDistance } from './bench/distance/command.ts'
 import { benchGoals } from './bench/goals.ts'
 import { benchHalfBroken } from './bench/half-broken/command.ts'
 import { benchHeadline } from './bench/headline/command.ts'
@@ -52,6 +53,7 @@ const COMMANDS = [
   { name: 'goals', run: benchGoals, what: "measure moldau's goals beside Apache Kafka's defaults" },
   { name: 'cluster', run: benchCluster, what: 'measure three brokers' },
   { name: 'clients', run: benchClients, what: 'compare moldau/kafkajs with other Node.js clients' },
+  { name: 'distance', run: benchDistance, what: 'count the round trips of clients behind a link with delay' },
   { name: 'turns', run: benchTurns, what: 'measure the longest turns of the event loop' },
   { name: 'deploy', run: benchDeploy, what: 'measure the pauses in a rolling deploy of consumers' },
   { name: 'overload', run: benchOverload, what: 'measure three brokers with more load than they can handle' },

@@ -9,6 +9,9 @@ export type Rewriters = Record<Direction, (frame: Buffer) => Buffer>
 export interface ProxyOptions {
   readonly target: { readonly host: string; readonly port: number }
   readonly delayMs?: Partial<Record<Direction, number>>
+  /** How long a new connection waits before its first bytes pass. */
+  readonly handshakeMs?: number
+  readonly onConnection?: () => void
   /** While true, neither bytes nor the end of a connection pass, as in a network that drops packets. `firstBytes` is
    *  what the client has sent first. Call `update` when the result changes. */
   readonly isHeld?: (direction: Direction, firstBytes: Buffer | undefined) => boolean
@@ -29,6 +32,7 @@ export class TcpProxy {
     this.#server.on('connection', client => {
       const connection: Connection = new Connection(client, options, () => this.#connections.delete(connection))
       this.#connections.add(connection)
+      options.onConnection?.()
       connection.update()
     })
   }
@@ -62,6 +66,7 @@ class Connection {
   readonly #options: ProxyOptions
   readonly #streams: Record<Direction, { from: net.Socket; to: net.Socket; waiting: (() => void)[] }>
   #firstBytes: Buffer | undefined
+  #isInHandshake = false
 
   constructor(client: net.Socket, options: ProxyOptions, onClosed: () => void) {
     const target = new net.Socket({ allowHalfOpen: true }).setNoDelay()
@@ -73,6 +78,13 @@ class Connection {
     client.once('data', bytes => {
       this.#firstBytes = bytes
     })
+    if (options.handshakeMs !== undefined) {
+      this.#isInHandshake = true
+      setTimeout(() => {
+        this.#isInHandshake = false
+        this.update()
+      }, options.handshakeMs)
+    }
     const rewriters = options.newRewriters?.()
     for (const direction of DIRECTIONS) {
       const { from, to } = this.#streams[direction]
@@ -96,7 +108,7 @@ class Connection {
     }
     const held = DIRECTIONS.filter(direction => isHeld?.(direction, this.#firstBytes))
     if (!this.isOpened) {
-      if (held.length > 0 || this.#streams.requests.from.destroyed) return
+      if (this.#isInHandshake || held.length > 0 || this.#streams.requests.from.destroyed) return
       this.isOpened = true
       this.#streams.requests.to.connect(target.port, target.host)
     }

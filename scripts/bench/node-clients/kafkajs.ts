@@ -23,8 +23,9 @@ function replaying(replay: Replay, onRecord: Subscription['onRecord']): Member {
   return { assignedPartitions: () => 0, close: () => Promise.all([replay.return(), ended]) }
 }
 
-export function withKafkajs({ Kafka, CompressionTypes, logLevel }: typeof Kafkajs, { brokers, topic }: Place): Library {
-  const kafka: AnyKafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, connectionTimeout: 30_000 })
+export function withKafkajs({ Kafka, CompressionTypes, logLevel }: typeof Kafkajs, place: Place): Library {
+  const { brokers, topic, isTls: ssl = false } = place
+  const kafka: AnyKafka = new Kafka({ brokers, ssl, logLevel: logLevel.NOTHING, connectionTimeout: 30_000 })
   return {
     async producer({ isIdempotent = false, codec }) {
       const compression = codec === 'lz4' ? CompressionTypes.LZ4 : CompressionTypes.None

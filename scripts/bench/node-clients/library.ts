@@ -11,6 +11,8 @@ export interface Client {
 export interface Place {
   readonly brokers: string[]
   readonly topic: string
+  /** The process must trust the brokers' certificate authority. */
+  readonly isTls?: boolean
 }
 
 export interface Incoming {
@@ -34,8 +36,10 @@ export interface Member {
 /** Resolves when all replicas have the records. */
 export type Send = (records: Outgoing[]) => Promise<unknown>
 
+export type SendSettings = Partial<Pick<SendRow, 'isIdempotent' | 'codec' | 'loops'>>
+
 export interface Library {
-  producer(row: SendRow): Promise<Send>
+  producer(row: SendSettings): Promise<Send>
   /** Reads from the beginning, and commits automatically. */
   consumer(subscription: Subscription): Promise<Member>
 }

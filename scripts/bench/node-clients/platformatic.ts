@@ -16,8 +16,8 @@ interface Platformatic {
 
 const COMMIT_INTERVAL_MS = 1000
 
-export function withPlatformatic(library: Platformatic, { brokers, topic }: Place): Library {
-  const connection = { clientId: 'bench', bootstrapBrokers: brokers }
+export function withPlatformatic(library: Platformatic, { brokers, topic, isTls }: Place): Library {
+  const connection = { clientId: 'bench', bootstrapBrokers: brokers, ...(isTls && { tls: {} }) }
   return {
     async producer({ isIdempotent = false, codec = 'none' }) {
       const options = { idempotent: isIdempotent, compression: codec, serializers: library.stringSerializers }

@@ -1,8 +1,7 @@
 // Runs the workloads with node-rdkafka. It is no dependency, so the types of what is used are declared here.
 import { type EventEmitter, once } from 'node:events'
 import { pause } from '../../../clients/pause.ts'
-import type { Library, Member, Place, Send, Subscription } from './library.ts'
-import type { SendRow } from './rows.ts'
+import type { Library, Member, Place, Send, SendSettings, Subscription } from './library.ts'
 
 type OnDelivery = (error: Error | null) => void
 
@@ -43,7 +42,7 @@ const DRAIN_MS = 200
 
 const connectionTo = ({ brokers }: Place) => ({ 'metadata.broker.list': brokers.join(), 'socket.nagle.disable': true })
 
-async function producerOf(library: Rdkafka, place: Place, row: SendRow): Promise<Send> {
+async function producerOf(library: Rdkafka, place: Place, row: SendSettings): Promise<Send> {
   const producer = new library.Producer({
     ...connectionTo(place),
     'enable.idempotence': row.isIdempotent ?? false,
