@@ -1,7 +1,7 @@
 // Writes records to a cluster, in batches for each partition. All in-sync replicas acknowledge each batch. The producer
 // is idempotent, so a batch that is sent again after a lost connection is not stored twice. For that, the
-// producer id never changes: a gap in the sequence fails the writer. Each partition has one batch in flight, which keeps
-// the order of its records.
+// producer id never changes: a gap in the sequence fails the writer. The sequence also keeps the order of a
+// partition's batches, of which several can be in flight.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { initProducerId } from '../../protocol/messages/init-producer-id.ts'
@@ -63,6 +63,16 @@ interface Queue {
   isSending: boolean
 }
 
+/** The records of one batch. */
+interface Part {
+  readonly records: readonly QueuedRecord[]
+  /** Whether it was ever sent ahead, and the outcome of the latest such attempt. */
+  wasSent?: boolean
+  isStored?: Promise<boolean> | undefined
+}
+
+/** A leader recognizes duplicates of this many of a producer's latest batches. */
+const BATCHES_IN_FLIGHT = 5
 /** A batch of this size is sent at once. The size is below the default of max.message.bytes. */
 const BATCH_BYTES = 512 * 1024
 /** `write` waits while the unacknowledged bytes exceed this limit. */
@@ -145,6 +155,11 @@ export class RecordWriter {
     while (!holds() && this.#failure === null && this.#queuedBytes > 0) await this.#progress()
   }
 
+  /** Saves the request for the partitions of these topics. */
+  learnTopics(topics: readonly TopicInfo[]): void {
+    for (const each of topics) this.#topics.set(each.name, each)
+  }
+
   /** The next records are divided by the present number of partitions. */
   forgetTopics(): void {
     this.#topics.clear()
@@ -197,18 +212,52 @@ export class RecordWriter {
       })
   }
 
+  /** Several batches are in flight only right after the leader has stored a whole one. A leader that does not know the
+   *  producer accepts any sequence, so it could refuse one batch and store the next. */
   async #drain(queue: Queue): Promise<void> {
+    let maySendAhead = false
     while (queue.records.length > 0 && this.#failure === null) {
       const { records, bytes } = queue
       queue.records = []
       queue.bytes = 0
-      for (const part of partsOf(records, this.#o.batchBytes)) {
-        if (this.#failure !== null) return
-        await this.#append(queue, part)
+      const parts = Array.from(partsOf(records, this.#o.batchBytes), (each): Part => ({ records: each }))
+      // A batch that was sent may be stored, so its outcome is needed even after another partition has failed.
+      while (parts.length > 0 && (this.#failure === null || parts[0]!.wasSent)) {
+        const window = parts.slice(0, BATCHES_IN_FLIGHT)
+        if (maySendAhead && window.length > 1 && this.#failure === null) this.#sendAhead(queue, window)
+        maySendAhead = await this.#finishFirst(queue, window)
+        parts.shift()
       }
       this.#queuedBytes -= bytes
       this.#notify()
     }
+  }
+
+  #sendAhead(queue: Queue, window: readonly Part[]): void {
+    let { sequence } = queue
+    for (const part of window) {
+      part.wasSent = true
+      part.isStored ??= this.#produce(queue, this.#batchOf(part.records, sequence)).then(
+        code => code === ErrorCode.NONE,
+        () => false
+      )
+      sequence = sequenceAfter(sequence, part.records)
+    }
+  }
+
+  /** After any failure of a batch that was sent ahead, all of the window are sent again, beginning with that one alone.
+   *  The leader has refused the later ones for the gap, or recognizes them as duplicates. */
+  async #finishFirst(queue: Queue, window: readonly Part[]): Promise<boolean> {
+    const { records, isStored } = window[0]!
+    if (isStored !== undefined && (await isStored)) {
+      this.#acknowledge(queue, records)
+      return true
+    }
+    for (const each of window) {
+      if (each.isStored !== undefined) await each.isStored
+      each.isStored = undefined
+    }
+    return await this.#append(queue, records)
   }
 
   #notify(): void {
@@ -217,79 +266,76 @@ export class RecordWriter {
     for (const each of wake) each()
   }
 
-  async #append(queue: Queue, records: readonly QueuedRecord[]): Promise<void> {
-    const { topic, partition, sequence } = queue
-    const batch = buildBatch({
-      records,
-      compression: this.#o.compression ?? 'none',
-      producerId: this.#producer.id,
-      producerEpoch: this.#producer.epoch,
-      baseSequence: sequence
-    })
-    const origins = records.map(each => each.origin)
-    const code = await this.#appendBatch(topic, partition, batch, origins)
-    if (meaningOf(code) === 'too-large') {
-      const { length } = records
-      if (length === 1) {
-        const { fallbackHeaders, ...record } = records[0]!
-        if (fallbackHeaders !== undefined) {
-          this.#o.onFallback?.()
-          return await this.#append(queue, [{ ...record, headers: fallbackHeaders }])
-        }
-        const refusal = new ResponseError(code, `topic ${topic}: a record of ${batch.length} bytes`)
-        const error = new RefusedRecord(origins[0] ?? null, refusal)
-        if (this.#o.onTooLarge === undefined) throw error
-        return this.#o.onTooLarge(error)
-      }
-      // The topic's limit is smaller than BATCH_BYTES, so the batch is sent in two halves.
-      await this.#append(queue, records.slice(0, length >> 1))
-      await this.#append(queue, records.slice(length >> 1))
-      return
-    }
-    queue.sequence = (sequence + records.length) % (MAX_SEQUENCE + 1)
-    this.#acknowledged += records.length
-    this.#o.onAcknowledged?.(this.#acknowledged, topic, origins)
+  #batchOf(records: readonly QueuedRecord[], baseSequence: number): Buffer {
+    const { id: producerId, epoch: producerEpoch } = this.#producer
+    return buildBatch({ records, compression: this.#o.compression ?? 'none', producerId, producerEpoch, baseSequence })
   }
 
-  /** Sends one batch. Returns NONE, or the error code if the batch is too large. Rejects for every other error that
-   *  remains after retries. */
-  async #appendBatch(
-    topic: string,
-    partition: number,
-    batch: Buffer,
-    origins: readonly (number | null)[]
-  ): Promise<number> {
+  #acknowledge(queue: Queue, records: readonly QueuedRecord[]): void {
+    const origins = records.map(each => each.origin)
+    queue.sequence = sequenceAfter(queue.sequence, records)
+    this.#acknowledged += records.length
+    this.#o.onAcknowledged?.(this.#acknowledged, queue.topic, origins)
+  }
+
+  /** Resolves with false if the records were too large for one batch. Rejects for every other error that remains after
+   *  retries. */
+  async #append(queue: Queue, records: readonly QueuedRecord[]): Promise<boolean> {
+    const batch = this.#batchOf(records, queue.sequence)
     let refused = 0
-    const operation = async (): Promise<number> => {
-      const leader = await this.#leader(topic, partition)
-      const request = {
-        acks: -1,
-        timeoutMs: ACK_TIMEOUT_MS,
-        topicData: [{ name: topic, partitionData: [{ index: partition, records: batch }] }]
-      }
-      try {
-        const response = await this.#remote.to(leader, produce, request, {
-          upTo: PRODUCE_BY_NAME,
-          partitions: [{ topic, partition }]
-        })
-        const answer = response.responses[0]?.partitionResponses[0]
-        if (answer === undefined) throw new MoldauError('ERR_MALFORMED', 'the Produce response lacks the partition')
-        const { errorCode, errorMessage, recordErrors } = answer
-        const { NONE, DUPLICATE_SEQUENCE_NUMBER } = ErrorCode
-        if (errorCode === NONE || errorCode === DUPLICATE_SEQUENCE_NUMBER) return NONE
-        if (meaningOf(errorCode) === 'too-large') return errorCode
-        refused = recordErrors[0]?.batchIndex ?? 0
-        const why = recordErrors[0]?.batchIndexErrorMessage ?? errorMessage
-        throw new ResponseError(errorCode, `topic ${topic}, partition ${partition}`, why, 'WRITE')
-      } catch (error) {
-        if (mayPass(error)) this.#topics.delete(topic)
-        throw error
-      }
+    const onRefused = (index: number): void => {
+      refused = index
+    }
+    const code = await this.#remote
+      .persist(() => this.#produce(queue, batch, onRefused))
+      .catch(error => Promise.reject(new RefusedRecord(records[refused]?.origin ?? null, error)))
+    if (code === ErrorCode.NONE) {
+      this.#acknowledge(queue, records)
+      return true
+    }
+    const { fallbackHeaders, ...record } = records[0]!
+    if (records.length > 1) {
+      // The topic's limit is smaller than BATCH_BYTES, so the batch is sent in two halves.
+      await this.#append(queue, records.slice(0, records.length >> 1))
+      await this.#append(queue, records.slice(records.length >> 1))
+    } else if (fallbackHeaders !== undefined) {
+      this.#o.onFallback?.()
+      await this.#append(queue, [{ ...record, headers: fallbackHeaders }])
+    } else {
+      const refusal = new ResponseError(code, `topic ${queue.topic}: a record of ${batch.length} bytes`)
+      const error = new RefusedRecord(record.origin, refusal)
+      if (this.#o.onTooLarge === undefined) throw error
+      this.#o.onTooLarge(error)
+    }
+    return false
+  }
+
+  /** One attempt. Returns NONE, or the error code if the batch is too large. Before it rejects for another code,
+   *  `onRefused` gets the index of the record that has caused it. */
+  async #produce({ topic, partition }: Queue, batch: Buffer, onRefused?: (index: number) => void): Promise<number> {
+    const leader = await this.#leader(topic, partition)
+    const request = {
+      acks: -1,
+      timeoutMs: ACK_TIMEOUT_MS,
+      topicData: [{ name: topic, partitionData: [{ index: partition, records: batch }] }]
     }
     try {
-      return await this.#remote.persist(operation)
+      const response = await this.#remote.to(leader, produce, request, {
+        upTo: PRODUCE_BY_NAME,
+        partitions: [{ topic, partition }]
+      })
+      const answer = response.responses[0]?.partitionResponses[0]
+      if (answer === undefined) throw new MoldauError('ERR_MALFORMED', 'the Produce response lacks the partition')
+      const { errorCode, errorMessage, recordErrors } = answer
+      const { NONE, DUPLICATE_SEQUENCE_NUMBER } = ErrorCode
+      if (errorCode === NONE || errorCode === DUPLICATE_SEQUENCE_NUMBER) return NONE
+      if (meaningOf(errorCode) === 'too-large') return errorCode
+      onRefused?.(recordErrors[0]?.batchIndex ?? 0)
+      const why = recordErrors[0]?.batchIndexErrorMessage ?? errorMessage
+      throw new ResponseError(errorCode, `topic ${topic}, partition ${partition}`, why, 'WRITE')
     } catch (error) {
-      throw new RefusedRecord(origins[refused] ?? null, error as Error)
+      if (mayPass(error)) this.#topics.delete(topic)
+      throw error
     }
   }
 
@@ -302,6 +348,10 @@ export class RecordWriter {
       throw error
     }
   }
+}
+
+function sequenceAfter(sequence: number, records: readonly QueuedRecord[]): number {
+  return (sequence + records.length) % (MAX_SEQUENCE + 1)
 }
 
 function sizeOfHeaders(headers: NonNullable<RecordDraft['headers']>): number {
