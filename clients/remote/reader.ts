@@ -73,6 +73,8 @@ interface Progress extends TopicPartition {
   log: LogIdentity | undefined
   isAsked: boolean
   readonly size: FetchSize
+  /** The size limit that the last response has shown to be suitable. */
+  maxBytes: number
   /** Since when an open transaction hides `offset`. */
   hiddenSinceMs?: number | undefined
   /** When the broker first failed to read `offset`. */
@@ -82,6 +84,8 @@ interface Progress extends TopicPartition {
 const MAX_WAIT_MS = 500
 const PARTITION_BYTES = 1024 * 1024
 const RESPONSE_BYTES = 16 * 1024 * 1024
+/** A limit above PARTITION_BYTES is only as large as the link has delivered in this time, which is far below a timeout. */
+const TRANSFER_MS = 1000
 const PAUSE_MS = 100
 /** A disk that fails is replaced by another replica sooner. */
 const STORAGE_NOTED_MS = 1000
@@ -109,38 +113,40 @@ export async function* readSpans(
   const left = new Set<Progress>()
   for (const { topic, partition, from, to, times, skipped = [], log } of spans) {
     const offset = afterGap(skipped, from)
-    if (to === null || offset < to)
-      left.add({ topic, partition, offset, to, key, times, skipped, log, size: new FetchSize(), isAsked: false })
+    const unread = { size: new FetchSize(), maxBytes: PARTITION_BYTES, isAsked: false }
+    if (to === null || offset < to) left.add({ topic, partition, offset, to, key, times, skipped, log, ...unread })
   }
-  const fetches = new Fetches(remote, options)
+  const fetches = new Fetches(remote, left, options)
   const stop = (): void => fetches.wake()
   signal?.addEventListener('abort', stop, { once: true })
   try {
     while (left.size > 0 && !isAborted()) {
       await fetches.send(left)
       const answered = await fetches.next()
-      const read: ReadRecords[] = []
-      for (const { progress, result, error, isHidden, earlier } of answered) {
-        if (earlier !== undefined) options.onEarlier?.({ ...progress, offset: earlier })
+      const read: Iterable<ReadRecords>[] = []
+      for (const { progress, result, error, isHidden } of answered) {
         if (error !== null) {
           await recover(remote, progress, error, options)
           advance(left, progress, progress.offset)
           fetches.forgetLeaders()
         } else if (result !== null) {
           if (isHidden) awaitTransaction(remote, progress)
+          if (result.sound.length > 0) read.push(recordsOf({ ...progress }, result, options))
           advance(left, progress, afterGap(progress.skipped, result.nextOffset))
-          if (result.records.length > 0) read.push(result)
         }
       }
       if (answered.some(each => mayPass(each.error))) await pause(PAUSE_MS)
       // Sends the next fetch before yielding the current records, so that the fetch is in flight while the caller
       // works.
       if (read.length > 0 && left.size > 0) await fetches.send(left)
-      for (const result of read) {
-        // The caller may have aborted the signal while it handled the previous result.
-        if (isAborted()) return
-        yield result
+      for (const results of read) {
+        for (const result of results) {
+          // The caller may have aborted the signal while it handled the previous result.
+          if (isAborted()) return
+          yield result
+        }
       }
+      fetches.mayGrow = true
     }
   } finally {
     signal?.removeEventListener('abort', stop)
@@ -181,22 +187,27 @@ interface Answer {
   readonly leader: BrokerId
   readonly asked: readonly Progress[]
   readonly partitions: readonly ReadPartition[]
+  readonly elapsedMs: number
 }
 
 /** Keeps at most one fetch open for each leader, and returns the responses in the order of arrival. */
 class Fetches {
+  /** False until the caller has taken a whole response, because many callers want only the first records. */
+  mayGrow = false
   readonly #remote: Remote
   readonly #o: ReadOptions
   /** Leaders with a fetch in flight, or with a response that `next` has not returned yet. */
   readonly #busy = new Set<BrokerId>()
   readonly #answered: Answer[] = []
-  #leaders: ReadonlyMap<Progress, BrokerId> | null = null
+  #leaders: ReadonlyMap<Progress, BrokerId> | null
   #failure: unknown = null
   #wake: (() => void) | null = null
 
-  constructor(remote: Remote, options: ReadOptions) {
+  constructor(remote: Remote, left: ReadonlySet<Progress>, options: ReadOptions) {
     this.#remote = remote
     this.#o = options
+    const leaders = new Map([...left].map(each => [each, each.log?.leaderId ?? -1]))
+    this.#leaders = [...leaders.values()].includes(-1) ? null : leaders
   }
 
   forgetLeaders(): void {
@@ -210,9 +221,10 @@ class Fetches {
       if (this.#busy.has(leader)) continue
       this.#busy.add(leader)
       for (const each of asked) each.isAsked = true
+      const sentMs = performance.now()
       void fetchFrom(this.#remote, leader, asked, this.#o.isolation)
         .then(
-          partitions => this.#answered.push({ leader, asked, partitions }),
+          partitions => this.#answered.push({ leader, asked, partitions, elapsedMs: performance.now() - sentMs }),
           error => {
             this.#failure ??= error
           }
@@ -233,12 +245,28 @@ class Fetches {
     if (answer === undefined) return []
     this.#busy.delete(answer.leader)
     for (const each of answer.asked) each.isAsked = false
+    if (this.mayGrow) resize(answer)
     return answer.partitions
   }
 
   wake(): void {
     this.#wake?.()
     this.#wake = null
+  }
+}
+
+/** Divides the next response among the partitions that are behind, in proportion to their bytes in this one. */
+function resize({ partitions, elapsedMs }: Answer): void {
+  const total = partitions.reduce((sum, each) => sum + (each.result?.sound.length ?? 0), 0)
+  const growth = Math.min(RESPONSE_BYTES / total, TRANSFER_MS / elapsedMs)
+  for (const { progress, result } of partitions) {
+    progress.maxBytes = PARTITION_BYTES
+    if (result === null || result.nextOffset === progress.offset) continue
+    const { sound, nextOffset, fetched } = result
+    const responsesLeft = ((progress.to ?? fetched.highWatermark) - nextOffset) / (nextOffset - progress.offset)
+    // The sizes of records vary, so the estimate of the rest has a margin.
+    const bytes = Math.floor(sound.length * Math.min(growth, responsesLeft + 1))
+    if (bytes > PARTITION_BYTES) progress.maxBytes = bytes
   }
 }
 
@@ -259,14 +287,19 @@ async function leadersOf(remote: Remote, left: ReadonlySet<Progress>): Promise<R
   })
 }
 
+interface Received {
+  readonly fetched: Fetched
+  /** The batches before the first incomplete or corrupt one. */
+  readonly sound: Buffer
+  readonly nextOffset: Offset
+}
+
 interface ReadPartition {
   readonly progress: Progress
-  readonly result: ReadRecords | null
+  readonly result: Received | null
   readonly error: Error | null
   /** Whether an open transaction has kept the records back. */
   readonly isHidden?: boolean
-  /** The first record that was left out for its early timestamp. */
-  readonly earlier?: Offset | undefined
 }
 
 async function fetchFrom(
@@ -280,11 +313,11 @@ async function fetchFrom(
     minBytes: 1,
     maxBytes: RESPONSE_BYTES,
     isolationLevel: isolation === 'read_committed' ? 1 : 0,
-    topics: asked.map(({ topic, partition, offset: fetchOffset, log, skipped, size }) => {
+    topics: asked.map(({ topic, partition, offset: fetchOffset, log, skipped, size, maxBytes }) => {
       const wanted = {
         partition,
         fetchOffset,
-        partitionMaxBytes: Math.min(PARTITION_BYTES, size.before(skipped, fetchOffset)),
+        partitionMaxBytes: Math.min(maxBytes, size.before(skipped, fetchOffset)),
         currentLeaderEpoch: log?.leaderEpoch ?? -1
       }
       return { topic, topicId: log?.topicId ?? ZERO_UUID, partitions: [wanted] }
@@ -336,10 +369,9 @@ function partitionOf(progress: Progress, fetched: Fetched, leader: BrokerId, top
   }
   const isHidden =
     sound.length === 0 && fetched.lastStableOffset <= progress.offset && progress.offset < fetched.highWatermark
-  const { earlier, ...read } = recordsOf(progress, fetched, sound)
-  const result = { topic, partition, ...read }
+  const result = { fetched, sound, nextOffset: offsetAfter(progress, sound) }
   progress.size.noteResponse(sound.length, result.nextOffset - progress.offset)
-  return { progress, result, error: null, isHidden, earlier }
+  return { progress, result, error: null, isHidden }
 }
 
 /** The failure if the records at the fetch offset are damaged: the broker has found no good copy, or has sent a batch with
@@ -366,33 +398,49 @@ function damageIn(
   )
 }
 
-/** Returns the records of the sound batches of a response, beginning at `offset`. Leaves out control records
- *  and records of aborted transactions. */
-function recordsOf(
-  { offset, to, key, times }: Progress,
-  fetched: Fetched,
-  buffer: Buffer
-): Omit<ReadRecords, keyof TopicPartition> & Pick<ReadPartition, 'earlier'> {
-  const records: LogRecord[] = []
-  const filter = new CommittedBatches(fetched.abortedTransactions)
-  let nextOffset = offset
-  let compression: Codec = 'none'
-  let earlier: Offset | undefined
+/** The offset after the batches of a response. They may go beyond `to`. The result is then at least `to`, even if
+ *  compaction has removed the last records of the span. */
+function offsetAfter({ offset, to }: Progress, buffer: Buffer): Offset {
+  let next = offset
   for (const position of batchesOf(buffer)) {
-    // The response may contain batches beyond `to`. `nextOffset` then advances to `to`, even if compaction has removed
-    // the last records of the span.
-    if (to !== null && baseOffset(buffer, position) >= to)
-      return { records, nextOffset: Math.max(nextOffset, to), compression, earlier }
-    nextOffset = Math.max(nextOffset, lastOffset(buffer, position) + 1)
-    if (!filter.includes(buffer, position)) continue
-    compression = compressionOf(buffer, position)
-    for (const record of decodeRecords(buffer, position, { fromOffset: offset, key })) {
+    if (to !== null && baseOffset(buffer, position) >= to) return Math.max(next, to)
+    next = Math.max(next, lastOffset(buffer, position) + 1)
+  }
+  return next
+}
+
+/** Yields the records from `offset` on, without control records and records of aborted transactions. Decoded records
+ *  can need many times the memory of their batches, so it decodes PARTITION_BYTES at a time. */
+function* recordsOf(
+  { topic, partition, offset, to, key, times }: Progress,
+  { fetched, sound, nextOffset }: Received,
+  { onEarlier }: ReadOptions
+): Generator<ReadRecords, void, undefined> {
+  const filter = new CommittedBatches(fetched.abortedTransactions)
+  let records: LogRecord[] = []
+  let compression: Codec = 'none'
+  let partStart = 0
+  let hasEarlier = false
+  for (const position of batchesOf(sound)) {
+    const firstOffset = baseOffset(sound, position)
+    if (firstOffset >= nextOffset) break
+    if (position + sizeInBytes(sound, position) - partStart > PARTITION_BYTES) {
+      if (records.length > 0) yield { topic, partition, records, nextOffset: firstOffset, compression }
+      records = []
+      partStart = position
+    }
+    if (!filter.includes(sound, position)) continue
+    compression = compressionOf(sound, position)
+    for (const record of decodeRecords(sound, position, { fromOffset: offset, key })) {
       if (to !== null && record.offset >= to) break
       if (times === undefined || isWithin(times, record.timestamp)) records.push(record)
-      else if (record.timestamp < times.since) earlier ??= record.offset
+      else if (record.timestamp < times.since && !hasEarlier) {
+        hasEarlier = true
+        onEarlier?.({ topic, partition, offset: record.offset })
+      }
     }
   }
-  return { records, nextOffset, compression, earlier }
+  if (records.length > 0) yield { topic, partition, records, nextOffset, compression }
 }
 
 /** Prepares the next attempt. Throws if that cannot help. */
