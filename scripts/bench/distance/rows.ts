@@ -31,7 +31,7 @@ export const ROWS: readonly Row[] = [
   { name: 'replay-1', kind: 'replay', load: 1, what: 'kafka.replay() of one record, with the start' },
   { ...MB_40, name: 'replay-40mb', kind: 'replay', what: 'the same with 40 MB' },
   { name: 'queue-busy-add', kind: 'add', load: 'busy', what: 'as busy-send, with add() of moldau/queue' },
-  { ...MB_10, name: 'queue-add-10mb', kind: 'add', what: 'as send-10mb, with addAll()' },
+  { name: 'queue-add-1mb', kind: 'add', load: RECORDS_PER_MB, what: '10 concurrent addAll() calls of 100 KB' },
   { name: 'queue-work-1', kind: 'work', load: 1, what: "a new group's worker, from its start to its first job" },
   { ...MB_10, name: 'queue-work-10mb', kind: 'work', what: `the same to job 1,000, with concurrency ${CONCURRENCY}` },
   { name: 'command-produce-1', kind: 'produce', load: 1, what: 'moldau produce with one record' },
