@@ -11,6 +11,7 @@ import { unlessDenied } from '../remote/denied.ts'
 import { hasErrorCode, type Remote, type RemoteOptions } from '../remote/remote.ts'
 import { setShareOffsets, shareOffsets } from '../remote/share-offsets.ts'
 import { timeLimits } from '../remote/time-limits.ts'
+import { together } from '../remote/together.ts'
 import { END, offsetsAt, START, type TopicInfo, topicsOf } from '../remote/topics.ts'
 import type { QueueOptions } from './options.ts'
 import { applyPolicy, untilApplied } from './policy.ts'
@@ -45,11 +46,13 @@ export async function prepareGroup(
   options: QueueOptions,
   warn: Warn
 ): Promise<void> {
-  await checkVersion(remote)
-  const topics = await topicsOf(remote, names)
+  const [, topics] = await together([checkVersion(remote), topicsOf(remote, names)])
   await applyPolicy(remote, names, options, warn)
-  await Promise.all(names.map(name => warnIfCompacted(remote, name, warn)))
-  await setStarts(remote, await unreadTopics(remote, options.group, topics), options, warn)
+  const [, unread] = await together([
+    Promise.all(names.map(name => warnIfCompacted(remote, name, warn))),
+    unreadTopics(remote, options.group, topics)
+  ])
+  await setStarts(remote, unread, options, warn)
 }
 
 async function warnIfCompacted(remote: Remote, topic: string, warn: Warn): Promise<void> {

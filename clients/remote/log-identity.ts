@@ -12,7 +12,7 @@ import {
   type Uuid,
   ZERO_UUID
 } from '../../protocol/types.ts'
-import { type Remote, ResponseError } from './remote.ts'
+import { type ClusterMetadata, type Remote, type Requests, ResponseError } from './remote.ts'
 import { keyOf } from './topics.ts'
 
 export interface LogIdentity {
@@ -22,8 +22,7 @@ export interface LogIdentity {
 }
 
 /** By `keyOf`. Empty for brokers before Apache Kafka 2.8, which have no topic ids. */
-async function currentLogs(remote: Remote, partitions: readonly TopicPartition[]): Promise<Map<string, LogIdentity>> {
-  const { topics } = await remote.metadata([...new Set(partitions.map(each => each.topic))])
+function logsIn({ topics }: ClusterMetadata): Map<string, LogIdentity> {
   const logs = new Map<string, LogIdentity>()
   for (const { name, topicId, partitions: states } of topics.filter(each => each.topicId !== ZERO_UUID)) {
     for (const { partitionIndex: partition, leaderId, leaderEpoch } of states)
@@ -32,12 +31,28 @@ async function currentLogs(remote: Remote, partitions: readonly TopicPartition[]
   return logs
 }
 
-/** Repeats `lookUp` until no leader has changed meanwhile. */
-export function logsOf<T>(remote: Remote, partitions: readonly TopicPartition[], lookUp: () => Promise<T>) {
+/** Repeats `lookUp` until no leader has changed meanwhile. Because of that check, its requests need no metadata of their
+ *  own, and the first attempt can use the response in which the caller has found the partitions. */
+export function logsOf<T>(
+  remote: Remote,
+  partitions: readonly TopicPartition[],
+  lookUp: (requests: Requests) => Promise<T>
+) {
+  const names = [...new Set(partitions.map(each => each.topic))]
+  const { latest } = remote.cluster
+  const described = latest?.topics.length === names.length ? logsIn(latest) : undefined
+  let known = partitions.every(each => described?.has(keyOf(each))) ? latest : undefined
   return remote.persist(async () => {
-    const logs = await currentLogs(remote, partitions)
-    const result = await lookUp()
-    if (isDeepStrictEqual(logs, await currentLogs(remote, partitions))) return { logs, result }
+    const before = known ?? (await remote.metadata(names))
+    known = undefined
+    const logs = logsIn(before)
+    const result = await lookUp({
+      any: remote.any.bind(remote),
+      to: remote.to.bind(remote),
+      metadata: async asked => (asked === null ? await remote.metadata(null) : before),
+      persist: attempt => attempt()
+    })
+    if (isDeepStrictEqual(logs, logsIn(await remote.metadata(names)))) return { logs, result }
     throw new ResponseError(ErrorCode.FENCED_LEADER_EPOCH, `topic ${partitions[0]?.topic}`)
   })
 }
@@ -51,7 +66,7 @@ export async function continuedLog(
 ): Promise<LogIdentity> {
   const { topic, partition } = place
   const where = `topic ${topic}, partition ${partition}`
-  const current = (await currentLogs(remote, [place])).get(keyOf(place)) ?? known
+  const current = logsIn(await remote.metadata([topic])).get(keyOf(place)) ?? known
   if (current.topicId !== known.topicId)
     throw new MoldauError('ERR_REQUEST_FAILED', `topic ${topic} was deleted or replaced while it was read`)
   if (current.leaderEpoch <= known.leaderEpoch || current.leaderId < 0) return known

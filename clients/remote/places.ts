@@ -4,7 +4,7 @@ import { parseAge } from '../../broker/config/units.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { type Bounds, type Lookups, type Place, parseIsoTime, resolvePlaces } from '../ranges.ts'
-import type { Remote } from './remote.ts'
+import type { Remote, Requests } from './remote.ts'
 import { END, type FoundOffset, type Isolation, keyOf, listedOffsets, offsetsAt, START } from './topics.ts'
 
 export const PLACES = 'an offset (4), the last records (-10), a time (2026-12-18T09:00), an age (2h), start or end'
@@ -68,7 +68,7 @@ export function parsePartitions(text: string): readonly number[] {
 
 /** Returns, for each partition, its first offset and the offset that its next record will get. */
 export async function boundsOf(
-  remote: Remote,
+  remote: Requests,
   partitions: readonly TopicPartition[],
   isolation?: Isolation
 ): Promise<readonly Bounds[]> {
@@ -97,7 +97,7 @@ export async function offsetsOf(remote: Remote, place: Place, bounds: readonly B
 }
 
 /** `isolation` is that of the reader. A leader searches its log for half of `timeoutMs` at most. */
-export function lookupsOf(remote: Remote, isolation: Isolation = 'read_committed', timeoutMs?: number): Lookups {
+export function lookupsOf(remote: Requests, isolation: Isolation = 'read_committed', timeoutMs?: number): Lookups {
   const ask = async (partitions: readonly TopicPartition[], timestamp: number, fields = {}) => {
     const queries = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp }))
     const found = new Map((await listedOffsets(remote, queries, fields)).map(each => [keyOf(each), each]))

@@ -59,10 +59,10 @@ export async function spansOf(
 ): Promise<Spans> {
   const { from, to = { kind: 'end' }, isolation = 'read_committed', isHttp } = options
   const times = timesOf(from, to)
-  const { logs, result } = await logsOf(remote, partitions, async () => {
-    const bounds = await boundsOf(remote, partitions)
+  const { logs, result } = await logsOf(remote, partitions, async requests => {
+    const bounds = await boundsOf(requests, partitions)
     const request = { ...options, from: () => from, to: () => to, times, isUrgent: isHttp }
-    return { bounds, ...(await resolveRanges(bounds, request, lookupsOf(remote, isolation))) }
+    return { bounds, ...(await resolveRanges(bounds, request, lookupsOf(requests, isolation))) }
   })
   const { bounds, ranges, deleted, shortening, isExact } = result
   const hasTimes = isExact && (from.kind === 'time' || to.kind === 'time')

@@ -14,7 +14,8 @@ import type { Document } from '../../records/document.ts'
 import { parseJsonLine, type TypedRecord } from '../../records/json-line.ts'
 import { isBlank } from '../../records/lines.ts'
 import type { Remote } from '../../remote/remote.ts'
-import { checkWritable, partitionOf, topicsOf } from '../../remote/topics.ts'
+import { together } from '../../remote/together.ts'
+import { checkWritable, partitionOf, type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { type OutgoingRecord, RecordWriter, RefusedRecord } from '../../remote/writer.ts'
 import { commandText } from '../../shell-command.ts'
 import { withConnection, withRemote } from '../base/connection-flags.ts'
@@ -131,10 +132,14 @@ async function produce(topic: string | null, flags: Flags): Promise<void> {
   const source = await sourceOf(flags)
   const interrupt = interrupts()
   const acknowledged = await withRemote(flags, async remote => {
-    if (topic !== null) await checkTopic(remote, topic, flags.partition)
+    if (topic !== null) checkWritable(topic)
+    const [described, writer] = await together([
+      checkedTopics(remote, topic, flags.partition),
+      RecordWriter.open(remote, { compression: flags.compression })
+    ])
+    writer.learnTopics(described)
     const hasSchema = topic !== null && encodedSides(flags).length > 0
     const encode: EncodeRecord = hasSchema ? await recordEncoder(remote, topic, flags) : record => record
-    const writer = await RecordWriter.open(remote, { compression: flags.compression })
     if (!Buffer.isBuffer(source)) {
       const checkExpiry = expiryCheck({
         settingsOf: name => retentionSettings(remote, name),
@@ -160,14 +165,15 @@ async function sourceOf({ file, csv, json }: Flags): Promise<Source | Buffer> {
 }
 
 /** Checks the topic before any input is read, so that no input is lost if the name is wrong. */
-async function checkTopic(remote: Remote, name: string, partition: number | undefined): Promise<void> {
-  checkWritable(name)
-  const [topic] = await topicsOf(remote, [name]).catch(error => {
+async function checkedTopics(remote: Remote, name: string | null, partition?: number): Promise<readonly TopicInfo[]> {
+  if (name === null) return []
+  const topics = await topicsOf(remote, [name]).catch(error => {
     if (!isFailure(error, 'ERR_UNKNOWN_NAME')) throw error
     const advice = `to create it: ${commandText(['topic', 'create'], [name])}`
     throw new MoldauError('ERR_UNKNOWN_NAME', `${error.message} (${advice})`, { cause: error })
   })
-  if (topic !== undefined && partition !== undefined) partitionOf(topic, partition)
+  if (partition !== undefined) for (const each of topics) partitionOf(each, partition)
+  return topics
 }
 
 async function writeInput(

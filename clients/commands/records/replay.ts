@@ -21,6 +21,7 @@ import { timeText } from '../../records/record-format.ts'
 import { parsePartitions } from '../../remote/places.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { deletionWarnings, type RangeOptions } from '../../remote/spans.ts'
+import { together } from '../../remote/together.ts'
 import { checkWritable, type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { RecordDecoder } from '../../schemas/decoder.ts'
 import type { Translation } from '../../schemas/translation.ts'
@@ -111,8 +112,10 @@ async function replay(name: string, flags: Flags): Promise<void> {
   checkWritable(flags.into)
   await withClusters(flags, async clusters => {
     const { source: remote, where } = clusters
-    const [topic] = (await topicsOf(remote, [name])) as [TopicInfo]
-    const target = await targetOf(clusters.target, flags.into)
+    const findingTarget = targetOf(clusters.target, flags.into)
+    // The source is asked for last, because the lookup of its ranges reuses the latest metadata.
+    const [topics, target] = await together([topicsOf(remote, [name]), findingTarget])
+    const [topic] = topics as [TopicInfo]
     if (target === null && !flags.create && !flags.dryRun) {
       const message = `there is no topic '${flags.into}'${where}; add --create to create it with the settings of ${name}`
       throw new MoldauError('ERR_UNKNOWN_NAME', message)

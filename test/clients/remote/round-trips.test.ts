@@ -1,0 +1,168 @@
+// The round trips of the commands and the queue at their start, and the batches that the writer has in flight.
+import { type Test, test } from 'tap'
+import { prepareGroup } from '../../../clients/queue/preparation.ts'
+import { alterSettings, ofTopic } from '../../../clients/remote/configs.ts'
+import { readSpans } from '../../../clients/remote/reader.ts'
+import type { Remote } from '../../../clients/remote/remote.ts'
+import { spansOf } from '../../../clients/remote/spans.ts'
+import { topicsOf } from '../../../clients/remote/topics.ts'
+import { RecordWriter, type WriterOptions } from '../../../clients/remote/writer.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
+import { apiVersions } from '../../../protocol/messages/api-versions.ts'
+import { initProducerId } from '../../../protocol/messages/init-producer-id.ts'
+import { metadata } from '../../../protocol/messages/metadata.ts'
+import { TcpProxy } from '../../../scripts/harness/proxy.ts'
+import { brokerWith, run } from '../commands/command-process.ts'
+import { QUEUE_SETTINGS } from '../queue/stage.ts'
+
+const ORDERS = { topic: 'orders', partition: 0 }
+const RECORDS = Array.from({ length: 21 }, (_, index) => index)
+const LIMIT_BYTES = 2000
+
+type Method = (...args: unknown[]) => Promise<unknown>
+
+function intercept(remote: Remote, method: keyof Remote, around: (send: () => Promise<unknown>) => Promise<unknown>) {
+  const original = (remote[method] as Method).bind(remote)
+  Object.assign(remote, { [method]: (...args: unknown[]) => around(() => original(...args)) })
+}
+
+/** Counts the longest chain of requests of which each was sent after the response to the previous one. */
+function countTrips(remote: Remote): { trips: number } {
+  const counter = { trips: 0 }
+  for (const method of ['any', 'to', 'metadata', 'toCoordinator'] as const) {
+    intercept(remote, method, send => {
+      const trip = counter.trips + 1
+      return send().finally(() => {
+        counter.trips = Math.max(counter.trips, trip)
+      })
+    })
+  }
+  return counter
+}
+
+async function stored(remote: Remote, topic = 'orders'): Promise<number[]> {
+  await topicsOf(remote, [topic])
+  const { spans } = await spansOf(remote, [{ topic, partition: 0 }], { from: { kind: 'start' } })
+  const values: number[] = []
+  for await (const { records } of readSpans(remote, spans)) values.push(...records.map(each => Number(each.value)))
+  return values
+}
+
+/** Each record is a batch. The record `large` exceeds the limit of the topic orders. */
+async function writing(t: Test, large = -1, options: WriterOptions = {}) {
+  const { remote } = await brokerWith(t, { orders: 1, other: 1 })
+  await alterSettings(remote, ofTopic('orders'), [{ name: 'max.message.bytes', value: String(LIMIT_BYTES) }], [])
+  const client = await remote.another()
+  t.teardown(() => client.close())
+  const writer = await RecordWriter.open(client, { batchBytes: 1, ...options })
+  const writeAll = async (topic = 'orders'): Promise<void> => {
+    for (const origin of RECORDS) {
+      const value = Buffer.from(String(origin).padEnd(origin === large ? LIMIT_BYTES : 0))
+      await writer.write({ topic, key: null, value, origin })
+    }
+    await writer.flush()
+  }
+  return { remote, client, writer, writeAll }
+}
+
+test('a range is read with one request for metadata after the one that has found the partitions', async t => {
+  const { remote, writeAll } = await writing(t)
+  await writeAll()
+  const counter = countTrips(remote)
+  t.strictSame(await stored(remote), RECORDS)
+  t.equal(counter.trips, 5, 'partitions, bounds, stable end, check of the leaders, fetch')
+})
+
+test('a range is looked up with new metadata if the latest lacks its partitions', async t => {
+  const { remote } = await brokerWith(t, { orders: 1, other: 1 })
+  await topicsOf(remote, ['other'])
+  t.equal((await spansOf(remote, [ORDERS], { from: { kind: 'start' } })).spans[0]?.log?.leaderEpoch, 0)
+})
+
+test('a worker of an existing group prepares in two round trips', async t => {
+  const { remote } = await brokerWith(t, { orders: 1 }, { settings: QUEUE_SETTINGS })
+  const prepare = () => prepareGroup(remote, ['orders'], { group: 'billing' }, t.error)
+  await prepare()
+  const counter = countTrips(remote)
+  await prepare()
+  t.equal(counter.trips, 2)
+})
+
+for (const [args, second] of [
+  [['produce', 'orders'], initProducerId],
+  [['replay', 'orders', '--from', 'start', '--into', 'other', '--dry-run'], metadata]
+] as const) {
+  test(`${args[0]} sends its first two requests together`, async t => {
+    const { broker } = await brokerWith(t, { orders: 1, other: 1 })
+    const keys: number[] = []
+    const requests = (frame: Buffer): Buffer => {
+      keys.push(frame.readInt16BE(4))
+      proxy.update()
+      return frame
+    }
+    // Requests to the leader go to its advertised address, and do not pass here.
+    const proxy: TcpProxy = new TcpProxy({
+      target: { host: '127.0.0.1', port: broker.port },
+      isHeld: direction => direction === 'responses' && keys.length === 2,
+      newRewriters: () => ({ requests, responses: frame => frame })
+    })
+    t.teardown(() => proxy.close())
+    const { code } = await run({ bootstrap: `127.0.0.1:${await proxy.listen()}` }, args, 'hello\n')
+    const check = args[0] === 'replay' ? [metadata.key] : []
+    t.strictSame({ code, keys }, { code: 0, keys: [apiVersions.key, metadata.key, second.key, ...check] })
+  })
+}
+
+test('the writer sends the first batch alone, and then has five in flight', async t => {
+  const { remote, client, writeAll } = await writing(t)
+  const inFlightAtSend: number[] = []
+  let inFlight = 0
+  intercept(client, 'to', send => {
+    inFlightAtSend.push(++inFlight)
+    return send().finally(() => inFlight--)
+  })
+  await writeAll()
+  t.strictSame(inFlightAtSend.slice(0, 6), [1, 1, 2, 3, 4, 5])
+  t.strictSame([inFlightAtSend.length, Math.max(...inFlightAtSend)], [RECORDS.length, 5])
+  t.strictSame(await stored(remote), RECORDS)
+})
+
+for (const lost of ['request', 'response'] as const) {
+  test(`records are stored once and in order if a ${lost} among those in flight is lost`, async t => {
+    const { remote, client, writer, writeAll } = await writing(t)
+    let count = 0
+    intercept(client, 'to', async send => {
+      if (![3, 4, 8, 15, 22].includes(++count)) return await send()
+      if (lost === 'response') await send()
+      throw new MoldauError('ERR_DISCONNECTED', 'lost')
+    })
+    await writeAll()
+    t.strictSame([writer.acknowledged, await stored(remote)], [RECORDS.length, RECORDS])
+  })
+}
+
+for (const large of [0, 7]) {
+  test(`nothing is stored after record ${large}, which is too large`, async t => {
+    const { remote, writer, writeAll } = await writing(t, large)
+    t.equal(await writeAll().catch(error => error.origin), large)
+    t.strictSame([writer.acknowledged, await stored(remote)], [large, RECORDS.slice(0, large)])
+  })
+
+  test(`only record ${large} is left out if the caller allows that`, async t => {
+    const refused: unknown[] = []
+    const { remote, writeAll } = await writing(t, large, { onTooLarge: error => refused.push(error.origin) })
+    await writeAll()
+    t.strictSame([refused, await stored(remote)], [[large], RECORDS.toSpliced(large, 1)])
+  })
+}
+
+test('batches in flight are counted after another partition has failed', async t => {
+  const { remote, writer } = await writing(t)
+  writer.learnTopics(await topicsOf(remote, ['orders', 'other']))
+  for (const index of RECORDS) {
+    await writer.write({ topic: 'other', key: null, value: Buffer.from(String(index)) })
+    if (index === 0) await writer.write({ topic: 'orders', key: null, value: Buffer.alloc(LIMIT_BYTES) })
+  }
+  await t.rejects(writer.flush(), /topic orders: a record of/)
+  t.strictSame(await stored(remote, 'other'), RECORDS.slice(0, writer.acknowledged))
+})
