@@ -150,8 +150,11 @@ for (const large of [0, 7]) {
 
   test(`only record ${large} is left out if the caller allows that`, async t => {
     const refused: unknown[] = []
-    const { remote, writeAll } = await writing(t, large, { onTooLarge: error => refused.push(error.origin) })
+    const { remote, client, writeAll } = await writing(t, large, { onTooLarge: error => refused.push(error.origin) })
+    let requests = 0
+    intercept(client, 'to', send => send().finally(() => requests++))
     await writeAll()
+    t.ok(requests <= RECORDS.length + 5, 'only the batches in flight are repeated')
     t.strictSame([refused, await stored(remote)], [[large], RECORDS.toSpliced(large, 1)])
   })
 }
