@@ -16,7 +16,10 @@ declare const WebAssembly: { Memory: new (pages: { initial: number; maximum: num
 export type PoolCall = (done: (error: Error | null) => void) => void
 
 /** Null if the file system or the limits of the process do not allow it. `runAsSync` measures a call and converts its error. */
-export function openDirect(file: string, runAsSync: (call: PoolCall) => Promise<void>): DirectFile | null {
+export function openDirect(
+  file: string,
+  runAsSync: (bytes: number, call: PoolCall) => Promise<void>
+): DirectFile | null {
   const { O_WRONLY, O_DIRECT, O_DSYNC } = fs.constants
   let memory: Buffer
   let fd: number
@@ -35,7 +38,7 @@ export function openDirect(file: string, runAsSync: (call: PoolCall) => Promise<
     memory.set(bytes)
     memory.fill(0, bytes.length, length)
     let isComplete = false
-    await runAsSync(done =>
+    await runAsSync(length, done =>
       fs.write(fd, memory, 0, length, position, (error, written) => {
         isComplete = error === null && written === length
         done(REFUSALS.includes(error?.code ?? '') ? null : error)

@@ -31,7 +31,7 @@ import { type Sendfile, sendfile } from './sendfile.ts'
 import { giveSpare, keepSpares, openFilesLimit } from './spare-descriptors.ts'
 import { SyncCredit } from './sync-credit.ts'
 import { reportsErrorsToEachOpenFile } from './sync-errors.ts'
-import { MeasuredSyncSpeed } from './sync-speed.ts'
+import { MeasuredSyncSpeed, SMALL_SYNC_BYTES } from './sync-speed.ts'
 import { SyncTimes } from './sync-times.ts'
 
 type SyncCall = (fd: number, done: (error: Error | null) => void) => void
@@ -67,31 +67,6 @@ interface WaitingSync {
   readonly reject: (error: Error) => void
 }
 
-class MeasuredSyncs implements BlockingSyncs {
-  readonly credit = new SyncCredit()
-  readonly speed = new MeasuredSyncSpeed()
-  readonly #times: SyncTimes
-  readonly #sync: (fd: number) => void
-
-  constructor(times: SyncTimes, sync: (fd: number) => void) {
-    this.#times = times
-    this.#sync = sync
-  }
-
-  get isAllowed(): boolean {
-    return this.credit.mayBlock
-  }
-
-  fdatasync(fd: number): void {
-    const fromMs = performance.now()
-    this.#sync(fd)
-    const ms = performance.now() - fromMs
-    this.#times.add(ms)
-    this.credit.blocked(ms)
-    this.speed.add(ms, ms, false)
-  }
-}
-
 export class NodeFiles implements Files {
   readonly skipsSyncs: boolean
   readonly #calls: SyncCalls
@@ -117,9 +92,10 @@ export class NodeFiles implements Files {
   /** Number of descriptors whose close is pending in the thread pool. */
   #closing = 0
   readonly syncTimes = new SyncTimes(() => performance.now())
-  readonly blockingSyncs = new MeasuredSyncs(this.syncTimes, fd => this.#syncBlocking(fd))
-  /** Judged by the urgent and the blocking syncs, because most of them are small. */
-  readonly syncSpeed = this.blockingSyncs.speed
+  readonly #credit = new SyncCredit()
+  readonly blockingSyncs: BlockingSyncs
+  /** Judged by the urgent and the blocking syncs, because they do not wait for a thread. */
+  readonly syncSpeed = new MeasuredSyncSpeed()
   readonly overlappingSyncs: OverlappingSyncs | undefined
 
   constructor({ skipsSyncs = false, threadPoolSize = Number(process.env.UV_THREADPOOL_SIZE) || 4 } = {}) {
@@ -128,13 +104,20 @@ export class NodeFiles implements Files {
     this.#syncsMax = Math.max(1, threadPoolSize - 2)
     this.#readsMax = Math.max(1, Math.floor(threadPoolSize / 2))
     this.#directorySyncs = new Limiter(this.#syncsMax)
+    const credit = this.#credit
+    this.blockingSyncs = {
+      get isAllowed() {
+        return credit.mayBlock
+      },
+      fdatasync: fd => this.#syncBlocking(fd)
+    }
     if (this.#hasSpares) keepSpares()
     // Overlapping syncs need further descriptors.
     if (this.#hasSpares || !reportsErrorsToEachOpenFile(process.platform, release())) return
     this.overlappingSyncs = {
       pageBytes: PAGE_BYTES,
       hasThread: () => this.#syncs + this.#urgentSyncs + this.#reads < this.#syncsMax,
-      fdatasync: fd => this.fdatasync(fd, true)
+      fdatasync: (fd, bytes) => this.fdatasync(fd, true, bytes)
     }
   }
 
@@ -257,8 +240,10 @@ export class NodeFiles implements Files {
     }
   }
 
-  fdatasync(fd: number, urgent = false): Promise<void> {
-    if (urgent) return this.#syncUrgently(this.#paths.get(fd) ?? `file ${fd}`, done => this.#calls.fdatasync(fd, done))
+  fdatasync(fd: number, urgent = false, bytes = 0): Promise<void> {
+    if (urgent) {
+      return this.#syncUrgently(this.#paths.get(fd) ?? `file ${fd}`, bytes, done => this.#calls.fdatasync(fd, done))
+    }
     return new Promise((resolve, reject) => {
       const sync = { fd, pending: this.syncTimes.begin(), resolve, reject }
       if (this.#syncs < this.#syncsMax) this.#startSync(sync)
@@ -266,18 +251,18 @@ export class NodeFiles implements Files {
     })
   }
 
-  #syncUrgently(file: string, call: PoolCall): Promise<void> {
+  #syncUrgently(file: string, bytes: number, call: PoolCall): Promise<void> {
     return new Promise((resolve, reject) => {
       const pending = this.syncTimes.begin()
       const idleBeforeMs = performance.nodeTiming.idleTime
-      const isCrowded = this.#syncs > 0
+      const isLoaded = bytes > SMALL_SYNC_BYTES || this.#syncs > 0
       this.#urgentSyncs++
       call(error => {
         this.#urgentSyncs--
         const ms = this.syncTimes.end(pending)
         if (error) return reject(storageFailure('sync', file, error))
-        this.blockingSyncs.credit.ranInPool(ms)
-        this.syncSpeed.add(ms, performance.nodeTiming.idleTime - idleBeforeMs, isCrowded)
+        this.#credit.ranInPool(ms)
+        this.syncSpeed.add(ms, performance.nodeTiming.idleTime - idleBeforeMs, isLoaded)
         resolve()
       })
     })
@@ -285,15 +270,20 @@ export class NodeFiles implements Files {
 
   openDirect(file: string): DirectFile | null {
     if (process.platform !== 'linux' || this.skipsSyncs || this.#hasSpares) return null
-    return openDirect(file, call => this.#syncUrgently(file, call))
+    return openDirect(file, (bytes, call) => this.#syncUrgently(file, bytes, call))
   }
 
   #syncBlocking(fd: number): void {
+    const fromMs = performance.now()
     try {
       this.#calls.fdatasyncSync(fd)
     } catch (error) {
       throw this.#failure('sync', fd, error)
     }
+    const ms = performance.now() - fromMs
+    this.syncTimes.add(ms)
+    this.#credit.blocked(ms)
+    this.syncSpeed.add(ms, ms, this.#syncs > 0)
   }
 
   #startSync(sync: WaitingSync): void {

@@ -44,7 +44,7 @@ export interface OverlappingSyncs {
   hasThread(): boolean
   /** Makes durable what was written since the previous sync of the file began; earlier writes are left to their own
    *  syncs. `fd` must have been opened before those writes, and no other running sync may use it. */
-  fdatasync(fd: number): Promise<void>
+  fdatasync(fd: number, bytes: number): Promise<void>
 }
 
 /** A file that is written without the page cache. No other write or sync of the file may run at the same time. */
@@ -86,8 +86,9 @@ export interface Files {
   ftruncate(fd: number, sizeInBytes: number): void
   /** When the promise resolves, everything written before the call is durable. After a failure, never sync the same
    *  file again: the kernel may have lost the unsynced data, and the next sync would still succeed. `urgent` syncs
-   *  (metadata log, quorum state) run before others. */
-  fdatasync(fd: number, urgent?: boolean): Promise<void>
+   *  (metadata log, quorum state) run before others. They are measured for `syncSpeed`, so one that can be large
+   *  passes the `bytes` that it covers. */
+  fdatasync(fd: number, urgent?: boolean, bytes?: number): Promise<void>
   readonly syncSpeed: SyncSpeed
   /** Absent if a failed write might be reported to the wrong one of several syncs. */
   readonly overlappingSyncs?: OverlappingSyncs | undefined

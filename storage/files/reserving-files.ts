@@ -135,8 +135,8 @@ export class ReservingFiles implements Files {
     this.#files.ftruncate(fd, sizeInBytes)
   }
 
-  fdatasync(fd: number, urgent?: boolean): Promise<void> {
-    return this.#files.fdatasync(fd, urgent)
+  fdatasync(fd: number, urgent?: boolean, bytes?: number): Promise<void> {
+    return this.#files.fdatasync(fd, urgent, bytes)
   }
 
   link(existing: string, file: string): boolean {

@@ -110,7 +110,7 @@ export class JournalFile {
     this.#direct!.close()
     this.#direct = null
     this.#files.writev(this.#fd, [commit], at)
-    await this.sync()
+    await this.sync(commit.length)
   }
 
   /** Writes one page at a time. A larger write would make the kernel cache the range as one large folio, all of which
@@ -125,15 +125,15 @@ export class JournalFile {
   }
 
   /** The sync is urgent, because the appends of all logs wait for it. */
-  sync(): Promise<void> {
+  sync(bytes: number): Promise<void> {
     this.#lastSyncFdAt = 0
-    return this.#files.fdatasync(this.#fd, true)
+    return this.#files.fdatasync(this.#fd, true, bytes)
   }
 
   /** Syncs the last commit while earlier ones are open. */
-  syncOverlapping(): Promise<void> {
+  syncOverlapping(bytes: number): Promise<void> {
     this.#lastSyncFdAt = (this.#lastSyncFdAt + 1) % this.#syncFds.length
-    return this.#files.overlappingSyncs!.fdatasync(this.#syncFds[this.#lastSyncFdAt]!)
+    return this.#files.overlappingSyncs!.fdatasync(this.#syncFds[this.#lastSyncFdAt]!, bytes)
   }
 
   syncBlocking(syncs: BlockingSyncs): void {
@@ -144,7 +144,7 @@ export class JournalFile {
    *  file, the next start would find entries without the later entries that released them. */
   async retire(): Promise<void> {
     this.#files.writev(this.#fd, [Buffer.alloc(HEADER_BYTES)], 0)
-    await this.sync()
+    await this.sync(HEADER_BYTES)
     this.position = 0
   }
 

@@ -370,7 +370,8 @@ export class Journal {
       return
     }
     if (blocks) this.#synced(commit)
-    else this.#awaitSync(commit, commit.overlaps ? file.syncOverlapping() : file.sync())
+    else if (commit.overlaps) this.#awaitSync(commit, file.syncOverlapping(commit.sizeInBytes))
+    else this.#awaitSync(commit, file.sync(commit.sizeInBytes))
   }
 
   #awaitSync(commit: Commit, sync: Promise<void>): void {

@@ -63,7 +63,7 @@ export class Disk {
       readSync: (fd, buffer, position) => real.readSync(fd, buffer, position),
       read: (fd, buffer, position) => later(() => real.read(fd, buffer, position)),
       ftruncate: (fd, size) => unlessDead(() => real.ftruncate(fd, size)),
-      fdatasync: (fd, urgent) => later(() => real.fdatasync(fd, urgent)),
+      fdatasync: (fd, urgent, bytes) => later(() => real.fdatasync(fd, urgent, bytes)),
       link: (existing, path) => !incarnation.isDead && real.link?.(existing, path) === true,
       rename: (from, to) => unlessDead(() => real.rename(from, to)),
       sizeOf: path => real.sizeOf(path),

@@ -94,7 +94,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'a commit of the journal is not synced',
     expected: ['enough-copies'],
-    changes: one('storage/journal/journal.js', 'file.sync());', 'Promise.resolve());')
+    changes: one('storage/journal/journal.js', 'file.sync(commit.sizeInBytes));', 'Promise.resolve());')
   },
   {
     name: 'commits of the journal are acknowledged out of order',
