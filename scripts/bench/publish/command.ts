@@ -19,8 +19,9 @@ import type { Part } from './part.ts'
 import { QUEUES } from './queues.ts'
 import { RENTED } from './rented.ts'
 import { SIZING } from './sizing.ts'
+import { TLS } from './tls.ts'
 
-const PARTS = [SIZING, APPLICATION, FAILOVER, ONE_NODE, RENTED, QUEUES]
+const PARTS = [SIZING, APPLICATION, FAILOVER, ONE_NODE, TLS, RENTED, QUEUES]
 const PROJECT = resolve(import.meta.dirname, '../../../..')
 const BENCH = resolve(import.meta.dirname, '../../bench.js')
 const SAVED = join(PROJECT, '.work/published')
@@ -28,6 +29,7 @@ const SAVED = join(PROJECT, '.work/published')
 const OPTIONS = {
   runs: count('runs of each benchmark, each with new brokers', 3),
   failover: flag('renew only the table and the chart of restarts and failures'),
+  tls: flag('renew only the table of TLS'),
   resume: flag('keep the results in .work/published, and measure only those that are missing')
 }
 
@@ -92,14 +94,19 @@ function publish(part: Part, runs: readonly Run[]): void {
     writePage('README.md', { [mark]: tables[mark]! })
     writeFileSync(join(PROJECT, chart), chartOf(runs, `Three nodes. ${versionsText()}.`))
   }
+  if (part === TLS) {
+    const what = runs.length === 1 ? 'One run' : `Median (and range) of ${runs.length} runs`
+    tables.tls += `\n\n${what} with ${machineText()}.`
+  }
   writePage('docs/reference/performance.md', tables)
 }
 
-async function run({ runs, failover, resume }: Values<typeof OPTIONS>): Promise<number> {
+async function run({ runs, failover, tls, resume }: Values<typeof OPTIONS>): Promise<number> {
   if (findKafka() === undefined) failWith(KAFKA_PREREQUISITES)
   if (!resume) rmSync(SAVED, { recursive: true, force: true })
   mkdirSync(SAVED, { recursive: true })
-  const parts = failover ? [FAILOVER] : PARTS
+  const selected = PARTS.filter(part => (part === FAILOVER && failover) || (part === TLS && tls))
+  const parts = selected.length > 0 ? selected : PARTS
   const results = new Map(parts.map((part): [Part, Run[]] => [part, []]))
   try {
     for (let number = 1; number <= runs; number++) {
