@@ -59,6 +59,8 @@ export class Connection {
   offers: Offers = new Map()
   /** The cluster's finalized feature levels (KIP-584). */
   features: ReadonlyMap<string, number> = new Map()
+  /** The duration of the first request. Later responses can also wait for an application that is busy with records. */
+  roundTripMs = 0
   readonly #transport: Transport
   readonly #onLost: () => void
   readonly #backoff: Backoff
@@ -262,7 +264,9 @@ export class Connection {
 
   async #greet(): Promise<void> {
     const { name: clientSoftwareName, version: clientSoftwareVersion } = this.#transport.software
+    const sentMs = performance.now()
     const frame = await this.#exchange(apiVersions, NAMED_VERSION, { clientSoftwareName, clientSoftwareVersion })
+    this.roundTripMs = performance.now() - sentMs
     const { errorCode, apiKeys, finalizedFeatures } =
       frame.readInt16BE(ERROR_CODE_AT) === ErrorCode.NONE
         ? decodeResponse(apiVersions, NAMED_VERSION, frame).body

@@ -38,6 +38,8 @@ const FETCH_BY_ID = 13
 const TOLERATED_WAIT_MS = 50
 /** The part of the timeout that a backlog's response may take at the measured bandwidth. */
 const TRANSFER_SHARE = 1 / 15
+/** About what a fast reader handles. More than that per round trip gains nothing, and larger buffers cost CPU time. */
+const READER_BYTES_PER_MS = 400_000
 const FENCED_RESPONSES = 4
 const SESSION_ERRORS: number[] = [ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH]
 
@@ -77,8 +79,7 @@ export class BrokerLoop {
   #wasAborted = false
   /** Responses with FENCED_LEADER_EPOCH since the metadata was loaded from this broker. */
   #fencedResponses = 0
-  /** Of the latest response. It is a lower bound, because the broker may have waited for records. */
-  #bytesPerMs = 0
+  #linkBytes = 0
 
   constructor(nodeId: number, options: FetchOptions, owner: LoopOwner) {
     this.#nodeId = nodeId
@@ -130,11 +131,8 @@ export class BrokerLoop {
 
   #plan(): Plan | undefined {
     const { shareBytes, isIdle } = this.#owner
-    const budget = {
-      memoryBytes: shareBytes,
-      linkBytes: this.#bytesPerMs * this.#options.timeoutMs * TRANSFER_SHARE,
-      waitMs: isIdle ? IDLE_WAIT_MS : LONGEST_WAIT_MS
-    }
+    const waitMs = isIdle ? IDLE_WAIT_MS : LONGEST_WAIT_MS
+    const budget = { memoryBytes: shareBytes, linkBytes: this.#linkBytes, waitMs }
     return planFetch(this.#targets, this.#options, budget, performance.now())
   }
 
@@ -147,7 +145,7 @@ export class BrokerLoop {
         failures = 0
       } catch (error) {
         this.#open = undefined
-        this.#bytesPerMs = 0
+        this.#linkBytes = 0
         this.#session.reset()
         if (this.#wasAborted || this.#targets.size === 0) continue
         if (!mayPass(error)) {
@@ -194,7 +192,10 @@ export class BrokerLoop {
       timeoutMs
     })
     this.#open = undefined
-    this.#bytesPerMs = recordBytesOf(response) / Math.max(performance.now() - sentMs, 1)
+    // A lower bound, because the broker may have waited for records.
+    const bytesPerMs = recordBytesOf(response) / Math.max(performance.now() - sentMs, 1)
+    const timelyBytes = bytesPerMs * this.#options.timeoutMs * TRANSFER_SHARE
+    this.#linkBytes = Math.min(timelyBytes, connection.roundTripMs * READER_BYTES_PER_MS)
     // kafkajs always reports 0 batches.
     emitter.emit('consumer.fetch', { numberOfBatches: 0, duration: Date.now() - startMs, nodeId })
     if (response.errorCode === ErrorCode.NONE) this.#accept(response, plan)

@@ -36,7 +36,7 @@ export interface Target {
 export interface Budget {
   /** The memory limit for this broker. */
   readonly memoryBytes: number
-  /** What the link is known to deliver in time. */
+  /** What the link needs for its delay, as far as it is known to deliver that in time. */
   readonly linkBytes: number
   readonly waitMs: number
 }

@@ -12,8 +12,8 @@ const MIB = 1024 * 1024
 const ONE = { topic: TOPIC, messages: [{ partition: 0, key: 'key', value: 'x' }] }
 const LARGE = { topic: TOPIC, messages: [{ partition: 0, value: Buffer.alloc(100_000) }] }
 
-function behindLink(scene: Scene, bytesPerMs = Number.POSITIVE_INFINITY) {
-  const link = new DistantLink({ tripMs: TRIP_MS, bytesPerMs, pause: ms => scene.pause(ms), nowMs: () => scene.nowMs })
+function behindLink(scene: Scene, bytesPerMs = Number.POSITIVE_INFINITY, tripMs = TRIP_MS) {
+  const link = new DistantLink({ tripMs, bytesPerMs, pause: ms => scene.pause(ms), nowMs: () => scene.nowMs })
   const kafka = scene.kafka({ socketFactory: link.around(scene.defaults.socketFactory!) })
   return { link, kafka }
 }
@@ -150,6 +150,14 @@ test('a reader that is behind fills its responses, and its handler gets batches 
     const replaying = behindLink(scene)
     for await (const _ of replaying.kafka.replay({ topic: TOPIC, to: 40 }));
     t.equal(Math.round(replaying.link.largestResponseBytes / 1e6), 3, 'it does not fetch far beyond its range')
+  }))
+
+test('a near broker is asked for responses of the usual size', t =>
+  Scene.play(async scene => {
+    await fill(scene, 60)
+    const { kafka, link } = behindLink(scene, Number.POSITIVE_INFINITY, 0)
+    await readAll(kafka, 60)
+    t.equal(Math.round(link.largestResponseBytes / MIB), 1)
   }))
 
 test('limits that the application sets stay hard', t =>
