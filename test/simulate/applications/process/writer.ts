@@ -142,10 +142,13 @@ export class Writer {
     if ((options?.acks ?? -1) !== -1 || machine.isDead) return ignore
     const next = new Map(results.map(each => [each.partition, Number(each.baseOffset)]))
     const producer = this.#isIdempotent && !machine.hasMistake ? machine.name : undefined
-    const records = messages.map(({ partition = results[0]!.partition, value }) => {
+    // In a topic that was created again, a key can move to a partition that has later records of other keys.
+    const mayHaveMoved = !site.ledger.isSameSince(topic, this.#instance.startedMs)
+    const records = messages.map(({ partition = results[0]!.partition, key, value }) => {
       const offset = next.get(partition) ?? Number.NaN
+      const isOrdered = key === undefined || !mayHaveMoved
       next.set(partition, offset + 1)
-      return { topic, partition, offset, value: String(value), sentMs, producer }
+      return { topic, partition, offset, value: String(value), sentMs, producer: isOrdered ? producer : undefined }
     })
     return () => {
       for (const each of records) site.ledger.add(each)
