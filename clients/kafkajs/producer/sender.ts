@@ -128,9 +128,9 @@ export class Sender {
   }
 }
 
-/** Text would be encoded as 0, which for `acks` means that nothing is acknowledged. */
+/** Text or a fraction would be encoded as 0, which for `acks` means that nothing is acknowledged. */
 function checkSettings({ acks, compression }: Settings): void {
-  if (Number.isNaN(acks)) throw new kafkajs.KafkaJSNonRetriableError('acks must be -1, 0 or 1')
+  if (acks !== 0 && !Math.trunc(acks)) throw new kafkajs.KafkaJSNonRetriableError('acks must be -1, 0 or 1')
   if (Number.isNaN(compression))
     throw new kafkajs.KafkaJSNonRetriableError('compression must be one of CompressionTypes')
 }

@@ -290,11 +290,12 @@ test('without idempotence, no send overtakes a combined batch that is too large 
   t.strictSame((await stage.stored()).map(Number), numbers(10).map(Number))
 })
 
-test('text is not taken for acks 0 or for no compression', async t => {
+test('text or a fraction is not taken for acks 0 or for no compression', async t => {
   const stage = await new Stage(t, broker).create()
   const { send } = await stage.producer()
   const record = { topic: stage.topic, messages: spread(['0']) }
   await t.rejects(send({ ...record, acks: 'leader' as never }), /acks must be/)
+  await t.rejects(send({ ...record, acks: 0.5 }), /acks must be/)
   await t.rejects(send({ ...record, compression: 'gzip' as never }), /CompressionTypes/)
   t.equal((await send({ ...record, acks: 'all' as never }))[0]?.baseOffset, '0')
 })
