@@ -409,7 +409,7 @@ export class Member implements GenerationOwner {
 
   /** The wait begins when the application's code has returned, or itself waits for the coordinator. */
   #checkDeadline(): void {
-    const isHandling = [...this.#runner.running.values()].some(each => !each.released.isOpen)
+    const isHandling = [...this.#runner.running.values()].some(each => !each.released.isOpen && !each.task.isWaiting)
     const request = this.#generation?.applicationRequest
     const isWorking =
       (isHandling || this.#handover?.isCalling) && (request === undefined || request !== this.#lastRequest)

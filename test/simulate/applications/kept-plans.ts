@@ -137,5 +137,29 @@ export const KEPT_PLANS: Readonly<Record<string, Plan>> = {
       { do: 'send', topic: 'orders', count: 1 },
       { do: 'wait', ms: 60_000 }
     ]
+  },
+  'disconnect() does not wait for the heartbeat that follows a slow handler in an outage': {
+    seed: 520006,
+    brokers: 1,
+    partitions: 2,
+    settings: {},
+    services: {
+      importer: { producer: { topic: 'orders', everyMs: 500, size: 4 } },
+      billing: {
+        consumer: {
+          options: { groupProtocol: 'consumer' },
+          run: { partitionsConsumedConcurrently: 2 },
+          topics: ['orders'],
+          handler: { slowMs: 75_000 }
+        }
+      }
+    },
+    steps: [
+      { do: 'start', service: 'importer', slot: 0 },
+      { do: 'start', service: 'billing', slot: 0 },
+      { do: 'wait', ms: 40_114 },
+      { do: 'deploy', service: 'billing', slot: 0, ms: 20_886 },
+      { do: 'outage', kind: 'power-off-all', node: 1, ms: 60_000 }
+    ]
   }
 }

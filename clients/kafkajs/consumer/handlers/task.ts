@@ -46,6 +46,8 @@ export class Task {
   readonly generation: Generation
   readonly partition: AssignedPartition
   hasCalledHandler = false
+  /** True while the task waits for the coordinator before or after a call of the handler. */
+  isWaiting = false
   /** What the handler has paused. */
   readonly paused: Selection[] = []
   readonly #owner: TaskOwner
@@ -90,7 +92,8 @@ export class Task {
     const maxMessages = eachMessage ? MESSAGES_PER_TASK : limit
     if (this.generation.heartbeats.mayHaveExpired) await this.#yield()
     // A commit of the starting position, or a renewed one, must not follow an offset that the handler commits in a transaction.
-    if (partition.uncommittedStart === partition.position || partition.isRenewing) await this.generation.commits.idle()
+    if (partition.uncommittedStart === partition.position || partition.isRenewing)
+      await this.#waitFor(this.generation.commits.idle())
     const rest = rests.get(partition)
     rests.delete(partition)
     const isRestNext = rest?.position === partition.position && rest.seeks === partition.seeks
@@ -133,8 +136,17 @@ export class Task {
   async #yield(): Promise<void> {
     const { heartbeats, fail } = this.generation
     await new Promise<void>(afterIo)
-    if (heartbeats.mayHaveExpired) await heartbeats.sendIfDue().catch(fail)
+    if (heartbeats.mayHaveExpired) await this.#waitFor(heartbeats.sendIfDue().catch(fail))
     else this.#owner.yieldedMs = performance.now()
+  }
+
+  async #waitFor(request: Promise<unknown>): Promise<void> {
+    this.isWaiting = true
+    try {
+      await request
+    } finally {
+      this.isWaiting = false
+    }
   }
 
   readonly heartbeat = async (): Promise<void> => {
@@ -173,7 +185,7 @@ export class Task {
         if (this.#noteProgress()) await this.#yield()
         stride = this.#progressMs - previousMs < FAST_MS ? Math.min(2 * stride, MAX_STRIDE) : 1
       }
-      if (mayCommit && commits.isDue && !this.generation.isEnding) await commits.commitPositions()
+      if (mayCommit && commits.isDue && !this.generation.isEnding) await this.#waitFor(commits.commitPositions())
     }
     return undefined
   }
