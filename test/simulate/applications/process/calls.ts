@@ -74,7 +74,9 @@ function seek(instance: Instance, step: CallStep): void {
   const offset = targets[Math.floor((step.n ?? 0) / 4) % targets.length]!
   reader!.group.sought(place, offset, isOwner && reader!.group.members.size === 1)
   reader!.positions.sought(place)
-  if (isOwner || state !== 'running') reader!.group.commits.mayRewind(place, offset)
+  // With KIP-848, a member is running during the rebalance that calls its listeners and callbacks.
+  const mayBeRebalancing = state !== 'running' || step.from === 'listener' || step.from === 'callback'
+  if (isOwner || mayBeRebalancing) reader!.group.commits.mayRewind(place, offset)
   machine
     .call(`seek to ${keyOf(place)}@${offset}`, {}, () => reader!.consumer.seek({ ...place, offset: String(offset) }))
     .catch(ignore)
