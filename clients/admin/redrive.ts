@@ -35,6 +35,8 @@ export interface RedriveOptions {
   readonly dryRun?: boolean | undefined
   /** Marks the dead letters as done, and sends nothing. */
   readonly dismisses?: boolean | undefined
+  /** Adds the headers of the origin and the group even if no other group reads the topic. */
+  readonly marksAll?: boolean | undefined
   /** The maximum number of dead letters. */
   readonly max?: number | undefined
   /** The dead-letter topic. By default, that of the group. */
@@ -302,20 +304,22 @@ class Redrive {
       this.#count(letterPartition, recovered)
       await this.#o.onLetter?.(idOf(letterPartition, recovered.letter.record.offset), recovered)
       if (recovered.content === null) continue
-      const { topic, partition, offset } = recovered.letter
-      const { key, value } = recovered.content
-      const own = recovered.content.headers
-      // A copy has the time of its dead letter, and the time of the original is unknown.
-      const kept = headersWithOrigin(topic, partition, { ...recovered.content, offset }).filter(
-        each => !recovered.isCopy || each.key !== TIME_HEADER || own.includes(each)
-      )
-      const headers = [
-        ...kept.filter(each => each.key !== GROUP_HEADER),
-        { key: GROUP_HEADER, value: Buffer.from(this.#group) }
-      ]
-      await this.#writer?.write({ topic, partition, key, value, headers, fallbackHeaders: own })
+      const { topic, partition } = recovered.letter
+      const { key, value, headers } = recovered.content
+      // Without other readers, programs may rely on getting exactly the original headers.
+      const isMarked = this.#o.marksAll || (this.#readers.get(topic)?.length ?? 0) > 0
+      const marks = isMarked && { headers: this.#marked(recovered, recovered.content), fallbackHeaders: headers }
+      await this.#writer?.write({ topic, partition, key, value, headers, ...marks })
     }
     await this.#writer?.flush()
+  }
+
+  #marked({ letter, isCopy }: Recovered, content: NonNullable<Recovered['content']>) {
+    // A copy has the time of its dead letter, and the time of the original is unknown.
+    const kept = headersWithOrigin(letter.topic, letter.partition, { ...content, offset: letter.offset }).filter(
+      each => !isCopy || each.key !== TIME_HEADER || content.headers.includes(each)
+    )
+    return [...kept.filter(each => each.key !== GROUP_HEADER), { key: GROUP_HEADER, value: Buffer.from(this.#group) }]
   }
 
   async #findReaders(letters: readonly DeadLetter[]): Promise<void> {

@@ -16,6 +16,7 @@ import { addFilter, FilterReport } from '../records/filter-flags.ts'
 
 interface Flags extends RegistryFlags, OutputFlags, ConfirmFlags {
   readonly dryRun?: boolean
+  readonly mark?: boolean
   readonly number?: number
   readonly from?: string
   readonly filter?: readonly string[]
@@ -37,6 +38,7 @@ and all redrives.`
 
 export function defineRedrive(command: Command): void {
   withSelection(command, 'sent')
+    .option('--mark', 'add the origin and group headers even without other readers')
     .description('Send the dead letters of a group or queue back to their topics.')
     .addHelpText('after', HELP)
     .action((group: string, flags: Flags) => run(group, flags, false))
@@ -83,6 +85,7 @@ async function run(group: string, flags: Flags, dismisses: boolean): Promise<voi
     return await redrive(remote, group, {
       dryRun,
       dismisses,
+      marksAll: flags.mark,
       onOtherReaders,
       max,
       examplesMax: dryRun ? max : undefined,

@@ -94,6 +94,16 @@ test('other readers are named before the first record is sent', t =>
     shows(t, await run(broker, ['group', 'redrive', 'orders']), { code: 0, err: /again: audit;/, out: /sent 1 record/ })
   }))
 
+test('without other readers, a copy has only its original headers, unless --mark is given', t =>
+  withQueue(t, ['a', 'b'], async (stage, broker) => {
+    await writeLetters(stage, [{ offset: '0' }, { offset: '1' }])
+    shows(t, await run(broker, ['group', 'redrive', 'orders', '-n', '1']), { code: 0 })
+    shows(t, await run(broker, ['group', 'redrive', 'orders', '--mark']), { code: 0 })
+    const [original, , plain, marked] = await broker.records('orders')
+    t.strictSame(plain!.headers, original!.headers)
+    t.equal(String(marked!.headers.find(each => each.key === 'moldau.redrive.group')?.value), 'orders')
+  }))
+
 test('dismissed dead letters are neither sent nor reported, and can be chosen by their reason', t =>
   withQueue(t, ['a', 'b'], async (stage, broker) => {
     await writeLetters(stage, [
@@ -245,7 +255,12 @@ test("a redrive uses the dead letter's copy of a deleted record, and skips dupli
       { offset: 'none' },
       { offset: '0', topic: 'other', copy: 'foreign' }
     ])
-    shows(t, await redrive(stage.remote, 'orders', {}), { sent: 3, fromCopies: 2, unavailable: 2, remaining: 0 })
+    shows(t, await redrive(stage.remote, 'orders', { marksAll: true }), {
+      sent: 3,
+      fromCopies: 2,
+      unavailable: 2,
+      remaining: 0
+    })
     t.strictSame(
       (await broker.records('orders')).slice(2).map(each => each.text),
       ['2', 'deleted', 'of an earlier topic with this name']
@@ -281,7 +296,7 @@ test('a record that is too large with the added headers is sent without them, in
       await writer.write({ topic: 'orders', key: null, value, headers })
     await writer.flush()
     await writeLetters(stage, [{ offset: '0' }, { offset: '1' }])
-    const { sent, notes } = await redrive(remote, 'orders', {})
+    const { sent, notes } = await redrive(remote, 'orders', { marksAll: true })
     t.equal(sent, 2)
     t.equal(notes.at(-1), 'Sent without origin and group headers, to fit the size limit: 1 record.')
     t.strictSame(

@@ -50,11 +50,6 @@ export const INTENDED: readonly Intended[] = [
     reason: 'Dead letters expired before their source.'
   },
   {
-    lines: /^letters > consume letters .*headers: added .*moldau\.redrive\.group/,
-    kind: 'addition',
-    reason: 'Redriven records carry their origin.'
-  },
-  {
     lines: /^deletions > produce .* > stderrLines: 1 -> 2$/,
     kind: 'addition',
     reason: 'An import warns of expired records.'
