@@ -152,7 +152,13 @@ function adminCall(method: keyof typeof ADMIN_CALLS): CallKind {
       if (step.wrong !== undefined) return withWrongArgument(instance, admin, method, args('unknown', n), step)
       const limitMs = (startedMs: number) => ADMIN.requests * instance.retriesMs('admin', startedMs) + ADMIN.waitMs
       const work = () => Reflect.apply(admin[method], admin, args(group?.groupId ?? 'unknown', n))
-      return await machine.call(`admin.${method}`, { limitMs, mayFail, needsBroker: true }, work)
+      // Another process can delete a new topic before its creator has seen the leaders.
+      const mayBeDeleted = (error: Error): boolean =>
+        error.name === 'KafkaJSTimeout' &&
+        method === 'createTopics' &&
+        site.plan.steps.some(each => each.do === 'call' && each.call === 'admin.deleteTopics')
+      const expectation = { limitMs, mayFail: mayFail ?? mayBeDeleted, needsBroker: true }
+      return await machine.call(`admin.${method}`, expectation, work)
     }
     const change = async (): Promise<void> => {
       const forget = () => TOPICS.map(topic => group?.forget(topic))
