@@ -56,3 +56,6 @@ export const COMPATIBILITY_LEVELS = [
 
 /** The share group with this suffix stores which dead letters of a group have been redriven or dismissed. */
 export const REDRIVE_SUFFIX = '.redrive'
+
+/** A leader recognizes the duplicates of this many batches of a producer (Kafka's ProducerStateEntry). */
+export const REMEMBERED_BATCHES = 5

@@ -2,11 +2,12 @@
 // is idempotent, so a batch that is sent again after a lost connection is not stored twice. For that, the
 // producer id never changes: a gap in the sequence fails the writer. The sequence also keeps the order of a
 // partition's batches, of which several can be in flight.
+import { REMEMBERED_BATCHES } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { initProducerId } from '../../protocol/messages/init-producer-id.ts'
 import { produce } from '../../protocol/messages/produce.ts'
-import type { Codec } from '../../protocol/records/batch.ts'
+import { type Codec, sequenceAfter } from '../../protocol/records/batch.ts'
 import { buildBatch, type RecordDraft } from '../../protocol/records/builder.ts'
 import { partitionOfKey } from '../../protocol/records/partitioner.ts'
 import type { BrokerId } from '../../protocol/types.ts'
@@ -71,8 +72,6 @@ interface Part {
   isStored?: Promise<boolean> | undefined
 }
 
-/** A leader recognizes duplicates of this many of a producer's latest batches. */
-const BATCHES_IN_FLIGHT = 5
 /** A batch of this size is sent at once. The size is below the default of max.message.bytes. */
 const BATCH_BYTES = 512 * 1024
 /** `write` waits while the unacknowledged bytes exceed this limit. */
@@ -81,7 +80,6 @@ const LINGER_MS = 5
 /** The assumed size of a record without its key, value and headers. The real size is usually smaller. */
 const RECORD_OVERHEAD = 16
 const PRODUCE_BY_NAME = 12
-const MAX_SEQUENCE = 0x7fffffff
 const ACK_TIMEOUT_MS = 30_000
 
 export class RecordWriter {
@@ -223,7 +221,7 @@ export class RecordWriter {
       const parts = Array.from(partsOf(records, this.#o.batchBytes), (each): Part => ({ records: each }))
       // A batch that was sent may be stored, so its outcome is needed even after another partition has failed.
       while (parts.length > 0 && (this.#failure === null || parts[0]!.wasSent)) {
-        const window = parts.slice(0, BATCHES_IN_FLIGHT)
+        const window = parts.slice(0, REMEMBERED_BATCHES)
         if (maySendAhead && window.length > 1 && this.#failure === null) this.#sendAhead(queue, window)
         maySendAhead = await this.#finishFirst(queue, window)
         parts.shift()
@@ -241,7 +239,7 @@ export class RecordWriter {
         code => code === ErrorCode.NONE,
         () => false
       )
-      sequence = sequenceAfter(sequence, part.records)
+      sequence = sequenceAfter(sequence, part.records.length)
     }
   }
 
@@ -273,7 +271,7 @@ export class RecordWriter {
 
   #acknowledge(queue: Queue, records: readonly QueuedRecord[]): void {
     const origins = records.map(each => each.origin)
-    queue.sequence = sequenceAfter(queue.sequence, records)
+    queue.sequence = sequenceAfter(queue.sequence, records.length)
     this.#acknowledged += records.length
     this.#o.onAcknowledged?.(this.#acknowledged, queue.topic, origins)
   }
@@ -348,10 +346,6 @@ export class RecordWriter {
       throw error
     }
   }
-}
-
-function sequenceAfter(sequence: number, records: readonly QueuedRecord[]): number {
-  return (sequence + records.length) % (MAX_SEQUENCE + 1)
 }
 
 function sizeOfHeaders(headers: NonNullable<RecordDraft['headers']>): number {

@@ -3,6 +3,7 @@
 // the sequence numbers of batches that are stored.
 
 import type { Logger } from 'kafkajs'
+import { REMEMBERED_BATCHES } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
@@ -26,7 +27,7 @@ import type { Limits, OpenSends, Send } from './open-sends.ts'
 import { PartitionQueue, type PartitionResponse } from './partition-queue.ts'
 import type { Partitioner } from './partitioner.ts'
 import { RequestLimit } from './request-limit.ts'
-import { REMEMBERED_BATCHES, Sequences } from './sequences.ts'
+import { Sequences } from './sequences.ts'
 
 export interface Surroundings {
   readonly cluster: Cluster

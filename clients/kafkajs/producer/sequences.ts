@@ -7,8 +7,6 @@ import { sequenceAfter } from '../../../protocol/records/batch.ts'
 import type { Batch, Stamp } from './batch.ts'
 import type { Identity } from './identity.ts'
 
-/** A leader recognizes the duplicates of this many batches of a producer (Kafka's ProducerStateEntry). */
-export const REMEMBERED_BATCHES = 5
 /** A leader accepts any sequence number from a producer that it does not know, and would store a batch whose predecessor
  *  it has refused (KAFKA-15591). An acknowledgement counts for this long as proof that it knows the producer. */
 const KNOWN_MS = 5000

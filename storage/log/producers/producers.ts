@@ -12,6 +12,7 @@ import {
   type ProducerEntry,
   snapshotOfEntries
 } from '../../../protocol/cluster/producer-snapshot.ts'
+import { REMEMBERED_BATCHES } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import {
@@ -107,7 +108,6 @@ export type ProducerVerdict =
     }
   | { readonly kind: 'refused'; readonly errorCode: number; readonly errorMessage: string }
 
-const BATCHES_TO_RETAIN = 5
 const NO_EPOCH = -1
 const OK: ProducerVerdict = { kind: 'ok' }
 
@@ -214,7 +214,7 @@ export class ProducerStates implements LogProducers {
     if (isControl(buffer, at)) return this.#updateByMarker(id, buffer, at)
     const state = this.#stateOf(id)
     enterEpoch(state, producerEpoch(buffer, at))
-    if (state.batches.length === BATCHES_TO_RETAIN) state.batches.shift()
+    if (state.batches.length === REMEMBERED_BATCHES) state.batches.shift()
     const batch = batchAt(buffer, at)
     state.batches.push(batch)
     state.lastTimestamp = batch.timestamp
@@ -393,7 +393,7 @@ export function batchAt(buffer: Buffer, at: number): ProducerBatch {
  *  begins with sequence number 0, it is the first batch of its producer epoch, and none is missing. */
 export function lacksBatches({ mayLackBatches, batches }: ProducerState): boolean {
   const [oldest] = batches
-  if (!mayLackBatches || oldest === undefined || batches.length >= BATCHES_TO_RETAIN) return false
+  if (!mayLackBatches || oldest === undefined || batches.length >= REMEMBERED_BATCHES) return false
   return oldest.lastSequence >= 0 && oldest.lastSequence !== sequenceAfter(0, oldest.offsetDelta)
 }
 
