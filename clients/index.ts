@@ -10,10 +10,11 @@ import { HANDLERS } from '../broker/handlers/index.ts'
 import { keepingAlive, systemClock } from '../broker/runtime/clock.ts'
 import { createLogger, type LogLevel } from '../broker/runtime/logger.ts'
 import { withUnixRules } from '../storage/files/files-windows.ts'
+import type { KafkaWithReplay } from './kafkajs/types.ts'
 import { START_RULES, warnOfOptions } from './launch/in-process/arguments.ts'
 import { prepareFile } from './launch/in-process/given-file.ts'
 import type { GivenSchemas } from './launch/in-process/given-schemas.ts'
-import { KafkaClients, type TestKafka } from './launch/in-process/kafka-clients.ts'
+import { KafkaClients } from './launch/in-process/kafka-clients.ts'
 import { durationOf, MovingClock } from './launch/in-process/moving-clock.ts'
 import { accessTo, type Inspection, inspectionOf, registerSchemasIn } from './launch/in-process/records.ts'
 import { REGISTRY_DEFAULTS, serveRegistryOf } from './launch/in-process/registry.ts'
@@ -60,8 +61,9 @@ export interface RunningBroker extends Inspection {
   readonly clusterId: string
   readonly dataDirectory: string
   /** A kafkajs client for the broker, without log output, and with the credentials and certificates that the brokers use. `config`
-   *  overrides any of this. stop() disconnects its producers, consumers, admins and replays. */
-  kafka(config?: Partial<KafkaConfig>): TestKafka
+   *  overrides any of this. A producer or consumer with an option that stock kafkajs lacks is that of `moldau/kafkajs`.
+   *  stop() disconnects its producers, consumers, admins and replays. */
+  kafka(config?: Partial<KafkaConfig>): KafkaWithReplay
   /** Makes the next requests of clients fail or wait. */
   readonly faults: Faults
   /** Moves the clock for records and group members forward. `time` is a duration such as '8d' or '30s', or a number of

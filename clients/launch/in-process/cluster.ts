@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { inspect } from 'node:util'
 import type { KafkaConfig } from 'kafkajs'
 import { createLogger, type LogLevel } from '../../../broker/runtime/logger.ts'
+import type { KafkaWithReplay } from '../../kafkajs/types.ts'
 import { pause } from '../../pause.ts'
 import { announceClock } from '../../queue/broker-clocks.ts'
 import { removeTemporaryDirectory } from '../../temporary-directory.ts'
@@ -15,7 +16,7 @@ import { checkBrokers } from '../processes/layout.ts'
 import { START_RULES, warnOfOptions } from './arguments.ts'
 import { prepareFile } from './given-file.ts'
 import type { GivenSchemas } from './given-schemas.ts'
-import { KafkaClients, type TestKafka } from './kafka-clients.ts'
+import { KafkaClients } from './kafka-clients.ts'
 import { Links } from './links.ts'
 import { durationOf, MovingClock } from './moving-clock.ts'
 import { InProcessNode } from './node.ts'
@@ -48,8 +49,9 @@ export interface RunningCluster extends Inspection {
   /** The URL of the cluster's schema registry. It is served by a broker that is running. */
   readonly schemaRegistry: string
   /** A kafkajs client for the cluster, without log output, and with the credentials and certificates that the brokers use. `config`
-   *  overrides any of this. stop() disconnects its producers, consumers and admins. */
-  kafka(config?: Partial<KafkaConfig>): TestKafka
+   *  overrides any of this. A producer or consumer with an option that stock kafkajs lacks is that of `moldau/kafkajs`.
+   *  stop() disconnects its producers, consumers and admins. */
+  kafka(config?: Partial<KafkaConfig>): KafkaWithReplay
   readonly nodes: readonly InProcessNode[]
   node(nodeId: number): InProcessNode
   /** Kills the broker as kill -9 does: its sockets are reset. Resolves when the broker can be started again. */

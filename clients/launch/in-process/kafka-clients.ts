@@ -1,5 +1,5 @@
-// The kafkajs clients that `kafka()` returns to a test.
-import type { Kafka, KafkaConfig, Mechanism } from 'kafkajs'
+// The clients that `kafka()` returns to a test: those of stock kafkajs, unless they get an option that it would ignore.
+import type { KafkaConfig, Mechanism } from 'kafkajs'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Properties } from '../../../broker/config/security-properties.ts'
 import { systemClock } from '../../../broker/runtime/clock.ts'
@@ -8,9 +8,7 @@ import { NodeFiles } from '../../../storage/files/files-node.ts'
 import type { KafkaWithReplay, ReplayOptions } from '../../kafkajs/types.ts'
 import { checkOptions, type Rule } from './arguments.ts'
 import { loadKafkajs, loadOwnClient } from './load-kafkajs.ts'
-
-/** Assignable to and from `KafkaWithReplay`, but without the options that a stock producer or consumer would ignore. */
-export interface TestKafka extends Kafka, Pick<KafkaWithReplay, 'replay'> {}
+import { hasOwnOption, replaceAtRun } from './own-options.ts'
 
 interface Connected {
   disconnect(): Promise<unknown>
@@ -47,7 +45,7 @@ export class KafkaClients {
     this.#brokers = brokers
   }
 
-  create(config: Partial<KafkaConfig> = {}): TestKafka {
+  create(config: Partial<KafkaConfig> = {}): KafkaWithReplay {
     checkOptions('kafka', config, RULES)
     const { Kafka, logLevel, Partitioners } = loadKafkajs()
     const given = Object.fromEntries(Object.entries(config).filter(([, value]) => value !== undefined))
@@ -59,17 +57,25 @@ export class KafkaClients {
       this.#made.push(client)
       return client
     }
-    // Without a named partitioner, kafkajs warns that its default has changed.
-    kafka.producer = own => kept(producer.call(kafka, { createPartitioner: Partitioners.DefaultPartitioner, ...own }))
-    kafka.consumer = own => kept(consumer.call(kafka, { maxWaitTimeInMs: FETCH_WAIT_MS, ...own }))
-    kafka.admin = own => kept(admin.call(kafka, own))
+    let loaded: KafkaWithReplay | undefined
+    const ownClient = (): KafkaWithReplay => (loaded ??= new (loadOwnClient())(complete))
+    kafka.producer = options => {
+      if (hasOwnOption(options)) return kept(ownClient().producer(options))
+      // Without a named partitioner, kafkajs warns that its default has changed.
+      return kept(producer.call(kafka, { createPartitioner: Partitioners.DefaultPartitioner, ...options }))
+    }
+    kafka.consumer = options => {
+      const withWait = { maxWaitTimeInMs: FETCH_WAIT_MS, ...options }
+      const createOwn = () => ownClient().consumer(withWait)
+      return kept(hasOwnOption(withWait) ? createOwn() : replaceAtRun(consumer.call(kafka, withWait), createOwn))
+    }
+    kafka.admin = options => kept(admin.call(kafka, options))
     const replay = (options: ReplayOptions) => {
-      const OwnClient = loadOwnClient()
-      const records = new OwnClient(complete).replay(options)
+      const records = ownClient().replay(options)
       kept({ disconnect: () => records.return() })
       return records
     }
-    return Object.assign(kafka, { replay }) as TestKafka
+    return Object.assign(kafka, { replay }) as KafkaWithReplay
   }
 
   /** A consumer that outlives its broker would try to connect for ever, and keep the test's process alive. */
