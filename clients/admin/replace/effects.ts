@@ -38,8 +38,8 @@ export interface Recovered {
   readonly settings: Readonly<Record<string, string>>
   /** Whether a later snapshot has the topic as a compacted one. */
   readonly wasCompacted?: boolean | undefined
-  /** By partition of the present topic: where `--drop-until` ends. */
-  readonly softDeletedFrom: readonly Offset[]
+  /** By partition of the present topic: the first offset that `--drop-until` keeps. */
+  readonly keptFrom: readonly Offset[]
 }
 
 export interface Situation {
@@ -95,13 +95,13 @@ export function expiredEffect(range: PartitionRange): Effect {
 export const isExpiry = ({ reason }: Effect): boolean => reason === EXPIRED
 
 function* ofRecords({ recovered, present, keyless }: Situation): Generator<Effect> {
-  const { source, isOfPresent, partitions, softDeletedFrom } = recovered
+  const { source, isOfPresent, partitions, keptFrom } = recovered
   for (const { partition, from: to } of partitions)
     yield effect('missing', inRecovered({ partition, from: 0, to }), 'deleted before this snapshot; see --at')
   yield* recovered.expired.map(expiredEffect)
   for (const each of recovered.gaps) yield effect('missing', inRecovered(each), NOT_SAVED)
   for (const { partition, from, to } of recovered.undecided ?? []) {
-    const copiedFrom = isOfPresent ? Math.max(present[partition]!.from, softDeletedFrom[partition] ?? 0) : to
+    const copiedFrom = isOfPresent ? Math.max(present[partition]!.from, keptFrom[partition] ?? 0) : to
     const aborted = inRecovered({ partition, from, to: Math.min(to, copiedFrom) })
     yield effect('missing', aborted, 'those of transactions that were open in the snapshot')
   }
@@ -109,9 +109,9 @@ function* ofRecords({ recovered, present, keyless }: Situation): Generator<Effec
     yield effect('missing', inRecovered({ partition, from: to, to: null }), 'any that were written after the snapshot')
   for (const { partition, from: start } of present) {
     const from = isOfPresent ? (partitions[partition]?.to ?? 0) : 0
-    const deletion = isOfPresent && softDeletedFrom.length === 0 ? NOT_SAVED : 'deleted by retention or a trim'
+    const deletion = isOfPresent && keptFrom.length === 0 ? NOT_SAVED : 'deleted by retention or a trim'
     yield effect('missing', inPresent({ partition, from, to: start }), deletion)
-    const dropped = { partition, from: Math.max(from, start), to: softDeletedFrom[partition] ?? 0 }
+    const dropped = { partition, from: Math.max(from, start), to: keptFrom[partition] ?? 0 }
     yield effect('missing', inPresent(dropped), 'left out by --drop-until')
   }
   for (const each of keyless)

@@ -69,7 +69,7 @@ export function recoveredIn(report: TopicRestoreReport): Recovered {
   const rangesUpTo = (end: 'endOffset' | 'expiredOffset') =>
     partitions.map(each => ({ partition: each.partition, from: each.startOffset, to: each[end] }))
   const ranges = { partitions: rangesUpTo('endOffset'), expired: rangesUpTo('expiredOffset'), gaps, undecided }
-  return { source: 'snapshot', isOfPresent: false, softDeletedFrom: [], settings, wasCompacted, ...ranges }
+  return { source: 'snapshot', isOfPresent: false, keptFrom: [], settings, wasCompacted, ...ranges }
 }
 
 export async function previewReplacement(
@@ -81,7 +81,7 @@ export async function previewReplacement(
   const { present } = await new Requests(remote, { name: options.as }).inspect()
   const bounds = await boundsOfAll(remote, options.as, present?.partitionCount ?? 0)
   if (present?.topicId !== originalId && options.dropsUntil === null) await refuseRepetition(remote, report, bounds)
-  const softDeleted = await softDeletedPart(remote, options)
+  const kept = await keptPart(remote, options)
   const survey = await surveySpace(remote)
   const sizes = survey.sizesOf(options.as)
   const demands = demandsOf(topic, survey)
@@ -89,7 +89,7 @@ export async function previewReplacement(
   for (const { partition, start, end } of bounds) {
     const restoredEnd = present?.topicId === originalId ? (topic.partitions[partition]?.endOffset ?? 0) : 0
     const first = Math.max(start, restoredEnd)
-    const from = Math.max(first, softDeleted?.from[partition] ?? 0)
+    const from = Math.max(first, kept?.from[partition] ?? 0)
     preview.drops += from - first
     preview.appends += Math.max(0, end - from)
     if (end <= from) continue
@@ -99,7 +99,7 @@ export async function previewReplacement(
   const recovered = {
     ...recoveredIn(report),
     isOfPresent: present?.topicId === originalId,
-    softDeletedFrom: softDeleted?.from ?? []
+    keptFrom: kept?.from ?? []
   }
   const effects = await forecast(remote, { ...options, name: options.as, recovered, groups, sinceMs, bounds })
   return { ...preview, effects, space: judgeSpace(survey.disks, demands) }
@@ -123,18 +123,18 @@ async function refuseRepetition(
 export async function restoreInPlace(outer: Remote, options: ReplacingOptions, watch: Watch = {}): Promise<Replaced> {
   const { command, as: name, keepsOrder } = options
   const stage = async (remote: Remote): Promise<Origin> => {
-    const softDeleted = await softDeletedPart(remote, options)
+    const kept = await keptPart(remote, options)
     const request = { action: 'one-topic', ...stagingOf(options) } as const
     const { originalId, cutMs, topic, groups = [] } = await storeJob(remote, request, watch)
     await setAllOffsets(remote, groups)
-    return { originalId, cutMs, ends: topic.partitions.map(each => each.endOffset), kept: softDeleted }
+    return { originalId, cutMs, ends: topic.partitions.map(each => each.endOffset), kept }
   }
   const rangeOf = (remote: Remote, origin: Origin, present: TopicIdentity, bases: readonly Offset[]) =>
     rangeAfterSnapshot(remote, name, origin, present, bases)
   return await replaceTopic(outer, { name, command, keepsOrder, stage, rangeOf }, watch)
 }
 
-async function softDeletedPart(remote: Remote, { as: name, dropsUntil }: ReplacingOptions): Promise<Origin['kept']> {
+async function keptPart(remote: Remote, { as: name, dropsUntil }: ReplacingOptions): Promise<Origin['kept']> {
   if (dropsUntil === null) return null
   const { present } = await new Requests(remote, { name }).inspect()
   if (present === null) return null
@@ -145,13 +145,13 @@ async function softDeletedPart(remote: Remote, { as: name, dropsUntil }: Replaci
 async function rangeAfterSnapshot(
   remote: Remote,
   name: string,
-  { originalId, cutMs = 0, ends, kept: softDeleted }: Origin,
+  { originalId, cutMs = 0, ends, kept }: Origin,
   present: TopicIdentity,
   bases: readonly Offset[]
 ): Promise<Pick<CopyRange, 'from' | 'sharedEnds' | 'trim'>> {
   const staged = stagedName(name)
-  const softDeletedFrom = softDeleted?.topicId === present.topicId ? softDeleted.from : []
-  if (present.topicId !== originalId) return { from: softDeletedFrom, sharedEnds: null }
+  const keptFrom = kept?.topicId === present.topicId ? kept.from : []
+  if (present.topicId !== originalId) return { from: keptFrom, sharedEnds: null }
   // The staged topic ends earlier if objects are lost, and later by the markers that abort open transactions.
   const sharedEnds = bases.map((base, partition) => Math.min(base, ends[partition] ?? 0))
   const from: Offset[] = []
@@ -159,7 +159,7 @@ async function rangeAfterSnapshot(
     const end = sharedEnds[partition] ?? 0
     const hasMarkers = end < (bases[partition] ?? 0)
     const first = hasMarkers ? await remote.persist(() => firstAborted(remote, { topic: staged, partition }, end)) : end
-    from.push(Math.max(first, softDeletedFrom[partition] ?? 0))
+    from.push(Math.max(first, keptFrom[partition] ?? 0))
   }
   const starts = (await boundsOfAll(remote, name, present.partitionCount)).map(each => each.start)
   return { from, sharedEnds, trim: { starts, sinceMs: cutMs } }

@@ -52,7 +52,7 @@ export async function forecastUndelete(remote: Remote, wanted: Wanted): Promise<
     settings,
     gaps: [],
     expired,
-    softDeletedFrom: []
+    keptFrom: []
   }
   const bounds = await boundsOfAll(remote, name, present?.partitionCount ?? 0)
   return { effects: await forecast(remote, { name, recovered, groups, bounds, keepsOrder }), notes }
