@@ -11,6 +11,7 @@ RUN npm install --omit=dev --no-audit --no-fund /tmp/moldau-*.tgz \
 
 FROM debian:bookworm-slim
 COPY --from=build /usr/local/bin/node /usr/local/bin/node
+COPY --from=build /usr/local/LICENSE /usr/local/share/doc/node/LICENSE
 COPY --from=build /moldau /opt/moldau
 COPY container /opt/moldau/
 RUN /opt/moldau/install

@@ -11,7 +11,7 @@ import * as fs from 'node:fs'
 import { createRequire, isBuiltin } from 'node:module'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { deflateSync } from 'node:zlib'
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '..')
@@ -22,6 +22,8 @@ const aside = join(root, `.build-${process.pid}`)
 const lock = join(root, '.build-lock')
 /** A file in build/ with the hash of the sources and packages from which build/ was made. */
 const RECORD = '.made-from'
+/** The licence notices of the bundled code. It is the only result outside of build/, so that users of the package find it. */
+const NOTICE = 'NOTICE'
 const COMPILED_CODE = `bin/whole-${process.version}-${process.platform}-${process.arch}.cache`
 const LONGEST_WAIT_MS = 300_000
 const LONGEST_RENAME_MS = 10_000
@@ -55,7 +57,7 @@ function hashOfInputs() {
   const { include } = JSON.parse(fs.readFileSync(join(root, 'tsconfig.json'), 'utf8'))
   const sources = include.flatMap(folder =>
     filesUnder(join(root, folder))
-      .filter(path => /\.([cm]?ts|tsx|mjs|css|html|svg)$/.test(path))
+      .filter(path => /\.([cm]?ts|tsx|mjs|css|html|svg)$|licences[\\/]/.test(path))
       .map(path => join(folder, path))
   )
   const hash = createHash('sha256')
@@ -69,7 +71,7 @@ function hashOfInputs() {
 
 function isBuiltFrom(inputs) {
   const record = join(target, RECORD)
-  return fs.existsSync(record) && fs.readFileSync(record, 'utf8') === inputs
+  return readOrNull(record) === inputs && fs.existsSync(join(root, NOTICE))
 }
 
 /** Waits while another process builds. This only saves work: two builds at the same time do no harm. */
@@ -127,8 +129,13 @@ async function compile() {
   // clone the types are always checked, because later builds of the same sources do nothing.
   const unchecked = process.argv.includes('--prepare') && !isNpmInClone() ? ['--noCheck'] : []
   execFileSync(process.execPath, [tsc, '-p', root, '--outDir', aside, ...unchecked], { cwd: root, stdio: 'inherit' })
-  const { build } = await import('esbuild')
-  await build({
+  const esbuild = await import('esbuild')
+  const { recordContents } = await compiled('scripts/release/notices.js')
+  const build = async (file, options) => {
+    const { metafile } = await esbuild.build({ ...options, metafile: true })
+    recordContents(join(aside, 'bin'), file, metafile, options.absWorkingDir)
+  }
+  await build('*.js', {
     absWorkingDir: aside, // Keeps the directory's name out of the output, so equal sources give equal files.
     entryPoints: {
       // These programs have files of their own, because the code that starts their threads looks in its own directory.
@@ -151,6 +158,20 @@ async function compile() {
   fs.copyFileSync(join(aside, 'clients/moldau.cjs'), join(aside, 'bin/moldau.cjs'))
   await buildEntries(build)
   await buildPage(build)
+  await removeUnusedDeclarations()
+}
+
+const compiled = path => import(pathToFileURL(join(aside, path)))
+
+/** Only the package uses declaration files, and its types reach a third of them. */
+async function removeUnusedDeclarations() {
+  const { reachableFrom } = await compiled('scripts/release/declarations.js')
+  const { exports } = JSON.parse(fs.readFileSync(join(root, 'package.json'), 'utf8'))
+  const entries = JSON.stringify(exports).match(/(?<="\.\/build\/)[^"]+\.d\.c?ts/g)
+  const used = reachableFrom(entries.map(path => join(aside, path)))
+  for (const path of filesUnder(aside).map(each => join(aside, each))) {
+    if (/\.d\.[cm]?ts$/.test(path) && !used.has(path)) fs.rmSync(path)
+  }
 }
 
 /** What applications import, and its types. The code is CommonJS, which every test runner and bundler takes. */
@@ -159,18 +180,18 @@ async function buildEntries(build) {
   const lazyQueue = replacing(/queue[\\/]queue\.js$/, () => ({
     contents: "export const queue = (topics, options) => require('./queue.cjs').queue(topics, options)"
   }))
-  await build(entryOptions('clients/kafkajs/index.js', 'kafkajs', [zstd, onlyUsedApis]))
+  await buildEntry(build, 'clients/kafkajs/index.js', 'kafkajs', [zstd, onlyUsedApis])
   writeKafkajsTypes()
   for (const file of ['register.cjs', 'register.d.cts'])
     fs.copyFileSync(join(aside, 'clients/kafkajs/hooks', file), join(aside, 'bin', file))
-  await build(entryOptions('clients/queue/index.js', 'queue', [zstd, builtInsWithoutRequire]))
+  await buildEntry(build, 'clients/queue/index.js', 'queue', [zstd, builtInsWithoutRequire])
   writeExports('queue', 'clients/queue/index.js', ['queue'])
-  await build(entryOptions('clients/entry.js', 'entry', [lazyQueue, builtInsWithoutRequire]))
+  await buildEntry(build, 'clients/entry.js', 'entry', [lazyQueue, builtInsWithoutRequire])
   writeExports('entry', 'clients/index.js', ['queue', 'startBroker', 'startCluster'])
 }
 
-function entryOptions(source, name, plugins) {
-  return {
+function buildEntry(build, source, name, plugins) {
+  return build(`${name}.cjs`, {
     absWorkingDir: aside,
     entryPoints: [join(aside, source)],
     outfile: join(aside, `bin/${name}.cjs`),
@@ -190,7 +211,7 @@ const ownUrl = (process.getBuiltinModule?.('node:url') ?? require('node:url')).p
     // A plain object without `__esModule`, so that default imports and spies work as with kafkajs.
     footer: { js: 'module.exports = Object.assign({}, module.exports)' },
     logLevel: 'warning'
-  }
+  })
 }
 
 function replacing(filter, load) {
@@ -255,7 +276,7 @@ function writeKafkajsTypes() {
 async function buildPage(build) {
   const page = join(root, 'clients/console/page')
   for (const outdir of [join(aside, 'bin'), join(aside, 'clients/console')]) {
-    await build({
+    await build('console.{js,css}', {
       absWorkingDir: root,
       entryPoints: [
         { in: join(page, 'main.tsx'), out: 'console' },
@@ -363,6 +384,8 @@ async function main() {
   if (process.stderr.isTTY) process.stderr.write('build: compiling the sources, some 10 s\n')
   await compile()
   compileCode(aside)
+  const { noticeOfPackage } = await compiled('scripts/release/notices.js')
+  fs.writeFileSync(join(root, NOTICE), noticeOfPackage(join(aside, 'bin')))
   await moveIntoPlace()
   fs.writeFileSync(join(aside, RECORD), inputs)
   await rename(join(aside, RECORD), join(target, RECORD))

@@ -15,6 +15,7 @@ import { removeTemporaryDirectory } from '../clients/temporary-directory.ts'
 import { ClusterAdmin } from './bench/client/preparation.ts'
 import { batchOf, produceFrame } from './bench/client/request.ts'
 import { untilAccepted } from './bench/rows/produce.ts'
+import { recordContents } from './release/notices.ts'
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '..')
 const bin = join(root, 'bin')
@@ -100,7 +101,8 @@ const BUNDLE = {
   format: 'cjs',
   platform: 'node',
   logLevel: 'warning',
-  minifyWhitespace: true
+  minifyWhitespace: true,
+  metafile: true
 } as const
 
 /** An optional package is not installed on a system for which it has no binary. */
@@ -130,7 +132,7 @@ const kafkajs = await build({
   footer: { js: '})' }
 })
 
-const { outputFiles } = await build({
+const { outputFiles, metafile } = await build({
   ...BUNDLE,
   // The script runs the command line, or gives the functions of the package to clients/library.ts.
   stdin: {
@@ -149,6 +151,8 @@ const { outputFiles } = await build({
   footer: { js: '})' }
 })
 const source = outputFiles[0]?.text ?? ''
+recordContents(dirname(file), 'whole-kafkajs.cjs', kafkajs.metafile, root)
+recordContents(dirname(file), 'whole.cjs', metafile, root)
 replace(join(dirname(file), 'whole-kafkajs.cjs'), `module.exports = ${kafkajs.outputFiles[0]?.text}`)
 replace(join(dirname(file), 'whole.cjs'), `module.exports = ${source}`)
 

@@ -32,6 +32,6 @@ jobs:
       - name: The last release
         if: ${{ !cancelled() && github.event_name == 'schedule' }}
         run: |
-          tag=$(git tag --list 'v*' --sort=-version:refname | head -1)
+          tag=$(git tag --list 'v*' --sort=-version:refname | grep -v -m 1 -e - || true)
           git checkout "${tag:-HEAD}" -- package.json package-lock.json
           npm audit --package-lock-only --omit=dev

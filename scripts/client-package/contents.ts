@@ -8,6 +8,8 @@
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join, posix, relative, resolve, sep } from 'node:path'
+import { noticeOf, recordedContents } from '../release/notices.ts'
+import { clientVersionOf } from '../release/version.ts'
 
 const root = resolve(import.meta.dirname, '../../..')
 const require = createRequire(join(root, 'package.json'))
@@ -35,18 +37,14 @@ if (typeof __dirname === 'string' && !/[\\\\/]kafkajs$/.test(__dirname)) {
 }
 `
 
-/** 0.5.0 becomes 2.2.500, which satisfies the ranges that libraries and tracers have for kafkajs 2.2.4. */
-function clientVersionOf(version: string): string {
-  return `2.2.${version.split('.', 3).reduce((sum, part) => 100 * sum + Number.parseInt(part, 10), 0)}`
-}
-
 function manifest(): object {
-  const { version, engines, dependencies } = require('./package.json')
+  const { version, engines, dependencies, repository } = require('./package.json')
   return {
     name: 'moldau-kafkajs',
     version: clientVersionOf(version),
     description: `The Kafka client of moldau ${version}, to be installed in place of kafkajs.`,
     license: 'Apache-2.0 AND MIT AND BSD-3-Clause',
+    repository,
     engines,
     main: 'index.js',
     types: 'types/index.d.ts',
@@ -82,5 +80,9 @@ export function writeClientPackage(folder: string): void {
   write('package.json', `${JSON.stringify(manifest(), null, 2)}\n`)
   write('README.md', read(root, 'scripts/client-package/README.md'))
   write('LICENSE', read(root, 'LICENSE'))
-  write('NOTICE', `${read(root, 'scripts/client-package/NOTICE')}\n${read(stock, 'LICENSE')}`)
+  const contents = {
+    'client.js': recordedContents(join(root, 'build/bin'))['kafkajs.cjs']!,
+    'src/, types/stock.d.ts and, with changed import paths, traced/': [stock]
+  }
+  write('NOTICE', noticeOf('moldau-kafkajs', contents))
 }

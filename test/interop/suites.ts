@@ -65,6 +65,7 @@ import { mixed } from './move/mixed/mixed.ts'
 import { move } from './move/move.ts'
 import { moveIn } from './move/move-in.ts'
 import { powerCuts } from './power-cuts/power-cuts.ts'
+import { publishing } from './publishing/publishing.ts'
 import { avroJava } from './schemas/avro-java.ts'
 import { schemas } from './schemas/clients.ts'
 import { protoc } from './schemas/protoc.ts'
@@ -83,6 +84,7 @@ export const SUITES: readonly Suite[] = [
   testKit,
   installedPackage,
   installers,
+  publishing,
   clientPackage,
   tracing,
   kafkajsMocks,
@@ -167,6 +169,7 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
       suites: [
         faultTable,
         installers,
+        publishing,
         container,
         runningGroups,
         manual,

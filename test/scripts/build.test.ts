@@ -14,7 +14,8 @@ const project = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..')
 
 function clone(): string {
   const root = temporaryDirectory({
-    'package.json': '{ "type": "module" }',
+    'package.json': '{ "type": "module", "exports": { "types": "./build/clients/word.d.ts" } }',
+    'package-lock.json': '{ "packages": {} }',
     clients: {
       'cli.ts': "import { word } from './word.ts'\nprocess.stdout.write(word)\n",
       'word.ts': "export const word = 'one'\n",
@@ -45,11 +46,13 @@ function clone(): string {
       }
     },
     scripts: {
-      'code-cache.ts': "import { writeFileSync } from 'node:fs'\nwriteFileSync(process.argv[2]!, 'code')\n"
+      'code-cache.ts': "import { writeFileSync } from 'node:fs'\nwriteFileSync(process.argv[2]!, 'code')\n",
+      release: {}
     },
     ...Object.fromEntries(['protocol', 'storage', 'replication', 'test'].map(name => [name, {}]))
   })
-  for (const name of ['tsconfig.json', 'scripts/build.mjs']) copyFileSync(join(project, name), join(root, name))
+  const steps = ['scripts/build.mjs', 'scripts/release/declarations.ts', 'scripts/release/notices.ts']
+  for (const name of ['tsconfig.json', ...steps]) copyFileSync(join(project, name), join(root, name))
   symlinkSync(join(project, 'node_modules'), join(root, 'node_modules'), 'junction')
   return root
 }

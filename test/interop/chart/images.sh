@@ -12,6 +12,7 @@ podman import --quiet --change 'ENTRYPOINT ["/bin/sleep", "1d"]' "$3" "${tags[0]
 for checkout in "${@:5}"; do
   stage=$(mktemp -d -p /var/lib/containers)
   install -D "$node" "$stage/usr/local/bin/node"
+  cp "$(dirname "$node")/../LICENSE" "$stage/usr/local"
   (cd "$checkout" && npm pack --silent --ignore-scripts --pack-destination "$stage")
   npm install --prefix "$stage/moldau" --prefer-offline --omit=dev --no-audit --no-fund "$stage"/*.tgz
   cp -r "$checkout/container" "$stage"

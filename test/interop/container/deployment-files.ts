@@ -1,5 +1,5 @@
-// Checks the files that other programs read when moldau is installed: the Dockerfile, the systemd unit in
-// docs/running/machines.md, and the hosted workflow.
+// Checks the files that other programs read when moldau is installed: the Dockerfile, and the systemd unit in
+// docs/running/machines.md.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { run, which } from '../../../scripts/kafka/process.ts'
@@ -16,7 +16,6 @@ export async function checkDeploymentFiles(clone: string, scratch: string, check
     })
   }
   await check('hadolint accepts the Dockerfile', 'hadolint', join(clone, 'Dockerfile'))
-  await check('actionlint accepts the hosted workflow', 'actionlint', join(clone, '.github/workflows/test.yml'))
   const page = readFileSync(join(clone, 'docs/running/machines.md'), 'utf8')
   const [, unit = ''] = /```\n(\[Unit\]\n[^`]*)```/.exec(page) ?? []
   const file = join(scratch, 'moldau.service')

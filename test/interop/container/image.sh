@@ -9,6 +9,7 @@ node=$4
 context=/var/lib/containers/node
 mkdir -p "$context"/{bin,lib}
 cp "$node" "$context/bin/node"
+cp "$(dirname "$node")/../LICENSE" "$context"
 cp -rL "$(dirname "$(realpath "$(command -v npm)")")/.." "$context/lib/npm"
 ln -s ../lib/npm/bin/npm-cli.js "$context/bin/npm"
 cp "${NODE_EXTRA_CA_CERTS:-/dev/null}" "$context/lib/authorities.pem"
@@ -23,4 +24,6 @@ check 'a base image with Node.js is made' "${build[@]}" --tag docker.io/library/
 check 'both stages of the Dockerfile build' "${build[@]}" --tag moldau "$clone"
 check 'the image has compiled code for its Node.js' podman run --rm --network none moldau \
   sh -c 'test -s /opt/moldau/node_modules/moldau/build/bin/whole-$(node --version)-*.cache'
+check 'the image has the licences of Node.js and of the bundled code' podman run --rm --network none moldau \
+  sh -c 'grep -q Node.js /usr/local/share/doc/node/LICENSE && grep -q preact /opt/moldau/node_modules/moldau/NOTICE'
 podman save --quiet --output "$scratch/moldau.tar" moldau

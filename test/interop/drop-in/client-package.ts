@@ -22,7 +22,7 @@ const INSTALLED_BYTES_MAX = 5_000_000
 const CODECS = 'None,GZIP,Snappy,LZ4,ZSTD\n'
 const TSC = join(testRunners, 'node_modules/typescript/bin/tsc')
 const RESOLUTIONS = { node10: 'commonjs', node16: 'node16', bundler: 'esnext' }
-const NEST = [
+export const NEST = [
   '@nestjs/common@12.7.2',
   '@nestjs/core@12.7.0',
   '@nestjs/microservices@12.6.3',
