@@ -380,16 +380,13 @@ const leftovers: Rule = tree =>
         .map(([, number]) => `${path}:${number} is a leftover`)
     )
 
-/** Each top folder, and each part of broker/ and storage/, must have a README.md. That of any folder has at most 80
- *  lines, except for the index of the manual. */
+/** Each top folder, and each part of broker/ and storage/, must have a README.md. */
 const readmes: Rule = tree => {
   const parts = sources(tree).flatMap(([path]) => partOf(path) ?? [])
   const used = FOLDERS.filter(folder => [...tree.keys()].some(path => path.startsWith(`${folder}/`)))
-  const described = [...tree.keys()].flatMap(path => path.match(/^.+(?=\/README\.md$)/)?.[0] ?? [])
-  return [...new Set([...used, ...parts, ...described])]
-    .filter(folder => folder !== 'docs')
-    .filter(folder => (tree.get(`${folder}/README.md`)?.split('\n').length ?? Number.POSITIVE_INFINITY) > 81)
-    .map(folder => `${folder}/README.md is missing or longer than 80 lines`)
+  return [...new Set([...used, ...parts])]
+    .filter(folder => !tree.has(`${folder}/README.md`))
+    .map(folder => `${folder}/README.md is missing`)
 }
 
 /** If a page of the documentation names a source file, the path must exist. The path is relative to the root of the

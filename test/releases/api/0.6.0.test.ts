@@ -272,6 +272,8 @@ test("a consumer's dead letters: the list, and redrives by id, filter and topic"
 test('undelete and restore: dry runs and --keep-order; store backup --timeout', async t => {
   await fill('drafts', [1, 2])
   await broker.ok('group seek editors --create --topic drafts --to 1')
+  // The restore has a note only if a snapshot has the earlier topic of this name.
+  await retry(() => broker.ok('store backup --timeout 2m'))
   await broker.ok('topic delete drafts')
   await fill('drafts', [3])
   await broker.ok('group seek editors --create --topic drafts --to 1')
