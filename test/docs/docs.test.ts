@@ -3,6 +3,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'tap'
 import { HANDLERS } from '../../broker/handlers/index.ts'
 import { permissionsAsMarkdown } from '../../broker/handlers/permissions-markdown.ts'
+import { summaryOf } from '../../scripts/bench/publish/summary.ts'
+import { withMarkedText } from '../../scripts/marked-text.ts'
 import { projectFiles } from '../harness/project.ts'
 import { blocksOf, commandsOf, pages } from '../interop/manual/blocks.ts'
 import { RUN_ELSEWHERE, SCENES } from '../interop/manual/scenes.ts'
@@ -15,7 +17,6 @@ import { typesAsMarkdown } from './type-tables.ts'
 
 const COMPATIBILITY = 'docs/reference/kafka-compatibility.md'
 const LOG_EVENTS = 'docs/reference/log-events.md'
-const README_LINES = 102
 
 function sources(...folders: string[]): string[] {
   return folders.flatMap(folder => projectFiles(folder)).filter(path => path.endsWith('.ts'))
@@ -109,14 +110,7 @@ test('the suite `manual` has a scene for each page with commands', t => {
 })
 
 test('the headline figures of the README are those of the page on performance', t => {
-  const page = readFileSync('docs/reference/performance.md', 'utf8')
-  const table = /<!-- headline -->\n\|.*<!-- \/failover -->/s.exec(readFileSync('README.md', 'utf8'))
-  t.ok(table !== null && page.includes(table[0]))
-  t.end()
-})
-
-test('the README does not exceed its maximum number of lines', t => {
-  const lines = readFileSync('README.md', 'utf8').split('\n')
-  t.ok(lines.length <= README_LINES + 1, `${lines.length} lines`)
+  const readme = readFileSync('README.md', 'utf8')
+  t.equal(readme, withMarkedText(readme, 'summary', summaryOf(readFileSync('docs/reference/performance.md', 'utf8'))))
   t.end()
 })

@@ -2,6 +2,7 @@
 import { test } from 'tap'
 import { chartOf } from '../../scripts/bench/headline/chart.ts'
 import { COLUMNS, EVENT_ROWS, goalsTableOf, THROUGHPUT_ROWS, tableOf } from '../../scripts/bench/headline/figures.ts'
+import { summaryOf } from '../../scripts/bench/publish/summary.ts'
 import { addFigures, type Run } from '../../scripts/bench/runs.ts'
 import { withMarkedText } from '../../scripts/marked-text.ts'
 
@@ -48,6 +49,32 @@ test('the table and the chart have only the measured rows, and both show the lon
   )
   t.strictSame(tableOf(runs).split('\n').slice(2), [`| ${EVENT_ROWS.kill} | 47 s | 47 s | 47 s | 47 s |`])
   t.strictSame(chartOf(runs, '').match(/(?<=>)[\d.]+(?=<)/g), ['47', '47', '47', '47'])
+})
+
+function pageOf(runs: readonly Run[], setups: readonly string[]): string {
+  const captions = setups.map(setup => `One run with ${setup}. Counts of records are totals.`)
+  return `<!-- headline -->\n${tableOf(runs)}\n\n${captions.join('\n')}\n<!-- /failover -->`
+}
+
+test("the README's table has four rows of single figures, and names each set-up once", async t => {
+  const runs = [runOf([1000, 900, 2000, 9000]), runOf([1000, 900, 4000, 9000])]
+  runs[0]!['kafkajs on Kafka']!.kill!.lost = 30
+  const throughput = '1× = 1,000 records/s | 0.90× | 3.0× | 9.0× |'
+  t.strictSame(
+    summaryOf(pageOf(runs, ['A', 'A']))
+      .split('\n')
+      .slice(2),
+    [
+      `| produce, 200 records per send | ${throughput}`,
+      `| produce, one record at a time | ${throughput}`,
+      `| consume a backlog | ${throughput}`,
+      '| pause after kill -9 of a broker | 1,000 s | 900 s | 4,000 s | 9,000 s |',
+      '',
+      'Measured with A.'
+    ]
+  )
+  t.match(summaryOf(pageOf(runs, ['A', 'B'])), 'Measured with A; the pause with B.')
+  t.throws(() => summaryOf(''), /no row/)
 })
 
 test('a figure that is missing in one run is an error', async t => {

@@ -19,11 +19,13 @@ import type { Part } from './part.ts'
 import { QUEUES } from './queues.ts'
 import { RENTED } from './rented.ts'
 import { SIZING } from './sizing.ts'
+import { summaryOf } from './summary.ts'
 import { TLS } from './tls.ts'
 
 const PARTS = [SIZING, APPLICATION, FAILOVER, ONE_NODE, TLS, RENTED, QUEUES]
 const PROJECT = resolve(import.meta.dirname, '../../../..')
 const BENCH = resolve(import.meta.dirname, '../../bench.js')
+const PAGE = 'docs/reference/performance.md'
 const SAVED = join(PROJECT, '.work/published')
 
 const OPTIONS = {
@@ -75,7 +77,7 @@ function writePage(path: string, texts: Record<string, string>): void {
   writeFileSync(join(PROJECT, path), page)
 }
 
-/** These tables are in the README too. Each has its own caption and chart, because their versions can differ. */
+/** Each of these tables has its own caption and chart, because their versions can differ. */
 const HEADLINES = new Map([
   [APPLICATION, { mark: 'headline', chart: 'docs/performance.svg', one: 'One run', several: 'Median (and range) of' }],
   [
@@ -91,14 +93,13 @@ function publish(part: Part, runs: readonly Run[]): void {
     const { mark, chart, one, several } = headline
     const what = runs.length === 1 ? one : `${several} ${runs.length} runs`
     tables[mark] += `\n\n${what} with ${machineText()}. Counts of records are totals.`
-    writePage('README.md', { [mark]: tables[mark]! })
     writeFileSync(join(PROJECT, chart), chartOf(runs, `Three nodes. ${versionsText()}.`))
   }
   if (part === TLS) {
     const what = runs.length === 1 ? 'One run' : `Median (and range) of ${runs.length} runs`
     tables.tls += `\n\n${what} with ${machineText()}.`
   }
-  writePage('docs/reference/performance.md', tables)
+  writePage(PAGE, tables)
 }
 
 async function run({ runs, failover, tls, resume }: Values<typeof OPTIONS>): Promise<number> {
@@ -113,6 +114,7 @@ async function run({ runs, failover, tls, resume }: Values<typeof OPTIONS>): Pro
       for (const [part, ofPart] of results) ofPart.push(await savedOrMeasured(part, number))
     }
     for (const [part, ofPart] of results) publish(part, ofPart)
+    writePage('README.md', { summary: summaryOf(readFileSync(join(PROJECT, PAGE), 'utf8')) })
     return 0
   } catch (error) {
     console.error(`bench: ${(error as Error).message}; --resume continues from here`)
