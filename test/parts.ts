@@ -159,7 +159,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     about: 'commands, rolling upgrades, object stores and the package',
     tools: ['clients', 'java', 'compilers', 's3', 'postgres'],
     budget: 670,
-    ci: ['commands', 'installed', 'last-release', 'upgrade'],
+    ci: ['commands', 'installed', 'last-release', 'readme', 'upgrade'],
     full: ['alerts', 'mirror-upgrade', 'test-kit', 'tiering'],
     release: ['securing', 'upgrade-0.1.0', 'upgrade-0.2.0', 'upgrade-0.3.0', 'upgrade-0.4.0', 'upgrade-0.5.0']
   },

@@ -54,7 +54,7 @@ import { javaGroups } from './java/groups.ts'
 import { javaTools } from './java/tools.ts'
 import { EARLIER, LATER } from './last-release/builds.ts'
 import { lastRelease } from './last-release/suite.ts'
-import { manual } from './manual/manual.ts'
+import { manual, readme } from './manual/manual.ts'
 import { installedPackage } from './mended/installed.ts'
 import { mixedGroup } from './mended/mixed-group.ts'
 import { kafkajsOwnTests } from './mended/own-tests.ts'
@@ -133,6 +133,7 @@ export const SUITES: readonly Suite[] = [
   upgradeFromSecond,
   upgradeFromFirst,
   securing,
+  readme,
   manual,
   container,
   chart,

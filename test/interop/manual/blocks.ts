@@ -24,6 +24,12 @@ export function pages(root = CLONE): string[] {
   return ['README.md', ...files.filter(name => name.endsWith('.md')).map(name => `docs/${name.replaceAll(sep, '/')}`)]
 }
 
+/** The README, and the building guides in the order of the index. */
+export function readingOrder(): string[] {
+  const guides = readFileSync(join(CLONE, 'docs/README.md'), 'utf8').match(/(?<=^- \[.*\]\()building\/[\w-]+\.md/gm)!
+  return ['README.md', ...guides.map(guide => `docs/${guide}`)]
+}
+
 /** The file that a block stands for, if its first line is a comment with a file name. */
 export function fileOf({ language, lines }: Block): string | undefined {
   return language === '' ? undefined : /^(?:\/\/|#) ([\w./-]+\.\w+)(;|$)/.exec(lines[0] ?? '')?.[1]

@@ -1,4 +1,4 @@
-// The scenes of the guides in docs/building.
+// The scenes of the guides in docs/building. They are played in reading order, after the README, and keep each other's files and data.
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import {
@@ -11,12 +11,13 @@ import {
 } from '../frame/cache.ts'
 import { blocksOf, CLONE } from './blocks.ts'
 import { REBUILD } from './rebuild.ts'
-import { type Scene, startBroker, withBilling } from './stage.ts'
+import { type Scene, startBroker } from './stage.ts'
 import type { Terminal } from './terminal.ts'
 
-/** The secured broker, and the user `shop`. */
-export const SECURED = blocksOf('docs/building/connect.md').slice(0, 2)
-const INSTALLED: Scene = { prepare: terminal => startBroker(terminal, '--topic orders:3') }
+/** The page before may have left a broker with other settings. */
+const INSTALLED: Scene = { prepare: startBroker }
+/** With the data and the user `shop` from connect.md. */
+const startSecuredAgain = (terminal: Terminal) => startBroker(terminal, 'moldau.properties')
 
 /** Yesterday's range ends with an aborted transaction in one partition and with a marker in another. The third is empty. */
 const TRANSACTIONS = `import { Kafka } from 'moldau/kafkajs'
@@ -43,28 +44,39 @@ export const BUILDING: Readonly<Record<string, Scene>> = {
     prepare: async terminal =>
       terminal.write('server.properties', ['log.dirs=./other-data', 'listeners=PLAINTEXT://localhost:9092'])
   },
-  'docs/building/connect.md': { prepare: async () => {} },
+  'docs/building/connect.md': {
+    prepare: terminal => terminal.stop('broker'),
+    async after(terminal) {
+      await startBroker(terminal)
+      assert.equal(
+        await terminal.run('moldau consume orders --to 1'),
+        'order-0\n',
+        "the README's record is still there"
+      )
+    }
+  },
   'docs/building/produce.md': INSTALLED,
   'docs/building/consume.md': {
     ...INSTALLED,
     async after(terminal) {
-      assert.match(await terminal.run('moldau group describe billing'), /payments +0 +3 +3 /)
+      assert.match(await terminal.run('moldau group describe accounting'), /payments +0 +3 +3 /)
       assert.equal(await terminal.run('moldau consume payments-failed --exit'), 'not json\n')
     }
   },
   'docs/building/deploy.md': INSTALLED,
-  'docs/building/replay.md': { prepare: withBilling, after: replayOtherTopics },
+  'docs/building/replay.md': { ...INSTALLED, after: replayOtherTopics },
   'docs/building/rebuild.md': REBUILD,
   'docs/building/queues.md': INSTALLED,
   'docs/building/schemas.md': {
     needs: schemaClients.npm,
     async prepare(terminal) {
-      terminal.write('order.avsc', blocksOf('docs/building/schemas.md')[0]!.lines)
+      await startBroker(terminal)
+      terminal.write('basket.avsc', blocksOf('docs/building/schemas.md')[0]!.lines)
       terminal.link(dirname(schemaClients.npm), '@kafkajs')
     },
     async after(terminal) {
-      assert.match(await terminal.run('curl -s localhost:9094/api/topics/orders/records'), /item[\\":]+tea/)
-      assert.match((await terminal.attempt('echo tea | moldau produce orders')).stderr, /names no schema/)
+      assert.match(await terminal.run('curl -s localhost:9290/api/topics/baskets/records'), /item[\\":]+tea/)
+      assert.match((await terminal.attempt('echo tea | moldau produce baskets')).stderr, /names no schema/)
     }
   },
   'docs/building/transactions.md': {
@@ -78,17 +90,16 @@ export const BUILDING: Readonly<Record<string, Scene>> = {
   },
   'docs/building/nestjs.md': {
     needs: join(guidePackages, 'installed'),
-    continues: SECURED,
     async prepare(terminal) {
-      terminal.write('package.json', ['{}'])
+      await startSecuredAgain(terminal)
       terminal.link(guidePackages, '@nestjs', 'reflect-metadata', 'rxjs')
       terminal.link(CLONE, '@types', '.bin/tsc')
     }
   },
   'docs/building/other-clients.md': {
     needs: confluentBinding,
-    continues: SECURED,
     async prepare(terminal) {
+      await startSecuredAgain(terminal)
       terminal.link(platformaticFolder, '@platformatic', '.bin/node')
       terminal.link(join(cache, 'rdk'), '@confluentinc')
     },
@@ -99,15 +110,15 @@ export const BUILDING: Readonly<Record<string, Scene>> = {
     needs: join(testRunners, 'node_modules/.bin/jest'),
     prepare: async terminal => terminal.link(testRunners, '.bin/jest'),
     async after(terminal) {
-      terminal.write('package.json', ['{}'])
       terminal.write('shared.test.js', ["test('address', () => expect(process.env.KAFKA).toMatch(/:[0-9]+$/))"])
       await terminal.run(
         'jest shared --globalSetup ./jest.global-setup.mjs --globalTeardown ./jest.global-teardown.mjs'
       )
+      await terminal.run('rm shared.test.js')
     }
   },
   'docs/building/ci.md': {
-    prepare: async terminal => terminal.write('package.json', ['{}']),
-    after: async terminal => assert.match(await terminal.run('npm test'), /pass 1\n/)
+    prepare: async () => {},
+    after: async terminal => assert.match(await terminal.run('npm test'), /(ok \d+ -|✔) a record comes back/)
   }
 }

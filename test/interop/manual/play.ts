@@ -1,6 +1,6 @@
-// Writes the files and runs the commands of one page, and fails at the first that does not work. Uses the default ports and the host names
-// kafka-1 to kafka-3, so manual.ts starts it in namespaces of its own.
-//   node play.js PAGE DIRECTORY
+// Writes the files and runs the commands of pages, one page after another in one directory, and fails at the first that does not work.
+// Uses the default ports and the host names kafka-1 to kafka-3, so manual.ts starts it in namespaces of its own.
+//   node play.js DIRECTORY PAGE...
 import assert from 'node:assert/strict'
 import { endAll } from '../../../scripts/kafka/process.ts'
 import { blocksOf, commandsOf, fileOf, type ShownCommand } from './blocks.ts'
@@ -16,13 +16,12 @@ const FOLLOWS_TOPIC = /^moldau consume (?!.*--(exit|to)\b)/
 const HAS_EXACT_OUTPUT = /^(README|docs\/building\/(?!queues))/
 const HEADINGS = /^[A-Z]+( +[A-Z]+){2,}$/
 
-const [page = '', directory = ''] = process.argv.slice(2)
-const scene = SCENES[page]!
+const [directory = '', ...pages] = process.argv.slice(2)
 const terminal = new Terminal(directory)
 const words = (text: string): string => text.trim().replace(/ +/g, ' ')
 const withoutTimes = (text: string): string => text.replace(/\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-][\d:]+)/g, 'TIME')
 
-async function play({ line: printed, output }: ShownCommand): Promise<void> {
+async function play(page: string, { line: printed, output }: ShownCommand): Promise<void> {
   const line = withLocalPaths(printed)
   if (STARTS_BROKER.test(line)) {
     await terminal.stop('broker')
@@ -44,6 +43,7 @@ async function play({ line: printed, output }: ShownCommand): Promise<void> {
 async function playProgram(line: string, output: readonly string[]): Promise<void> {
   const shown = `${output.join('\n')}\n`
   if (!line.endsWith(' until Ctrl-C')) return assert.equal(withoutTimes(await terminal.run(line)), withoutTimes(shown))
+  await terminal.stop('program')
   terminal.start('program', line)
   const printed = await terminal.prints('program', new RegExp(output.at(-1)!.replace(/[^\w ]/g, '\\$&')))
   // A program in a terminal of its own continues during the next commands.
@@ -53,7 +53,8 @@ async function playProgram(line: string, output: readonly string[]): Promise<voi
   )
 }
 
-try {
+async function playPage(page: string): Promise<void> {
+  const scene = SCENES[page]!
   await scene.prepare(terminal)
   const steps = new Map(Object.entries(scene.before ?? {}))
   for (const block of [...(scene.continues ?? []), ...blocksOf(page)]) {
@@ -67,11 +68,19 @@ try {
       for (const [beginning, step] of steps) {
         if (command.line.startsWith(beginning) && steps.delete(beginning)) await step(terminal)
       }
-      await play(command)
+      await play(page, command)
     }
   }
   assert.deepEqual([...steps.keys()], [], 'the page has each command that its scene prepares')
   await scene.after?.(terminal)
+  await terminal.stop('program')
+}
+
+try {
+  for (const page of pages) {
+    console.error(`playing ${page}`)
+    await playPage(page)
+  }
 } finally {
   endAll()
 }

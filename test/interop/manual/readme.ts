@@ -1,5 +1,5 @@
-// The scene of the README. Its program, console address and command must work with the cluster while any one node is
-// dead, and with a single broker.
+// The scene of the README. Its program, console address and replay must work with a single broker, and with the cluster while
+// any one node is dead.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -21,16 +21,23 @@ export const README: Scene = {
       `require('${CLONE}scripts/moldau.cjs')`
     ])
     await terminal.run(`ln -s '${CLONE}build' build`)
+    await startBroker(terminal)
   },
   before: {
-    async 'node scripts/moldau.cjs consume'(terminal) {
-      await terminal.prints('program', /order-5\n/)
-      await kill(terminal, 1)
+    'node scripts/moldau.cjs consume': checkAllWorks,
+    async 'npm run cluster'(terminal) {
+      await terminal.stop('program')
+      await terminal.run('curl localhost:9094/api/topics')
+      assert.match(
+        await terminal.run('moldau dev --brokers 1 --data other', 'quit\n'),
+        /another process uses port 9092/
+      )
     }
   },
   async after(terminal) {
     const greeting = await terminal.prints('broker', /node scripts\/moldau\.cjs consume/)
     assert.doesNotMatch(greeting.split('is ready')[0]!, /node \d \|/)
+    await kill(terminal, 1)
     for (const nodeId of [2, 3]) {
       terminal.type('broker', `start ${nodeId - 1}`)
       await terminal.prints('broker', new RegExp(`node ${nodeId - 1}: all its replicas are in sync`))
@@ -43,12 +50,8 @@ export const README: Scene = {
     await terminal.prints('broker', /moldau has stopped/)
     assert.match((await terminal.attempt('node first.mjs')).stderr, /ECONNREFUSED/)
 
-    await startBroker(terminal)
-    await terminal.prints('broker', /readyz/)
-    terminal.start('program', 'node first.mjs')
-    await checkAllWorks(terminal)
-    await terminal.run('curl localhost:9094/api/topics')
-    assert.match(await terminal.run('moldau dev --brokers 1 --data other', 'quit\n'), /another process uses port 9092/)
+    // The reader leaves the clone for a project.
+    await terminal.run('rm -r build scripts && echo {} > package.json')
   }
 }
 
@@ -60,8 +63,9 @@ async function kill(terminal: Terminal, nodeId: number): Promise<void> {
 
 async function checkAllWorks(terminal: Terminal): Promise<void> {
   const consumed = new Set((await terminal.prints('program', /order-0/)).match(/order-\d+/g))
-  await terminal.prints('program', new RegExp(`order-${consumed.size + 1}\n`))
+  await terminal.prints('program', new RegExp(`order-${Math.max(consumed.size + 1, 5)}\n`))
   const [, consoleUrl] = /<(http:\/\/localhost:\d+)>/.exec(read('README.md'))!
   assert.match(await terminal.run(`curl ${consoleUrl}/api/topics`), /orders/)
   assert.match(await terminal.run('moldau topic list'), /orders/)
+  assert.match(await terminal.run('moldau consume orders --from 10m --exit'), /^order-0\n/)
 }

@@ -25,13 +25,13 @@ for (const { prototype } of [pg.Client, pg.Pool]) {
   }
 }`
 
-/** Aborts one payment, and keeps the next one open until Ctrl-C. */
+/** Aborts one deposit, and keeps the next one open until Ctrl-C. */
 const TRANSACTIONS = `import { kafka } from './totals.mjs'
 const producer = kafka.producer({ transactionalId: 'payer', transactionTimeout: 600000 })
 await producer.connect()
 async function pay(value) {
   const transaction = await producer.transaction()
-  await transaction.send({ topic: 'payments', messages: [{ partition: 0, key: 'eve', value }] })
+  await transaction.send({ topic: 'deposits', messages: [{ partition: 0, key: 'eve', value }] })
   return transaction
 }
 await (await pay('7000000')).abort()
@@ -48,13 +48,13 @@ import pg from 'pg'
 const database = new pg.Pool({ host: 'localhost', user: 'postgres' })
 await database.query("CREATE TABLE orders AS SELECT id, '' AS status, 0 AS version FROM generate_series(0, 7) id")
 async function add(status, version) {
-  const writer = queue('orders', { group: 'shop' })
+  const writer = queue('statuses', { group: 'shop' })
   await writer.addAll([...'01234567'].map(key => ({ key, value: JSON.stringify([status, version]) })))
   await writer.close()
 }
 async function work({ fails }) {
   let left = 8
-  for await (const job of queue('orders', { group: 'shop', order: 'key', deadLetters: true })) {
+  for await (const job of queue('statuses', { group: 'shop', order: 'key', deadLetters: true })) {
     if (!fails) await database.query(readFileSync('guard.sql', 'utf8'), [...JSON.parse(job.text), Number(job.key)])
     await (fails ? job.reject() : job.accept())
     if (--left === 0) break
@@ -64,7 +64,7 @@ await add('paid', 1)
 await work({ fails: true })
 await add('packed', 2)
 await work({})
-execSync('moldau topic alter orders --partitions 4')
+execSync('moldau topic alter statuses --partitions 4')
 await add('shipped', 3)
 await work({})
 execSync('moldau group redrive shop')
@@ -75,7 +75,7 @@ async function checkGuard(terminal: Terminal): Promise<void> {
   const page = readFileSync(new URL('../../../../docs/reference/ordered-queues.md', import.meta.url), 'utf8')
   terminal.write('guard.sql', [/```sql\n(.*?)```/s.exec(page)![1]!])
   terminal.write('guard.mjs', [GUARD])
-  await terminal.run('moldau topic create orders -p 1 && node guard.mjs')
+  await terminal.run('moldau topic create statuses -p 1 && node guard.mjs')
   assert.equal(await terminal.run(`${SQL} 'SELECT DISTINCT status FROM orders'`), 'shipped\n')
 }
 
@@ -86,7 +86,7 @@ async function killAfter(terminal: Terminal, program: string, statement: string)
 
 async function rebuildUnderFaults(terminal: Terminal): Promise<void> {
   const pay = (cents: number, partition: number) =>
-    terminal.run(`echo ${cents} | moldau produce payments -k eve -p ${partition}`)
+    terminal.run(`echo ${cents} | moldau produce deposits -k eve -p ${partition}`)
   terminal.write('kill.mjs', [KILL])
   terminal.write('transactions.mjs', [TRANSACTIONS])
   await terminal.run(`${SQL} 'DROP TABLE totals, totals_offsets, totals_replay'`)
@@ -99,20 +99,21 @@ async function rebuildUnderFaults(terminal: Terminal): Promise<void> {
   await terminal.prints('payer', /is open/)
   await pay(10, 0)
   await killAfter(terminal, 'rebuild.mjs', 'UPDATE totals_replay')
-  await terminal.run('moldau topic alter payments -p 4')
+  await terminal.run('moldau topic alter deposits -p 4')
   await pay(100, 3)
   // The group's own offsets are then ahead of the table.
-  await terminal.run('moldau group seek totals --topic payments --to end')
+  await terminal.run('moldau group seek totals --topic deposits --to end')
   for (const each of STATEMENTS) await killAfter(terminal, 'follow.mjs', each)
   assert.equal(await terminal.run(TOTAL), '2351\n')
 
   for (const name of ['first', 'second']) terminal.start(name, 'node follow.mjs')
   await terminal.stop('payer')
-  await terminal.run('moldau topic alter payments -p 5')
+  await terminal.run('moldau topic alter deposits -p 5')
   await pay(10_000, 4)
   await terminal.waitFor(`[ $(${TOTAL}) -ge 112361 ]`)
   await terminal.run('node rebuild.mjs')
   assert.equal(await terminal.run(TOTAL), '112361\n')
+  for (const name of ['first', 'second']) await terminal.stop(name)
 }
 
 export const REBUILD: Scene = {
@@ -123,10 +124,11 @@ export const REBUILD: Scene = {
     await terminal.run(`${AS_USER} initdb -D database -U postgres --auth trust --no-locale --no-sync`)
     terminal.start('database', `${AS_USER} postgres -D database -p 5432 -k '' -F -c dynamic_shared_memory_type=mmap`)
     await terminal.prints('database', /ready to accept connections/)
-    await startBroker(terminal, SHORT_SESSIONS)
+    await startBroker(terminal)
   },
   async after(terminal) {
     assert.equal(await terminal.run(`${SQL} 'SELECT * FROM totals ORDER BY 1'`), 'ada|1500\nbob|750\n')
+    await startBroker(terminal, SHORT_SESSIONS)
     await rebuildUnderFaults(terminal)
     await checkGuard(terminal)
     await terminal.stop('database')

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { blocksOf, CLONE } from './blocks.ts'
-import { SECURED } from './building.ts'
 import { type Scene, startBroker, withOrders } from './stage.ts'
 import type { Terminal } from './terminal.ts'
 
@@ -24,7 +23,7 @@ const MISTAKES = {
   "does not match certificate's altnames": 's/ssl: {/& servername: "other",/',
   'authentication failed': 's/.trim()//',
   'does not support the requested SASL mechanism': 's/scram-sha-512/plain/',
-  'Not authorized to access topics': 's/orders/other/',
+  'Not authorized to access topics': 's/shop.orders/other/',
   'larger than the max message size': 's/value: .tea./value: Buffer.alloc(2e6)/',
   'Transactional Id authorization failed':
     's/idempotent: true/&, transactionalId: "other"/; s/producer.send/producer.transaction/',
@@ -43,7 +42,10 @@ async function makeMistakes(terminal: Terminal): Promise<void> {
   }
   assert.deepEqual(wrong, [])
   await terminal.stop('broker')
-  assert.match((await terminal.attempt('moldau start')).stderr, /moldau\.allow\.unsecured/)
+  assert.match(
+    (await terminal.attempt('moldau start --set log.dirs=moldau-data-secured')).stderr,
+    /moldau\.allow\.unsecured/
+  )
 }
 
 export const TROUBLESHOOTING: Readonly<Record<string, Scene>> = {
@@ -51,7 +53,8 @@ export const TROUBLESHOOTING: Readonly<Record<string, Scene>> = {
   'docs/troubleshooting/disks.md': { prepare: withOrders },
   'docs/troubleshooting/errors.md': {
     prepare: async () => {},
-    continues: blocksOf('docs/building/connect.md').slice(0, SECURED.length + 1),
+    // The secured broker, its user, and connect.mjs.
+    continues: blocksOf('docs/building/connect.md').slice(0, 4),
     after: makeMistakes
   },
   'docs/troubleshooting/stuck-group.md': {
