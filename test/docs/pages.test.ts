@@ -3,14 +3,14 @@ import { existsSync, readFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import { test } from 'tap'
 import { projectFiles } from '../harness/project.ts'
-import { blocksOf, fileOf, pages } from '../interop/manual/blocks.ts'
+import { blocksOf, fileOf, pages, readingOrder } from '../interop/manual/blocks.ts'
 import { SCENES } from '../interop/manual/scenes.ts'
 import { nonstandardInPage } from './terms.ts'
 
 const GUIDE_WORDS = 1000
 const GUIDES = pages().filter(page => /^docs\/(?!reference\/)\w+\//.test(page))
 const REFERENCE_PAGE_WORDS = 4500
-const REFERENCE_WORDS = 61_000
+const REFERENCE_WORDS = 57_600
 /** The page of settings is generated as a whole. */
 const REFERENCE = pages().filter(page => /^docs\/reference\/(?!settings\.md)/.test(page))
 
@@ -107,6 +107,39 @@ test('each program in a guide is a file that the suite `manual` writes', async t
       .filter(block => /^[jt]s$/.test(block.language) && (fileOf(block) === undefined || !(page in SCENES)))
       .map(block => block.lines[0]!)
   t.strictSame(found(GUIDES, unused), [])
+})
+
+/** How a program or a command names what stays on the broker. */
+const NAMED = {
+  group: /(?<=\b(groupId|group|group\.id')(:| =) '|--group |moldau group \w+ )[\w.-]+/g,
+  topic: /(?<=\btopic: '|\b(queue|emit)\('|--topic |--into |moldau (topic create|produce|consume) )[\w.-]+/g
+}
+/** Their tests start brokers of their own. */
+const TEST_GUIDES = ['docs/building/testing.md', 'docs/building/ci.md']
+
+function namesOf(page: string): string[] {
+  const blocks = blocksOf(page)
+  const code = TEST_GUIDES.includes(page) ? '' : blocks.flatMap(block => block.lines).join('\n')
+  const files = blocks.flatMap(block => fileOf(block) ?? []).map(file => `file ${file}`)
+  const onBroker = Object.entries(NAMED).flatMap(
+    ([kind, name]) => code.match(name)?.map(each => `${kind} ${each}`) ?? []
+  )
+  return [...new Set([...files, ...onBroker])]
+}
+
+test('the README and the building guides share no file, topic or group', async t => {
+  const all = readingOrder().flatMap(namesOf)
+  t.strictSame(
+    found(readingOrder(), page => namesOf(page).filter(name => all.indexOf(name) < all.lastIndexOf(name))),
+    []
+  )
+})
+
+test('the README and the guides use the console address that a broker and a cluster both have', async t => {
+  t.strictSame(
+    found(['README.md', ...GUIDES], page => readFileSync(page, 'utf8').match(/localhost:(9094|929[1-9])/g)),
+    []
+  )
 })
 
 /** The pages next to the code. */
