@@ -28,9 +28,12 @@ const warned = new Set<string>()
 function warn(what: string, advice: string): void {
   if (warned.has(what)) return
   warned.add(what)
-  const warning = new Error(`moldau/register has no effect ${what}. ${advice}.`)
-  // `emitWarning` waits for the next tick, which an exiting process does not have.
-  process.emit('warning', Object.assign(warning, { name: 'Warning', code: 'MOLDAU_REGISTER' }))
+  const message = `moldau/register has no effect ${what}. ${advice}.`
+  const code = 'MOLDAU_REGISTER'
+  // `emitWarning` waits for the next tick, which an exiting process does not have. But only that function reaches the real
+  // process from the copy that Jest gives to a test.
+  if (process.listenerCount('warning') === 0) process.emitWarning(message, { code })
+  else process.emit('warning', Object.assign(new Error(message), { name: 'Warning', code }))
 }
 
 /** Recognizes a loaded copy by its files, because an alias gives the directory another name. */
