@@ -1,16 +1,13 @@
 // The four sets of checks, and the test files of each. parts.ts has the suites and the other programs.
-//   short     `npm test`            the core in its short form, some rules of features, and the main job with real processes
-//   ci        `.ci/run`             the short set, and what finds most for its cost
-//   full      `.ci/run --full`      the long forms, the fast form of most suites, fresh seeds and known bugs
+//   short     `npm test`            the core and the three main jobs: kafkajs, a cluster of three nodes, and replay
+//   ci        `.ci/run`             also both compatibility promises, generated applications, and each optional feature
+//   full      `.ci/run --full`      the long forms, variants of optional features, most suites, fresh seeds and known bugs
 //   release   `.ci/run --release`   everything, with all variants, platforms and planted bugs
-// The runner prints the CPU time of each file and suite. If a set exceeds its budget, move its most expensive entries to
-// the next set.
+// A check belongs to a set by how many users its bug would harm, and how much. If a set takes too long, move variants of
+// optional features to the next one.
 
 const SET_NAMES = ['short', 'ci', 'full', 'release'] as const
 export type SetName = (typeof SET_NAMES)[number]
-
-/** Seconds of CPU on a slow machine with two cores, including child processes. */
-export const BUDGETS = { short: 240, ci: 1800, full: 6900 } as const
 
 export const isSetName = (name: string): name is SetName => SET_NAMES.includes(name as SetName)
 
@@ -25,6 +22,9 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'broker/features/shares/window',
     'broker/permissions/rules',
     'clients/commands/arguments',
+    'clients/commands/ranges',
+    'clients/commands/replay',
+    'clients/launch/dev',
     'clients/launch/free-ports',
     'clients/launch/in-process',
     'clients/launch/process-control',
@@ -75,33 +75,14 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'clients/console/api',
     'clients/console/browser',
     'clients/console/limits',
-    'clients/console/names',
     'clients/console/permissions',
-    'clients/console/queue-browser',
     'clients/console/records',
-    'clients/console/sizes',
     'clients/console/subjects',
     'clients/kafka-scripts',
-    'clients/kafkajs/admin/admin',
-    'clients/kafkajs/connecting',
-    'clients/kafkajs/consumer',
-    'clients/kafkajs/distance',
     'clients/kafkajs/equivalence',
-    'clients/kafkajs/failover',
-    'clients/kafkajs/handlers',
-    'clients/kafkajs/identity',
     'clients/kafkajs/pipelining',
-    'clients/kafkajs/producer',
-    'clients/kafkajs/rebalancing',
-    'clients/kafkajs/register',
-    'clients/kafkajs/replay/model',
-    'clients/kafkajs/replay/replay',
-    'clients/kafkajs/replay/tiered',
-    'clients/kafkajs/start',
-    'clients/kafkajs/transactions',
+    'clients/kafkajs/replay/complete-or-error',
     'clients/launch/',
-    'clients/mirror/commands',
-    'clients/mirror/console',
     'clients/outages/',
     'clients/queue/',
     'clients/records/plain-filters',
@@ -115,10 +96,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'process/',
     'protocol/codec',
     'protocol/schema-formats/',
-    'releases/api/names',
-    'releases/api/types',
-    'releases/data/journal',
-    'releases/data/topics',
+    'releases/',
     'replication/controller/partitions',
     'runner/',
     'scripts/',
@@ -135,20 +113,30 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
   ],
   full: [
     'broker/directories/failed-start',
+    'broker/features/backup/history',
     'broker/features/tiering/reads/wide-replay',
     'broker/features/undelete/mistakes',
+    'broker/features/undelete/store',
+    'clients/commands/import',
     'clients/console/accessibility',
+    'clients/console/names',
+    'clients/console/queue-browser',
     'clients/console/records-browser',
     'clients/console/security-browser',
+    'clients/console/sizes',
     'clients/console/subjects-browser',
-    'clients/kafkajs/replay/complete-or-error',
+    'clients/mirror/commands',
+    'clients/mirror/console',
     'clients/outages/one-broker',
+    'clients/outages/store',
+    'clients/schemas/commands',
     'clients/schemas/replay',
     'cluster/runbooks/',
-    'releases/',
+    'cluster/undelete',
     'scripts/package',
     'simulate/stories/application',
     'simulate/stories/recovery-stories',
+    'simulate/stories/replace-stories',
     'simulate/stories/undelete-stories'
   ],
   release: [

@@ -22,7 +22,11 @@ const IN_FILES: Readonly<Record<string, RegExp>> = {
   'broker/version.ts': between("VERSION = '"),
   'chart/Chart.yaml': between('^(?:version|appVersion): ')
 }
-const IN_GUIDES = [between('moldau-', '\\.tgz'), between('(?:-t|docker-image) moldau:'), between('contains the client of moldau ')]
+const IN_GUIDES = [
+  between('moldau-', '\\.tgz'),
+  between('(?:-t|docker-image) moldau:'),
+  between('contains the client of moldau ')
+]
 const CLIENT_IN_GUIDES = [between('moldau-kafkajs-', '\\.tgz'), between('Version ', ' contains the client')]
 
 /** Beside these, the pages of the manual are needed. */

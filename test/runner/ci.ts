@@ -10,8 +10,8 @@ import { parseArgs } from 'node:util'
 import { cache } from '../../scripts/kafka/downloads.ts'
 import { PROJECT } from '../harness/directories.ts'
 import { projectFiles } from '../harness/project.ts'
-import { PARTS, type Part, PREPARATION_BUDGETS, partsOf, type RunName } from '../parts.ts'
-import { BUDGETS, firstSetOf } from '../sets.ts'
+import { PARTS, type Part, partsOf, type RunName } from '../parts.ts'
+import { firstSetOf } from '../sets.ts'
 import { cpuSeconds, followDaemons } from './cpu.ts'
 import { filesOf, nameOf } from './files.ts'
 import { COUNTS, type PartResult, partOutcomeOf, withSkipsAsFailures } from './part-outcome.ts'
@@ -29,9 +29,15 @@ ${PARTS.map(({ name, sets, about }) => `    ${name.padEnd(27)} ${sets.join(' ').
 
 const FAILURE_LINES = 150
 const TOOLS = join(cache, 'tools')
-const TOOL_PATHS = ['cluster/bin', 's3/bin', 'prometheus/usr/bin', 'hadolint/bin', 'postgres/programs'].map(path =>
-  join(TOOLS, path)
-)
+const TOOL_PATHS = [
+  'actionlint/bin',
+  'helm/bin',
+  'cluster/bin',
+  's3/bin',
+  'prometheus/usr/bin',
+  'hadolint/bin',
+  'postgres/programs'
+].map(path => join(TOOLS, path))
 
 interface Options {
   /** Null if parts were chosen by name. */
@@ -130,11 +136,8 @@ function printLeftOut(set: 'ci' | 'full'): void {
   if (set === 'ci') printLeftOut('full')
 }
 
-/** Exceeding a budget is reported but is no failure, because CPU time depends on the machine. */
-function timesOf(times: Pick<PartResult, 'seconds' | 'cpuSeconds'>, budget: number | undefined): string {
-  const text = `${times.seconds} s, ${Math.round(times.cpuSeconds)} s of CPU`
-  if (budget === undefined) return text
-  return `${text} (${times.cpuSeconds > budget ? 'OVER its budget of' : 'budget'} ${budget})`
+function timesOf(times: Pick<PartResult, 'seconds' | 'cpuSeconds'>): string {
+  return `${times.seconds} s, ${Math.round(times.cpuSeconds)} s of CPU`
 }
 
 function report(results: readonly PartResult[], set: RunName | null): void {
@@ -144,16 +147,13 @@ function report(results: readonly PartResult[], set: RunName | null): void {
   for (const line of failures.slice(0, FAILURE_LINES)) console.log(line)
   say('done')
   for (const line of new Set(results.flatMap(result => result.skips))) console.log(line)
-  const hasBudget = set === 'ci' || set === 'full'
-  if (hasBudget) printLeftOut(set)
-  for (const result of results) {
-    const budget = PREPARATION_BUDGETS[result.name] ?? PARTS.find(part => part.name === result.name)?.budget
-    console.log(`# ${result.name}: pass ${result.passed}, fail ${result.failed}, ${timesOf(result, budget)}`)
-  }
+  if (set === 'ci' || set === 'full') printLeftOut(set)
+  for (const result of results)
+    console.log(`# ${result.name}: pass ${result.passed}, fail ${result.failed}, ${timesOf(result)}`)
   const sum = (key: 'passed' | 'failed' | 'seconds' | 'cpuSeconds'): number =>
     results.reduce((total, result) => total + result[key], 0)
   const total = { seconds: sum('seconds'), cpuSeconds: sum('cpuSeconds') }
-  console.log(`# in all: ${timesOf(total, hasBudget ? BUDGETS[set] : undefined)}`)
+  console.log(`# in all: ${timesOf(total)}`)
   console.log(`${sum('passed')} passed, ${sum('failed')} failed`)
   process.exitCode = sum('failed') === 0 ? 0 : 1
 }

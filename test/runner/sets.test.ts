@@ -1,4 +1,4 @@
-// The sets are complete and within their budgets, and a part passes only if its output and its status say so.
+// The sets are complete and cover the main jobs, and a part passes only if its output and its status say so.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
@@ -6,8 +6,8 @@ import { temporaryDirectory } from '../harness/directories.ts'
 import { projectFiles } from '../harness/project.ts'
 import { SUITES } from '../interop/suites.ts'
 import { missingTool } from '../missing-tools.ts'
-import { PARTS, PREPARATION_BUDGETS, partsOf } from '../parts.ts'
-import { BUDGETS, FILES, isInSet } from '../sets.ts'
+import { PARTS, partsOf } from '../parts.ts'
+import { FILES, isInSet } from '../sets.ts'
 import { filesOf, groupsOf, nameOf } from './files.ts'
 import { partOutcomeOf, withSkipsAsFailures } from './part-outcome.ts'
 import { Progress } from './progress.ts'
@@ -39,12 +39,17 @@ test('a run has each test file once', async t => {
   t.strictSame(groupsOf(filesOf('test')).flat().sort(), filesOf('test'))
 })
 
-test('the budgets of the parts fit into the budget of their set', async t => {
-  for (const set of ['ci', 'full'] as const) {
-    const budgets = [...Object.values(PREPARATION_BUDGETS), ...partsOf(set).map(part => part.budget ?? Infinity)]
-    const sum = budgets.reduce((total, budget) => total + budget)
-    t.ok(sum <= BUDGETS[set], `${set}: ${sum} s`)
-  }
+test('the main jobs are in the short set, and the promises run before a merge', async t => {
+  const outside = (set: 'short' | 'ci', ...paths: string[]): string[] =>
+    files.filter(file => paths.some(path => file.startsWith(`test/${path}`)) && !isInSet(file, set))
+  const client = ['producer', 'consumer', 'transactions', 'replay/replay'].map(name => `clients/kafkajs/${name}`)
+  t.strictSame(outside('short', ...client, 'clients/launch/dev', 'cluster/cluster'), [])
+  t.strictSame(outside('ci', 'releases/', 'simulate/applications/'), [])
+  const suites = partsOf('ci').flatMap(part => part.suites ?? [])
+  t.strictSame(
+    ['last-release', 'upgrade', 'readme'].filter(name => !suites.includes(name)),
+    []
+  )
 })
 
 test('the README says which parts a change to each folder needs', async t => {
