@@ -102,6 +102,8 @@ const BUNDLE = {
   platform: 'node',
   logLevel: 'warning',
   minifyWhitespace: true,
+  // Node.js prints the line of an uncaught error.
+  lineLimit: 200,
   metafile: true
 } as const
 

@@ -11,11 +11,14 @@ import { nonRetriable } from '../errors.ts'
 import { longOf, plainConsumer } from '../hooks/internals.ts'
 import { plugInCluster } from '../hooks/plug-in-cluster.ts'
 import { kafkajs } from '../hooks/stock.ts'
+import { ABANDON_HANDLERS } from '../hooks/test-kit.ts'
 import { Subscription } from './group/subscription.ts'
 import { Lifecycle } from './lifecycle.ts'
 import { type GivenOptions, settingsOf } from './settings.ts'
 
-export function createConsumer(options: GivenOptions): Consumer & Pick<Lifecycle, 'status'> {
+type OwnConsumer = Consumer & Pick<Lifecycle, 'status'> & { [ABANDON_HANDLERS](): void }
+
+export function createConsumer(options: GivenOptions): OwnConsumer {
   const settings = settingsOf(options)
   const { heartbeatInterval, emitter: instrumentationEmitter } = settings
   const stock = plainConsumer({
@@ -50,6 +53,7 @@ export function createConsumer(options: GivenOptions): Consumer & Pick<Lifecycle
     resume: pausing('resume'),
     paused: () => lifecycle.paused(),
     status: () => lifecycle.status(),
+    [ABANDON_HANDLERS]: () => lifecycle.member?.abandonHandlers(),
     async subscribe(given) {
       if (lifecycle.member)
         throw new kafkajs.KafkaJSNonRetriableError('Cannot subscribe to topic while consumer is running')

@@ -185,6 +185,10 @@ export class Member implements GenerationOwner {
     for (const each of this.#runner.running.values()) if (isAwaiting(each.marker)) each.released.open()
   }
 
+  abandonHandlers(): void {
+    for (const each of this.#runner.running.values()) each.released.open()
+  }
+
   /** After the end: resolves when the handlers have returned that the member did not wait for. Undefined without any. */
   get hungHandlers(): Promise<unknown> | undefined {
     const { running } = this.#runner

@@ -5,6 +5,8 @@ import type { Properties } from '../../../broker/config/security-properties.ts'
 import { systemClock } from '../../../broker/runtime/clock.ts'
 import { credentialsOf } from '../../../broker/security/client-network.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
+import { within } from '../../cluster/waiting.ts'
+import { ABANDON_HANDLERS } from '../../kafkajs/hooks/test-kit.ts'
 import type { KafkaWithReplay, ReplayOptions } from '../../kafkajs/types.ts'
 import { checkOptions, type Rule } from './arguments.ts'
 import { loadKafkajs, loadOwnClient } from './load-kafkajs.ts'
@@ -12,6 +14,7 @@ import { hasOwnOption, replaceAtRun } from './own-options.ts'
 
 interface Connected {
   disconnect(): Promise<unknown>
+  [ABANDON_HANDLERS]?(): void
 }
 
 const ANY: Rule = ['anything', () => true]
@@ -81,12 +84,13 @@ export class KafkaClients {
   /** A consumer that outlives its broker would try to connect for ever, and keep the test's process alive. */
   async disconnect(): Promise<void> {
     if (this.#made.length === 0) return
-    let timer: NodeJS.Timeout | undefined
-    const late = new Promise(resolve => {
-      timer = setTimeout(resolve, DISCONNECT_MS)
-    })
-    await Promise.race([Promise.allSettled(this.#made.splice(0).map(each => each.disconnect())), late])
-    clearTimeout(timer)
+    const made = this.#made.splice(0)
+    const ends = made.map(client => ({ client, end: Promise.allSettled([client.disconnect()]) }))
+    await within(DISCONNECT_MS, Promise.all(ends.map(each => each.end)))
+    // A consumer of `moldau/kafkajs` would wait a minute for its handler, with timers that keep the process alive.
+    const own = ends.filter(({ client }) => ABANDON_HANDLERS in client)
+    for (const { client } of own) client[ABANDON_HANDLERS]!()
+    await within(DISCONNECT_MS, Promise.all(own.map(each => each.end)))
   }
 
   /** The brokers' login is valid on the listener that they use among each other. A test with a login of its own gets the

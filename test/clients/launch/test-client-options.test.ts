@@ -3,6 +3,8 @@ import { type Test, test } from 'tap'
 import type { RunningBroker } from '../../../clients/index.ts'
 import type { ConsumerConfig, ExtendedConsumer } from '../../../clients/kafkajs/types.ts'
 import { startBroker } from '../../harness/brokers.ts'
+import { PROJECT } from '../../harness/directories.ts'
+import { NodeProgram } from '../../harness/processes.ts'
 
 async function brokerWithPayments(t: Test): Promise<RunningBroker> {
   const broker = await startBroker({ topics: ['payments', 'failed'] })
@@ -68,4 +70,31 @@ test('a consumer without such an option is that of stock kafkajs', async t => {
   await consumer.run({ eachMessage: async () => {}, maxBatchRecords: undefined })
   await broker.caughtUp('billing')
   t.equal(consumer.status, undefined)
+})
+
+test('a disconnect() does not overtake such a run(), and spies stay in place', async t => {
+  const broker = await brokerWithPayments(t)
+  const consumer = await subscribed(broker, { groupId: 'billing' })
+  const { disconnect } = consumer
+  const spy = (): Promise<void> => disconnect()
+  consumer.disconnect = spy
+  const running = consumer.run({ maxBatchRecords: 1, eachMessage: async () => {} })
+  await Promise.all([running, consumer.disconnect()])
+  t.equal(consumer.status().state, 'stopped')
+  t.equal(consumer.disconnect, spy)
+})
+
+test('stop() ends a consumer whose handler never returns', async t => {
+  const broker = await brokerWithPayments(t)
+  const consumer = await subscribed(broker, { groupId: 'billing', groupProtocol: 'consumer' })
+  await new Promise<void>(called => void consumer.run({ eachMessage: () => new Promise(() => called()) }))
+  await broker.stop()
+  t.equal(consumer.status().state, 'stopped')
+})
+
+test('an uncaught error of the package does not print its whole bundle', async t => {
+  const program = `require('moldau').startBroker().then(broker => broker.kafka().consumer({ groupId: 'g' }).subscribe({}))`
+  const { err } = await new NodeProgram(['-e', program], { cwd: PROJECT }).ended
+  t.match(err, /Missing required argument "topics"/)
+  t.ok(err.length < 5000, `${err.length} characters`)
 })
