@@ -1,4 +1,5 @@
 // Where the project names its version and its addresses, and the text of those files for a release.
+import { isBefore } from '../../broker/features/rollback/releases.ts'
 
 /** By path, relative to the project. */
 export type Texts = ReadonlyMap<string, string>
@@ -70,7 +71,8 @@ export function asReleased(texts: Texts, version: string): Texts {
 export function withNewSection(texts: Texts, version: string): Texts {
   const heading = `## ${releaseOf(version)}`
   const changelog = texts.get('CHANGELOG.md')!
-  if (changelog.split(/\r?\n/).includes(heading)) throw new Error(`${releaseOf(version)} is already released`)
+  const last = /(?<=^## )[\d.]+$/m.exec(changelog)?.[0]
+  if (last !== undefined && !isBefore(last, releaseOf(version))) throw new Error(`${last} is already released`)
   const changed = changelog.replace(/^## .*/m, first =>
     first.endsWith('(unreleased)') ? `${heading} (unreleased)` : `${heading} (unreleased)\n\n${first}`
   )

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { VERSION } from '../../broker/version.ts'
 import { reachableFrom } from '../../scripts/release/declarations.ts'
-import { noticeOf } from '../../scripts/release/notices.ts'
+import { noticeOf, noticeOfPackage } from '../../scripts/release/notices.ts'
 import {
   asReleased,
   clientVersionOf,
@@ -64,7 +64,8 @@ test('a release needs its section in the changelog, and only the final one close
   t.throws(() => asReleased(open, '0.6.0'), /must be "## 0.6.0 \(unreleased\)"/)
   t.strictSame(withNewSection(closed, '0.8.0'), changelog('# C\n\n## 0.8.0 (unreleased)\n\n## 0.7.0\n\n## 0.6.0\n'))
   t.strictSame(withNewSection(open, '1.0.0'), changelog('# C\n\n## 1.0.0 (unreleased)\n\n## 0.6.0\n'))
-  t.throws(() => withNewSection(closed, '0.7.0'), /already released/)
+  for (const version of ['0.7.0', '0.6.10'])
+    t.throws(() => withNewSection(closed, version), /0.7.0 is already released/)
 })
 
 test('only the given addresses are written, and only once', async t => {
@@ -91,6 +92,7 @@ test('a package without a licence file stops the build, unless the text of its l
 
 test('the build has the notices of the console, of WebAssembly and of the program', async t => {
   const notice = readFileSync('NOTICE', 'utf8')
+  t.equal(notice, noticeOfPackage('build/bin'))
   for (const name of ['preact', 'uplot', 'Zstandard,', 'commander', 'kafkajs', 'abstract-logging'])
     t.match(notice, `\n== ${name} `)
 })
