@@ -272,11 +272,11 @@ test("a consumer's dead letters: the list, and redrives by id, filter and topic"
 test('undelete and restore: dry runs and --keep-order; store backup --timeout', async t => {
   await fill('drafts', [1, 2])
   await broker.ok('group seek editors --create --topic drafts --to 1')
-  // The restore has a note only if a snapshot has the earlier topic of this name.
-  await retry(() => broker.ok('store backup --timeout 2m'))
   await broker.ok('topic delete drafts')
   await fill('drafts', [3])
   await broker.ok('group seek editors --create --topic drafts --to 1')
+  // The restore has a note only if a snapshot has this topic, which the undelete replaces.
+  await retry(() => broker.ok('store backup --timeout 2m'))
   const undelete = 'topic undelete drafts --replace --keep-order'
   const plan = await observer.json<{ effects: { kind: string; group?: string }[] }>(broker, `${undelete} --dry-run`)
   shows(t, plan, { isChanged: false })
@@ -288,6 +288,7 @@ test('undelete and restore: dry runs and --keep-order; store backup --timeout', 
   await broker.ok('topic trim drafts --before end')
   const restore = await broker.json('restore --topic drafts --replace --keep-order --dry-run')
   shows(t, observer.record('restore --keep-order', restore), { isChanged: false })
+  t.match(JSON.stringify(restore), 'an earlier topic of this name was deleted')
 })
 
 test('three nodes: quarantine and can-roll-back', async t => {
