@@ -35,7 +35,7 @@ export const VERSIONED_FILES = [...Object.keys(IN_FILES), 'chart/values.yaml', '
 
 export const isVersion = (text: string): boolean => VERSION.test(text)
 export const isPrerelease = (version: string): boolean => version.includes('-')
-const releaseOf = (version: string): string => version.replace(/-.*/, '')
+export const releaseOf = (version: string): string => version.replace(/-.*/, '')
 
 /** 0.5.0 becomes 2.2.500, which satisfies the ranges that libraries and tracers have for kafkajs 2.2.4. */
 export function clientVersionOf(version: string): string {

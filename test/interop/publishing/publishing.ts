@@ -5,7 +5,7 @@ import { cpSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { VERSION } from '../../../broker/version.ts'
 import { run, which } from '../../../scripts/kafka/process.ts'
-import { clientVersionOf } from '../../../scripts/release/version.ts'
+import { clientVersionOf, releaseOf } from '../../../scripts/release/version.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { TestProgram } from '../../harness/processes.ts'
 import { projectFiles } from '../../harness/project.ts'
@@ -18,7 +18,7 @@ import { succeed } from '../mended/tools.ts'
 import { EXPECTED, PROGRAMS } from './programs.ts'
 import { type Registry, startRegistry } from './registry.ts'
 
-const RELEASE = VERSION.replace(/-.*/, '')
+const RELEASE = releaseOf(VERSION)
 const PRERELEASE = `${RELEASE}-rc.1`
 /** The domain is reserved for tests, and nothing connects to it. */
 const REPOSITORY = 'https://git.test/owner/moldau'
