@@ -115,6 +115,15 @@ const ABORT_IN_LIBRARY = 'rd_kafka_assignment_partition_stopped: Assertion'
 const JOINED_IN_REVERSE =
   /#consumer-3: _ASSIGN_PARTITIONS: 4 .*#consumer-3: _REVOKE_PARTITIONS: 2 .*commit to fail, but got NO_ERROR/s
 
+/** With the consumer protocol, librdkafka 2.15.0 never joins again if unsubscribe() and subscribe() are called during a
+ *  revocation, also with its own mock broker. Test 0045 does that if a heartbeat returns between two of its calls. The
+ *  last callbacks are then two revocations and an empty assignment. */
+function hasUnsubscribedInRevocation(output: string): boolean {
+  const callbacks = output.match(/(REVOKE|ASSIGN)_PARTITIONS: \d+/g) ?? []
+  const isStuck = /^REVOKE.*,REVOKE.*,ASSIGN_PARTITIONS: 0$/.test(callbacks.slice(-3).join())
+  return isStuck && /do_test_subscribe_many_updates:\d+: Expected assignment not found/.test(output)
+}
+
 /** The passes through librdkafka-allow.txt, each with its environment variables. A pass other than `classic` runs the
  *  tests that are flagged with the name of that pass. */
 const PASSES = {
@@ -246,13 +255,17 @@ async function runOne(
     env: { ...environment, ...subtests, TESTS: entry.number, TEST_REPORT: report },
     limitMs: entry.limitMs
   })
-  writeFileSync(`${file}.out`, outcome.stdout + outcome.stderr)
+  const output = outcome.stdout + outcome.stderr
+  writeFileSync(`${file}.out`, output)
   if (outcome.stderr.includes(ABORT_IN_LIBRARY)) {
     return checks.notApplicable(entry.title, 'librdkafka has aborted after a race between its own threads')
   }
   const isConsumerProtocol = environment.TEST_CONSUMER_GROUP_PROTOCOL === 'consumer'
-  if (entry.number === '0118' && isConsumerProtocol && JOINED_IN_REVERSE.test(outcome.stdout + outcome.stderr)) {
+  if (entry.number === '0118' && isConsumerProtocol && JOINED_IN_REVERSE.test(output)) {
     return checks.notApplicable(entry.title, 'its consumers have joined in the reverse order')
+  }
+  if (entry.number === '0045' && isConsumerProtocol && hasUnsubscribedInRevocation(output)) {
+    return checks.notApplicable(entry.title, 'librdkafka has lost its subscription in a revocation')
   }
   const why = judge(report, outcome) ?? judgeSubtest(entry, outcome)
   if (why === undefined) checks.pass(entry.title, performance.now() - begin)
