@@ -43,9 +43,10 @@ export class Story {
     const outage = missingMajority(this.#cluster)
     if (outage !== null && !this.#isOver) say(`has ${outage}`)
     if (led === 0) return this.end()
-    const isSo = ({ partitions }: ClusterView) => {
+    const isSo = async () => {
+      const view = await this.#view(POLL_LIMIT_MS)
       const others = servingIds(this.#cluster).filter(each => each !== nodeId)
-      return partitions.every(each => others.includes(each.leaderId))
+      return view?.partitions.every(each => others.includes(each.leaderId)) ?? false
     }
     void this.#becomes(isSo, startedAt, 'all partitions have a leader again')
   }
@@ -66,20 +67,24 @@ export class Story {
   returns(what: string): void {
     const { nodeId } = this.#node
     this.#say(` ${what}`)
-    const isSo = ({ brokers, partitions }: ClusterView) =>
+    const isInSync = ({ brokers, partitions }: ClusterView) =>
       brokers.includes(nodeId) && partitions.every(each => !each.replicas.includes(nodeId) || each.isr.includes(nodeId))
+    // A resumed node responds with the state from before its pause. A majority includes a node that knows what followed.
+    const isSo = async () => {
+      const views = await Promise.all(this.#places().map(place => this.#watch.view(place)))
+      return views.length > this.#cluster.layout.length / 2 && views.every(view => view !== null && isInSync(view))
+    }
     this.#node.ready.then(
       () => this.#becomes(isSo, performance.now(), 'all its replicas are in sync'),
       () => this.end()
     )
   }
 
-  /** Prints a line when `isSo` returns true for the state of the cluster. Gives up when no node can respond. */
-  async #becomes(isSo: (view: ClusterView) => boolean, startedAt: number, what: string): Promise<void> {
+  /** Prints a line when `isSo` resolves with true. Gives up when no node can respond. */
+  async #becomes(isSo: () => Promise<boolean>, startedAt: number, what: string): Promise<void> {
     const end = performance.now() + GIVE_UP_MS
     while (!this.#isOver && this.#places().length > 0) {
-      const view = await this.#view(POLL_LIMIT_MS)
-      if (view !== null && isSo(view)) {
+      if (await isSo()) {
         this.#say(`: ${what} after ${Math.round(performance.now() - startedAt)} ms`)
         break
       }

@@ -15,6 +15,7 @@ import {
   nodesOf,
   reserveRange
 } from '../../../clients/launch/processes/layout.ts'
+import { Watch } from '../../../clients/launch/processes/watch.ts'
 import { localPeersOf } from '../../../clients/remote/local-peers.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { longOnly } from '../../form.ts'
@@ -189,6 +190,23 @@ function typed(dev: NodeProgram, ...lines: string[]): (what: RegExp) => Promise<
   dev.child.stdin.write(lines.map(each => `${each}\n`).join(''))
   return what => dev.outputs(what, from)
 }
+
+test('moldau dev reports a resumed node as in sync only when the others agree', needsUnix('SIGSTOP'), async t => {
+  const settings = ['--set', 'num.partitions=3', '--set', 'broker.session.timeout.ms=3000']
+  const dev = await startDev(t, temporaryDirectory(), '--brokers', '3', ...settings)
+  const port = Number((await dev.outputs(/3 brokers on 127\.0\.0\.1:(\d+)/))[1])
+  t.equal(await partitionsOfNew(`127.0.0.1:${port}`), 3)
+  const watch = new Watch()
+  t.teardown(() => watch.close())
+
+  await typed(dev, 'pause 1')(/node 1: all partitions have a leader again/)
+  await typed(dev, 'resume 1')(/node 1: all its replicas are in sync/)
+  const view = await watch.view({ nodeId: 2, host: '127.0.0.1', port: port + 1 }, 30_000)
+  t.strictSame(view?.brokers, [1, 2, 3])
+  t.ok(view?.partitions.every(each => each.isr.includes(1)))
+  dev.child.stdin.write('quit\n')
+  t.equal((await dev.ended).code, 0)
+})
 
 test('a command of moldau dev does not wait for the effects of earlier commands', needsUnix('SIGSTOP'), async t => {
   const dev = await startDev(t, temporaryDirectory(), '--brokers', '3', '--set', 'moldau.http.listener=off')
