@@ -107,22 +107,6 @@ export async function matcherFor(
   return record => filter.matches(record, read.partition, decode(record))
 }
 
-/** Reads until the records show that a filter with a pending refusal is right. A replay does this before it creates or
- *  writes anything. */
-export async function tryFilter(
-  remote: Remote,
-  ranges: readonly Span[],
-  search: Search,
-  signal: AbortSignal
-): Promise<void> {
-  const { filter } = search
-  if (filter.pendingRefusal === null) return
-  for await (const read of readSpans(remote, ranges, { signal })) {
-    read.records.forEach(await matcherFor(search, read))
-    if (filter.pendingRefusal === null) return
-  }
-}
-
 /** Reads the ranges and counts the records that match. The records cannot be counted by their offsets, because
  *  transaction markers, compacted records and aborted transactions have offsets too. */
 export async function countMatches(

@@ -95,7 +95,7 @@ async function run(group: string, flags: Flags, dismisses: boolean): Promise<voi
       signal: interrupt.signal
     })
   })
-  new FilterReport(filter).end()
+  new FilterReport(filter).printNotes()
   if (flags.output === 'json') printJson(result)
   else printResult(result)
   if (interrupt.exitCode !== null) process.exitCode = interrupt.exitCode

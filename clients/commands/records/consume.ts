@@ -4,7 +4,7 @@ import { type Command, Option } from 'commander'
 import pc from 'picocolors'
 import type { LogRecord } from '../../../protocol/records/records.ts'
 import type { Offset, TopicPartition } from '../../../protocol/types.ts'
-import { type Search, tryFilter } from '../../admin/replay-plan.ts'
+import type { Search } from '../../admin/replay-plan.ts'
 import { FILTERS_HELP, Filter } from '../../records/filter/filter.ts'
 import { FORMS, type Forms, inForms, sidesWithoutForm } from '../../records/forms.ts'
 import {
@@ -134,7 +134,6 @@ async function consume(topics: readonly string[], flags: Flags): Promise<void> {
   const isEndless = flags.exit !== true && flags.to === undefined
   const filter = new Filter(flags.filter ?? [])
   const report = new FilterReport(filter)
-  if (isEndless) report.beginEndless()
   const afterRead = (): void => {
     if (isEndless) report.printNotes()
   }
@@ -150,9 +149,6 @@ async function consume(topics: readonly string[], flags: Flags): Promise<void> {
     const options = { isolation: flags.isolation, signal, onGap: noteGap, onEarlier }
     if (flags.group === undefined) await printSpans(remote, spans, options, printer)
     else {
-      // A filter that is refused in the end must not have moved the offsets of the group.
-      if (!isEndless) await tryFilter(remote, spans, search, signal)
-      if (!isEndless && !signal.aborted) report.refuseIfPending()
       const member = await GroupMember.open(remote, flags.group, topics)
       await readAsMember(remote, member, { spans, isEndless, ...options }, printer)
     }
@@ -163,7 +159,7 @@ async function consume(topics: readonly string[], flags: Flags): Promise<void> {
     // limit, the exit code is 0, because Ctrl-C is the normal way to stop it.
     process.exit(isEndless && flags.number === undefined ? 0 : interrupt.exitCode)
   }
-  if (!isEndless && !signal.aborted) report.end()
+  if (!isEndless && !signal.aborted) report.printNotes()
   if (!isEndless && printed === 0) hint('no records there')
 }
 

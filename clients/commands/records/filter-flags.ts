@@ -4,9 +4,13 @@ import { Filter } from '../../records/filter/filter.ts'
 import { FilterRefusal } from '../../records/filter/syntax.ts'
 import { note } from '../base/print.ts'
 
-/** The parser for commander. It keeps the texts, after it has refused those that are certainly wrong. */
+/** The parser for commander. It keeps the texts, after it has refused those with a mistake. */
 export function addFilter(typed: string, earlier: readonly string[] = []): readonly string[] {
-  asUsage(() => new Filter([typed]))
+  try {
+    new Filter([typed])
+  } catch (error) {
+    throw error instanceof FilterRefusal ? new MoldauError('ERR_USAGE', refusalText(error), { cause: error }) : error
+  }
   return [...earlier, typed]
 }
 
@@ -19,39 +23,11 @@ export class FilterReport {
     this.#filter = filter
   }
 
-  /** A search without an end never learns that no record matches, so it warns before it begins. */
-  beginEndless(): void {
-    asUsage(() => this.#filter.refuseImplausible())
-    const refusal = this.#filter.pendingRefusal
-    if (refusal === null) return
-    note(`moldau: ${refusalText(refusal)}`)
-    note('moldau: so all that follows the first = or ~ is searched for as one text')
-  }
-
   printNotes(): void {
     for (const { kind, field, text } of this.#filter.notes()) {
       if (!this.#printed.has(`${kind} ${field}`)) note(`moldau: ${text}`)
       this.#printed.add(`${kind} ${field}`)
     }
-  }
-
-  /** After the last record. Throws ERR_USAGE if the filter has turned out to be wrong. */
-  end(): void {
-    this.refuseIfPending()
-    this.printNotes()
-  }
-
-  refuseIfPending(): void {
-    const refusal = this.#filter.pendingRefusal
-    if (refusal !== null) throw new MoldauError('ERR_USAGE', refusalText(refusal))
-  }
-}
-
-function asUsage(work: () => unknown): void {
-  try {
-    work()
-  } catch (error) {
-    throw error instanceof FilterRefusal ? new MoldauError('ERR_USAGE', refusalText(error), { cause: error }) : error
   }
 }
 

@@ -5,15 +5,7 @@ import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { expiryCheck, targetSettings } from '../../admin/expiry-check.ts'
 import { Copy } from '../../admin/replay-copy.ts'
-import {
-  countMatches,
-  type OnTimestamp,
-  type Part,
-  preview,
-  rangesOf,
-  timeFilters,
-  tryFilter
-} from '../../admin/replay-plan.ts'
+import { countMatches, type OnTimestamp, type Part, preview, rangesOf, timeFilters } from '../../admin/replay-plan.ts'
 import { createInOtherCluster, createLike, whenKnown } from '../../admin/topics.ts'
 import { FILTERS_HELP, Filter } from '../../records/filter/filter.ts'
 import { parseRate, type Rate } from '../../records/rate.ts'
@@ -125,9 +117,6 @@ async function replay(name: string, flags: Flags): Promise<void> {
     const filter = new Filter(flags.filter ?? [])
     const report = new FilterReport(filter)
     const search = { filter, decoder: new RecordDecoder(await registryFor(remote, flags)) }
-    await tryFilter(remote, ranges, search, interrupt.signal)
-    if (interrupt.signal.aborted) return
-    report.refuseIfPending()
     const translation = await planTranslation(clusters, name, ranges, flags, interrupt.signal)
     if (interrupt.signal.aborted) return
     const onKeptTimestamp = expiryWarning(clusters, name, target !== null, flags)

@@ -285,9 +285,7 @@ export const RecordPage = Type.Object({
     Type.Array(Type.Object({ kind: Type.Enum(['missing', 'mismatch']), field: Type.String(), text: Type.String() }), {
       description: 'Fields of the filters that the records of this request lack, or that cannot be compared'
     })
-  ),
-  /** Set while a filter that cannot be parsed is searched for in its plain form, and no record has matched it. */
-  refusal: Type.Optional(FilterMistake)
+  )
 })
 
 const SchemaChoice = Type.Object(

@@ -145,7 +145,7 @@ function ordering(field: Field, operand: Operand, context: Context): (content: C
   if (/^\d{4}-\d\d?-\d|^\d\d?[./]\d\d?[./]\d{4}/.test(text)) refuse(`is not a time; ${TIMES}`)
   if (!isQuoted && /^[-+$\u20ac]?\d|^now\b|\s/i.test(text)) {
     const reason = `${cited(text)} is neither a number nor a time; to compare texts, put it in quotes`
-    throw new FilterRefusal(context.typed, at, reason, { isExplained: true })
+    throw new FilterRefusal(context.typed, at, reason)
   }
   return content => (content.type === 'number' ? null : compareTexts(content.text, text))
 }

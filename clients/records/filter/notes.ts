@@ -37,10 +37,6 @@ export class ConditionWatch {
     this.#compare = compare
   }
 
-  get isPresent(): boolean {
-    return this.#isPresent
-  }
-
   see(fields: RecordFields): void {
     const isSampled = ++this.#read <= SAMPLED
     if (this.#isPresent && (this.#hasHeld || (!isSampled && this.#wasCompared))) return

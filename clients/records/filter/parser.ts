@@ -15,8 +15,8 @@ const DEPTH_MAX = 50
 const SYMBOL = /===?|!==?|<>|<=|>=|=~|!~|[=~<>]/y
 const WORD = /(?:in|between|i?like|contains|matches|starts[ _]?with|ends[ _]?with|exists)\b/iy
 const NOT = /not(?=[\s(])/iy
-const AND = /and(?=[\s(]|$)|&&/iy
-const OR = /or(?=[\s(]|$)|\|\|/iy
+const AND = /and(?=[\s(!]|$)|&&/iy
+const OR = /or(?=[\s(!]|$)|\|\|/iy
 
 /** Returns the refusal if the filter cannot be parsed. */
 export function parseExpression(typed: string): Expression | FilterRefusal {
@@ -77,6 +77,9 @@ function condition(scanner: Scanner): Expression {
   const word = scanner.next(WORD)?.toLowerCase().replace(/[ _]/, '')
   if (word === undefined) {
     const { typed } = field
+    if ('path' in field && field.path.length > 0 && scanner.peek(/[\p{L}\d ]+[=~<>]/uy) !== null) {
+      scanner.refuseExplained('expected an operator; a name with a space needs quotes, as in value."first name"')
+    }
     if (typed !== scanner.text.trim()) scanner.expected("an operator such as =, !=, >, ~, 'in' or 'exists'")
     return scanner.refuse(`${cited(typed)} is not a filter; write ${typed}=TEXT, ${typed}>NUMBER or ${typed} exists`)
   }
@@ -97,7 +100,12 @@ function withSymbol(scanner: Scanner, field: Field, symbol: string): Expression 
     if (turned !== null) scanner.refuseExplained(`'=${turned}' is not an operator; write ${turned}=`, scanner.at - 1)
     // Directly after `=`, any text is an operand, also the empty one.
     const isAdjacent = !/\s/.test(scanner.text.charAt(scanner.at - 2)) && scanner.peek(/\s+(?!and\b|or\b)/iy) === null
-    return { kind, field, operator: '=', operand: isAdjacent ? (scanner.quoted() ?? scanner.bare()) : operand(scanner) }
+    return {
+      kind,
+      field,
+      operator: '=',
+      operand: isAdjacent ? (scanner.quoted() ?? unquotedText(scanner)) : operand(scanner)
+    }
   }
   const compared = operand(scanner)
   if (/^[<>]=?$/.test(symbol)) return { kind, field, operator: symbol as Order, operand: compared }
@@ -163,14 +171,27 @@ function regularExpression(scanner: Scanner, field: Field, isTilde: boolean): Co
   }
   scanner.at = at
   // Quotes are frequent in expressions for JSON, such as "total":\d+. They enclose the expression only if it ends there.
-  const inQuotes = isAdjacent && hasOwnQuotes(scanner, field) ? null : scanner.quoted(true)
+  const keepsQuotes = isAdjacent && hasOwnQuotes(scanner, field)
+  const inQuotes = keepsQuotes ? withQuotes(scanner) : scanner.quoted(true)
   if (inQuotes !== null && scanner.isAtEndOfCondition) return matches(inQuotes)
   scanner.at = at
-  return matches(scanner.bare())
+  return matches(unquotedText(scanner))
+}
+
+function unquotedText(scanner: Scanner): Operand {
+  const text = scanner.bare()
+  scanner.hasUnquotedText = true
+  return text
 }
 
 /** `value~"paid"` looks for a JSON string, with its quotes. Next to an anchor, a quote could never match. */
 function hasOwnQuotes(scanner: Scanner, field: Field): boolean {
   const isWhole = field.root === 'any' || (field.root === 'value' && field.path.length === 0)
   return isWhole && scanner.peek(/"(?!\^)[^"]*(?<!\$)(?:"|$)/y) !== null
+}
+
+function withQuotes(scanner: Scanner): Operand | null {
+  const { at } = scanner
+  const text = scanner.take(/"[^"]*"/y)
+  return text === null ? null : bareOperand(text, at)
 }

@@ -8,26 +8,32 @@ const QUOTES: Readonly<Record<string, string>> = { '"': '"', "'": "'", 'â€œ': 'â
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', '\\': '\\', '*': '*' }
 const NAME = /[^\s.[\]()=~<>!,&|"']+/y
 const HEADER_NAME = /[^\s[\]()=~<>!,&|"']+/y
-const CONNECTIVE = /\s+(?:and|or)(?=[\s(]|$)|\s*(?:&&|\|\|)/iy
+const CONNECTIVE = /\s+(?:and|or)(?=[\s(!]|$)|\s*(?:&&|\|\|)/iy
 /** Another condition, without `and` or `or` before it. */
-const NEXT_CONDITION =
-  /[\s,;&|]+(?:(?:key|value|any|partition|offset|timestamp)\b|headers?[:.])[\w.:[\]-]{0,200}\s?(?:[=~<>]|!=)/y
+const NEXT_WITH_SYMBOL =
+  /[\s,;&|]+(?:(?:key|value|any|partition|offset|timestamp|reason)\b|headers?[:.]|\$?\.[a-z_])[\w.:[\]-]{0,200}\s?(?:[=~<>]|![=~])/y
+/** Only for fields that are not words, because "the key is lost" is a text. */
+const NEXT_WITH_WORD =
+  /[\s,;&|]+(?:(?:key|value|\$)\.|headers?[:.])[\w.:[\]-]{1,200}\s+(?:not|is|in|between|i?like|contains|matches|starts|ends|exists)\b/y
 
 export class Scanner {
   readonly text: string
   at = 0
+  /** After such a text, a mistake may be an `and`, `or` or bracket that was meant as a part of it. */
+  hasUnquotedText = false
 
   constructor(text: string) {
     this.text = text
   }
 
   refuse(reason: string, at = this.at): never {
-    throw new FilterRefusal(this.text, at, reason)
+    const advice = this.hasUnquotedText ? "; a text with 'and', 'or' or brackets needs quotes" : ''
+    throw new FilterRefusal(this.text, at, reason + advice)
   }
 
   /** Refuses the filter for a reason that needs no further advice. */
   refuseExplained(reason: string, at = this.at): never {
-    throw new FilterRefusal(this.text, at, reason, { isExplained: true })
+    throw new FilterRefusal(this.text, at, reason)
   }
 
   /** Refuses the filter, because something else was expected at the next word. */
@@ -141,14 +147,17 @@ export class Scanner {
   bare(ends = ''): Operand {
     const { text, at } = this
     let depth = 0
+    let hidesNextPart = false
     for (; this.at < text.length; this.at++) {
       const one = text.charAt(this.at)
       if (depth === 0 && (one === ')' || ends.includes(one) || this.#isAtNextPart(at))) break
+      hidesNextPart ||= depth > 0 && this.#isAtNextPart(at)
       if (one === '\\') this.at++
       else if (one === '(') depth++
       else if (one === ')') depth--
     }
     this.at = Math.min(this.at, text.length)
+    if (depth > 0 && hidesNextPart) this.refuseExplained('a text with a bracket that is not closed needs quotes', at)
     return bareOperand(text.slice(at, this.at).trimEnd(), at)
   }
 
@@ -157,7 +166,7 @@ export class Scanner {
     if (this.peek(/&&|\|\|/y) !== null) return true
     const before = this.at === start ? '' : this.text.charAt(this.at - 1)
     if (!/\s/.test(before) && this.peek(CONNECTIVE) !== null) return true
-    return !/[\s,;&|]/.test(before) && this.peek(NEXT_CONDITION) !== null
+    return !/[\s,;&|]/.test(before) && (this.peek(NEXT_WITH_SYMBOL) ?? this.peek(NEXT_WITH_WORD)) !== null
   }
 
   get isAtEndOfCondition(): boolean {

@@ -40,15 +40,12 @@ export class FilterRefusal extends MoldauError {
   readonly reason: string
   /** The index in `filter` at which the mistake begins. */
   readonly at: number
-  /** Whether the reason names the mistake so exactly that a guess about missing quotes would mislead. */
-  readonly isExplained: boolean
 
-  constructor(filter: string, at: number, reason: string, { isExplained = false } = {}) {
+  constructor(filter: string, at: number, reason: string) {
     super('ERR_USAGE', `${reason} (at position ${positionOf(filter, at)})`)
     this.filter = filter
     this.reason = reason
     this.at = at
-    this.isExplained = isExplained
   }
 
   /** Counts characters, from 1. */

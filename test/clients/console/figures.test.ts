@@ -213,9 +213,9 @@ test('a record filter can match fields of a JSON value, or text anywhere in the 
 
 test('the search field is parsed as field conditions if possible, and otherwise as free text', t => {
   t.strictSame(filtersOf(' '), [])
-  t.strictSame(filtersOf('customer 7'), ['any=*customer 7*'])
-  t.strictSame(filtersOf('key=customer-7 and value.total=12'), ['key=customer-7', 'value.total=12'])
-  t.strictSame(filtersOf('salt and pepper'), ['any=*salt and pepper*'])
+  t.strictSame(filtersOf('customer 7'), ['any="*customer 7*"'])
+  t.strictSame(filtersOf('key=customer-7 and value.total=12'), ['key=customer-7 and value.total=12'])
+  t.strictSame(filtersOf('salt and pepper'), ['any="*salt and pepper*"'])
   t.end()
 })
 

@@ -44,9 +44,8 @@ function found(filter: Filter): string {
 
 function refusalOf(typed: string): FilterRefusal | null {
   try {
-    const filter = new Filter([typed])
-    found(filter)
-    return filter.pendingRefusal
+    new Filter([typed])
+    return null
   } catch (error) {
     if (error instanceof FilterRefusal) return error
     throw error
@@ -56,12 +55,12 @@ function refusalOf(typed: string): FilterRefusal | null {
 const MATCHES: Readonly<Record<string, readonly string[]>> = {
   '': [
     'key=7',
-    'key= *',
     'key==7',
     'value.total>700',
     'value.items[0].sku=B-2',
     'value.status="pa\\*"',
-    'value=*tea or coffee*',
+    'value="*tea or coffee*"',
+    'value~"tea or coffee"',
     'value~"aid"',
     'value.tags contains ","'
   ],
@@ -104,6 +103,9 @@ const MATCHES: Readonly<Record<string, readonly string[]>> = {
     'value.at==2026-12-18T11:00Z',
     'value.status=failed AND NOT key=a',
     'key~(^a|^b) and offset>0',
+    'key~^a|^b and offset>0',
+    'key~^a|^b and!(offset=0)',
+    'value.status~paid|failed and value.total>100',
     'value.items exists',
     'partition=1 and offset<3'
   ],
@@ -114,14 +116,12 @@ const MATCHES: Readonly<Record<string, readonly string[]>> = {
     'value.id>9007199254740993',
     'value."a.b"=1',
     "value['a.b']=1",
-    "value.first name=O'Neil",
     "value.\"first name\" = 'O''Neil'",
     'value.at>2026-12-18T11:30Z',
     'key=007',
     'key>5 and key<8'
   ],
   '3': [
-    'key=salt or pepper',
     'key="salt or pepper"',
     'value=not JSON (a > b) 100%',
     'value contains "a > b"',
@@ -164,8 +164,8 @@ test('filters find the same records in the commands and in the console, in every
   for (const [offsets, filters] of Object.entries(MATCHES)) {
     for (const typed of filters) {
       const filter = new Filter([typed], { nowMs: START_MS + 4 * HOUR_MS })
-      t.strictSame([found(filter), filter.pendingRefusal], [offsets, null], typed)
-      if (!/30m|first name=/.test(typed)) t.equal(found(filterOf(filtersOf(typed))), offsets, `search field: ${typed}`)
+      t.equal(found(filter), offsets, typed)
+      if (!/30m/.test(typed)) t.equal(found(filterOf(filtersOf(typed))), offsets, `search field: ${typed}`)
     }
   }
   t.end()
@@ -184,6 +184,14 @@ test('a filter that cannot be parsed is refused with the position of the mistake
     ['value.status=paid or failed', 22, /'failed' is not a field/],
     ['key=a value.total=12', 7, /expected 'and' or 'or'/],
     ['key=a & value.total=12', 7, /expected 'and' or 'or'/],
+    ['key=salt or pepper', 13, /'and', 'or' or brackets needs quotes$/],
+    ['value=*salt or pepper*', 16, /'and', 'or' or brackets needs quotes$/],
+    ['value.first name=Ann', 13, /a name with a space needs quotes/],
+    ['key!=:-( and offset>5', 6, /bracket that is not closed/],
+    ['key~a|[(] and offset>5', 5, /bracket that is not closed/],
+    ['key~a|b $.total<5', 9, /expected 'and' or 'or'/],
+    ['key~a|b reason!~x', 9, /expected 'and' or 'or'/],
+    ['key!=a header:source exists', 8, /expected 'and' or 'or'/],
     ['(key=a or key=b', 1, /not closed/],
     ['offset>1)', 9, /not opened/],
     ['value.status="paid', 14, /quote is not closed/],
@@ -204,8 +212,6 @@ test('a filter that cannot be parsed is refused with the position of the mistake
     t.match(refusal?.reason, reason)
   }
   t.match(refusalText(refusalOf('key=日本 and x>1')!, true), /\(at position 12\)\n {2}key=日本 and x>1\n {15}\^$/)
-  t.throws(() => new Filter(['value.total>=100 and']).refuseImplausible(), { code: 'ERR_USAGE' })
-  t.doesNotThrow(() => new Filter(['key=tea or coffee']).refuseImplausible(), 'such a key may still arrive')
   t.end()
 })
 
@@ -245,7 +251,8 @@ test('a search says which field no record has, and why a record that nearly matc
 test('the search field takes what is not a condition as a text, and says so if it resembles one', t => {
   t.equal(found(filterOf(filtersOf('(a > b)'))), '3')
   t.equal(found(filterOf(filtersOf('"status":"paid"'))), '0')
-  t.equal(found(filterOf(filtersOf('key=salt or pepper and value=not*'))), '3')
+  t.equal(found(filterOf(filtersOf('salt or pepper'))), '3')
+  t.throws(() => filterOf(filtersOf('key=salt or pepper')), { code: 'ERR_USAGE' })
   t.strictSame(
     ['total>100', 'value.total >', 'salt or pepper', '{"a":"b=1"}', 'value.total>1'].map(
       each => whyNoCondition(each)?.position
@@ -259,16 +266,5 @@ test('JSON that is nested too deeply has no fields, and does not end the search'
   const value = Buffer.from(`${'['.repeat(100_000)}${']'.repeat(100_000)}`)
   const filter = new Filter(['value.a.b=1 or value.0=1 or offset=0'])
   t.equal(filter.matches({ ...RECORDS[0]!, value }, 0), true)
-  t.end()
-})
-
-test('a regular expression with alternatives keeps its plain reading, and the search says so', t => {
-  const recordWith = (key: string) => ({ offset: 0, timestamp: 0, key: Buffer.from(key), value: null, headers: [] })
-  const filter = new Filter(['key~a|b and offset>5'])
-  t.equal(filter.matches(recordWith('b'), 0), false)
-  t.strictSame(filter.notes(), [])
-  t.equal(filter.matches(recordWith('a'), 0), true)
-  t.match(filter.notes()[0]?.text, /read as one regular expression; .* in brackets: key~\(a\|b\)$/)
-  t.equal(new Filter(['key~a || key=b']).matches(recordWith('c'), 0), false, '|| is not an empty alternative')
   t.end()
 })

@@ -36,7 +36,7 @@ test(
     await fill(remote)
     const consume = (...args: string[]) => run(broker, ['consume', '--exit', ...args])
     shows(t, await consume('orders', '--filter', 'value.total>=100'), { code: 0, out: `${ORDER}\n`, err: '' })
-    shows(t, await consume('orders', '--filter', 'key=salt or pepper'), { code: 0, out: '{"total":12}\n', err: '' })
+    shows(t, await consume('orders', '--filter', 'key="salt or pepper"'), { code: 0, out: '{"total":12}\n', err: '' })
     shows(t, await consume('orders', '--filter', 'value.totl>1'), { code: 0, out: '', err: /did you mean 'total'/ })
     const refused = { code: 2, out: '', err: /^moldau: --filter: 'c' is not a field.*position 10\)\n$/ }
     shows(t, await consume('orders', '--filter', 'key=b or c'), refused)

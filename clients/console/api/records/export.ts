@@ -51,8 +51,6 @@ export async function exportPart(
     }
     if (from < range.to) rest.push(rangeText({ ...range, from }))
   }
-  const { pendingRefusal } = wanted.filter
-  if (rest.length === 0 && query.range === undefined && pendingRefusal !== null) throw pendingRefusal
   const { text, records, tooLarge } = lines
   return {
     heading: query.format === 'csv' ? csvHeading(wanted.fields) : '',

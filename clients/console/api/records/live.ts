@@ -62,7 +62,6 @@ class Feed {
   constructor(question: Omit<LiveQuery, 'cursor'>, wanted: Wanted) {
     this.#question = question
     this.wanted = wanted
-    wanted.filter.refuseImplausible()
   }
 
   async after(remote: Remote, cursor: string | undefined): Promise<RecordPage> {

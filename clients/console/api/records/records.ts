@@ -78,8 +78,6 @@ export async function findRecords(
       readRanges(remote, topic, asked.map(withTimes), wanted, order === 'oldest' ? isTimeUp : () => false, keep)
   })
   const { found, rest } = result
-  // With a cursor, an earlier request may have found the record that makes the filter right.
-  if (rest.length === 0 && query.cursor === undefined && filter.pendingRefusal !== null) throw filter.pendingRefusal
   return {
     records: [...found],
     cursor: rest.length === 0 ? null : cursorText({ order, block: result.block, ranges: rest.map(withTimes) }),
@@ -91,12 +89,8 @@ export async function findRecords(
   }
 }
 
-export function notesOf(filter: Filter): Pick<RecordPage, 'notes' | 'refusal'> {
-  const refusal = filter.pendingRefusal
-  return {
-    ...(filter.hasRead && { notes: [...filter.notes()] }),
-    ...(refusal !== null && { refusal: { error: refusal.message, filter: refusal.filter, position: refusal.position } })
-  }
+export function notesOf(filter: Filter): Pick<RecordPage, 'notes'> {
+  return filter.hasRead ? { notes: [...filter.notes()] } : {}
 }
 
 export async function firstRanges(remote: Remote, topic: string, query: RecordQuery) {

@@ -3,7 +3,7 @@ import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { expiryCheck, targetSettings } from '../../../admin/expiry-check.ts'
 import { Copy } from '../../../admin/replay-copy.ts'
-import { type OnTimestamp, preview, rangesOf, tryFilter } from '../../../admin/replay-plan.ts'
+import { type OnTimestamp, preview, rangesOf } from '../../../admin/replay-plan.ts'
 import { createLike, whenKnown } from '../../../admin/topics.ts'
 import { parseRate } from '../../../records/rate.ts'
 import { parsePlace } from '../../../remote/places.ts'
@@ -19,8 +19,6 @@ const Identified = Type.Object({ id: Type.String() })
 /** The maximum number of running replays for each caller, on a broker with security. */
 const RUNNING_MAX = 4
 const ALL_RUNNING_MAX = 32
-/** How long a request looks for a record that shows a doubtful filter to be right. */
-const TRIAL_MS = 20_000
 const OWNER_OR_ADMINISTRATOR = 'the user who started the replay, or Alter on the cluster'
 
 export const replayRoutes: readonly Route[] = [
@@ -134,8 +132,6 @@ async function start(
       ...(partitions !== undefined && { partition: partitions })
     })
     const search = { filter, decoder: cluster.schemas.decoder }
-    await tryFilter(remote, ranges, search, AbortSignal.timeout(TRIAL_MS))
-    if (filter.pendingRefusal !== null) throw filter.pendingRefusal
     const { parts, compression } = await preview(remote, ranges)
     const warnings = [...ofRange]
     const onKeptTimestamp = expiryWarning(remote, request, known !== undefined, warnings)

@@ -59,11 +59,10 @@ export function SearchProblem({ text, mistake }: { text: string; mistake: Filter
 }
 
 /** Warns if the search text resembles a condition, but is searched for as a text. */
-export function ReadAsText({ search, pending }: { search: string; pending?: FilterMistake | undefined }) {
+export function ReadAsText({ search }: { search: string }) {
   const refusal = whyNoCondition(search)
-  const mistake =
-    refusal === null ? pending : { error: refusal.message, filter: refusal.filter, position: refusal.position }
-  if (mistake === undefined) return null
+  if (refusal === null) return null
+  const mistake = { error: refusal.message, filter: refusal.filter, position: refusal.position }
   return (
     <Mistake mistake={mistake} title="This is taken as a text, because it is not a valid condition." level="warning" />
   )

@@ -26,7 +26,7 @@ interface Live {
   readonly perSecond: number
   readonly error: { readonly text: string; readonly mistake: FilterMistake | null } | null
   /** The notes of the last response are about all records that the feed has read. */
-  readonly about?: Pick<RecordPage, 'notes' | 'refusal'>
+  readonly about?: Pick<RecordPage, 'notes'>
   readonly hasBegun: boolean
 }
 
@@ -87,7 +87,7 @@ export function LiveRecords(props: RecordsProps) {
     <>
       <HistoryNotice {...props} example={live.records[0]} />
       {live.error !== null && <SearchProblem {...live.error} />}
-      {live.records.length === 0 && <ReadAsText search={question.search} pending={live.about?.refusal} />}
+      {live.records.length === 0 && <ReadAsText search={question.search} />}
       <FilterNotes notes={live.about?.notes} hasRecords={live.records.length > 0} />
       <div class="result-bar">
         <p class="searching">

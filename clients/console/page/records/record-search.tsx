@@ -23,7 +23,7 @@ interface Search {
   readonly left: number
   readonly isRunning: boolean
   readonly error: { readonly text: string; readonly mistake: FilterMistake | null } | null
-  readonly about: Pick<RecordPage, 'notes' | 'refusal' | 'warnings'>
+  readonly about: Pick<RecordPage, 'notes' | 'warnings'>
   /** Continues the search. Null if there is nothing more to search. */
   readonly more: (() => void) | null
   readonly stop: () => void
@@ -57,8 +57,7 @@ function useSearch({ topic, question }: RecordsProps): Search {
           const notes = notesAfter(before.notes, page.notes)
           return {
             warnings: page.warnings ?? before.warnings ?? [],
-            ...(notes && { notes }),
-            ...(page.refusal && { refusal: page.refusal })
+            ...(notes && { notes })
           }
         })
         setCursor(next)
@@ -94,7 +93,7 @@ export function RecordSearch(props: RecordsProps) {
     <>
       <HistoryNotice {...props} example={records[0]} />
       {error !== null && <SearchProblem {...error} />}
-      {records.length === 0 && error === null && <ReadAsText search={props.question.search} pending={about.refusal} />}
+      {records.length === 0 && error === null && <ReadAsText search={props.question.search} />}
       <NoteList texts={about.warnings ?? []} />
       {!isRunning && <FilterNotes notes={about.notes} hasRecords={records.length > 0} />}
       <div class="result-bar">

@@ -2,7 +2,8 @@
 import { parseExpression } from '../../../records/filter/parser.ts'
 import { FilterRefusal, quoted } from '../../../records/filter/syntax.ts'
 
-const PLAIN_FORM = /^(any|key|value|(key|value)\.[^=~\s]+|header:[^=~]+)[=~]/
+/** Such a text is certainly meant as a condition, so a mistake in it is reported. */
+const BEGINS_AS_CONDITION = /^(any|key|value|(key|value)\.[^=~\s]+|header:[^=~]+)[=~]/
 /** An operator, or the beginning of a field. */
 const LIKE_CONDITION = /^[^=~<>]*[\w\])] ?(!?[=~]|[<>])|^[(!]*(not )?((key|value|headers?|\$)[.:[]|\.[a-z])/i
 
@@ -10,19 +11,13 @@ const LIKE_CONDITION = /^[^=~<>]*[\w\])] ?(!?[=~]|[<>])|^[(!]*(not )?((key|value
 export function filtersOf(typed: string): readonly string[] {
   const text = typed.trim()
   if (text === '') return []
-  const whole = parseExpression(text)
-  const parts = text.split(/\s+and\s+/i)
-  const isWrong = whole instanceof FilterRefusal
-  // Separate filters keep the plain form, in which a text needs no quotes.
-  const isList =
-    isWrong || (whole.kind === 'and' && parts.every(each => !(parseExpression(each) instanceof FilterRefusal)))
-  if (isList && parts.every(each => PLAIN_FORM.test(each))) return parts
-  return [isWrong ? anywhere(text) : text]
+  const isText = !BEGINS_AS_CONDITION.test(text) && parseExpression(text) instanceof FilterRefusal
+  return [isText ? anywhere(text) : text]
 }
 
 /** The filter that finds a text in the key, the value or a header. */
 export function anywhere(text: string): string {
-  return /^[\p{L}\d\s.,:@_/-]*$/u.test(text) ? `any=*${text}*` : `any=${quoted(`*${text}*`)}`
+  return `any=${quoted(`*${text}*`)}`
 }
 
 /** Why a search text that resembles a condition is searched for as a text. Null for all other search texts. */
