@@ -210,5 +210,6 @@ export const ADDED_SETTINGS: Readonly<Record<Release, Partial<Record<Scope, stri
       moldau.alerts.enable moldau.alerts.ignored.topics moldau.share.order moldau.share.partition.max.tracked.records
       moldau.share.paused`
   },
-  '0.6.0': {}
+  '0.6.0': {},
+  '0.7.0': {}
 }

@@ -50,7 +50,8 @@ const LEVELS: Readonly<Record<Release, Readonly<Record<string, number>>>> = {
   '0.3.0': SECOND_LEVELS,
   '0.4.0': SECOND_LEVELS,
   '0.5.0': SECOND_LEVELS,
-  '0.6.0': SECOND_LEVELS
+  '0.6.0': SECOND_LEVELS,
+  '0.7.0': SECOND_LEVELS
 }
 
 /** By the release that has introduced the feature. They apply to all earlier targets. */

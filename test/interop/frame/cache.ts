@@ -31,18 +31,19 @@ export const TEST_RUNNERS = {
 }
 export const testRunners = join(cache, `test-runners-${TEST_RUNNERS.jest}-${TEST_RUNNERS.vitest}`)
 
-/** The commit of each release. The upgrade suites start with them. */
+/** The commit of each release. */
 export const RELEASES = {
   '0.1.0': '3411a9e',
   '0.2.0': 'f711a42c',
   '0.3.0': 'b5198e7a',
   '0.4.0': '4fce83bb',
   '0.5.0': '4fd0b696',
-  '0.6.0': '2dc37cfb'
+  '0.6.0': '2dc37cfb',
+  '0.7.0': '24c588ac'
 } as const
 export type Release = keyof typeof RELEASES
-/** The fast run upgrades only from this one. */
-export const NEWEST_RELEASE: Release = '0.6.0'
+/** The only release that may run in one cluster with this version. */
+export const NEWEST_RELEASE: Release = '0.7.0'
 export const folderOf = (commit: string): string => join(cache, `moldau-${commit}`)
 export const programOf = (commit: string): string => join(folderOf(commit), 'build/bin/moldau.cjs')
 export const repository = resolve(import.meta.dirname, '../../../..')
@@ -148,6 +149,7 @@ const STEPS = {
   '0.4.0': releaseStep(RELEASES['0.4.0']),
   '0.5.0': releaseStep(RELEASES['0.5.0']),
   '0.6.0': releaseStep(RELEASES['0.6.0']),
+  '0.7.0': releaseStep(RELEASES['0.7.0']),
   'schemas-npm': {
     done: schemaClients.npm,
     folder: dirname(schemaClients.npm),

@@ -45,6 +45,6 @@ test('exports', async t => {
 test('alerts and log events', async t => {
   const namesIn = (file: string, pattern: RegExp) =>
     readFileSync(join(PROJECT, 'docs', file), 'utf8').match(pattern) ?? []
-  checkNames(t, 'alerts', namesIn('alerts.yml', /(?<=alert: )\w+/g), '0.5.0', '0.6.0')
+  checkNames(t, 'alerts', namesIn('alerts.yml', /(?<=alert: )\w+/g), '0.5.0', '0.6.0', '0.7.0')
   checkNames(t, 'log-events', namesIn('reference/log-events.md', EVENT_IN_FIRST_COLUMN), '0.5.0', '0.6.0')
 })

@@ -131,6 +131,16 @@ export async function use(position: ReplayPosition, kafka = new Kafka({ brokers:
   const numbers: (number | null | undefined)[] = [lag, lastProgressAt, first?.lag, first?.position?.length, position.partitions[0]?.leaderEpoch, position.partitionCounts?.t]
   return [states, altered, release, numbers]
 }`,
+  '0.7.0': `
+import 'moldau/register'
+import { startBroker, startCluster } from 'moldau'
+import type { Job } from 'moldau/queue'
+export async function use(job: Job) {
+  const [broker, cluster] = await Promise.all([startBroker(), startCluster()])
+  broker.kafka().consumer({ groupId: 'g', groupProtocol: 'consumer', deadLetter: { topic: 'failed' } })
+  cluster.kafka().producer({ deliveryTimeout: 1 })
+  await job.release({ delayMs: 1, reason: 'why' })
+}`,
   [CLIENT_PACKAGE]: clientProgram('kafkajs')
 }
 

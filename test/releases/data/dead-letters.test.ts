@@ -2,10 +2,13 @@
 import { shows } from '../../harness/shows.ts'
 import { brokerIn } from '../broker.ts'
 import { releasedFiles } from '../released-files.ts'
+import { eventuallyEquals, retry } from '../retries.ts'
+import { PROMPT_RETENTION, SMALL } from '../settings.ts'
 import { linesOf } from '../shell.ts'
 import { testEach } from './archives.ts'
 import { LARGE_JOB } from './contents.ts'
 import { queueOf, work } from './queues.ts'
+import { consume, produce } from './records.ts'
 
 testEach(
   releasedFiles('dead-letters.tgz', '0.6.0'),
@@ -30,3 +33,24 @@ testEach(
     t.equal(large, `large|${LARGE_JOB}\n`, 'a dead letter without a copy uses its original')
   }
 )
+
+testEach(releasedFiles('queue-topics.tgz', '0.7.0'), 'expired jobs become dead letters', async (t, directory) => {
+  const broker = await brokerIn(t, directory, { settings: { ...SMALL, ...PROMPT_RETENTION } })
+  const expire = async (topic: string): Promise<void> => {
+    await broker.ok(`config set topic:${topic} retention.ms=1`)
+    await eventuallyEquals(t, () => consume(broker, topic), [])
+  }
+  await expire('mails')
+  await broker.ok('group seek post --create --queue --topic scans --to start')
+  await produce(broker, 'scans', [2])
+  await expire('scans')
+  t.equal(await broker.ok('consume dlq.post --exit --format %k'), 'k0\nk1\nk2\n')
+})
+
+testEach(releasedFiles('dismissed-letters.tgz', '0.7.0'), 'only pending ones are redriven', async (t, directory) => {
+  const broker = await brokerIn(t, directory)
+  shows(t, await retry(() => broker.json('group describe kitchen')), [{ deadLetters: { pending: 3, expired: 1 } }])
+  shows(t, await broker.json('group redrive kitchen'), { sent: 3, remaining: 0 })
+  const sent = linesOf(await broker.ok('consume orders --from 7 --exit --format %k|%h'))
+  shows(t, sent, [/^k5\|n=5.*moldau\.redrive\.group=kitchen/, 'k1|n=1', 'k3|n=3', 'k6|n=6'])
+})

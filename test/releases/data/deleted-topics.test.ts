@@ -4,7 +4,7 @@ import { shows } from '../../harness/shows.ts'
 import { brokerIn } from '../broker.ts'
 import { releasedFiles } from '../released-files.ts'
 import { eventuallyEquals, retry } from '../retries.ts'
-import { LONG_HISTORY } from '../settings.ts'
+import { LONG_HISTORY, PROMPT_RETENTION } from '../settings.ts'
 import { factsIn, testEach } from './archives.ts'
 import { type DeletedTopic, PAYMENTS } from './contents.ts'
 import { committedOffsets, consume, consumePartitions, nextJobOffset, produce, range, recordsAt } from './records.ts'
@@ -40,4 +40,13 @@ testEach(releasedFiles('deleted-topics.tgz', '0.4.0'), 'undelete, purge and prot
   await broker.ok('topic describe guarded')
   t.equal(await broker.exitCode('topic delete guarded'), 1, 'a protected topic cannot be deleted')
   t.equal(await broker.exitCode('topic undelete erased'), 1, 'a purged topic cannot be undeleted')
+})
+
+testEach(releasedFiles('expired-segments.tgz', '0.7.0'), 'an undelete knows what has expired', async (t, directory) => {
+  const broker = await brokerIn(t, directory, { settings: { ...LONG_HISTORY, ...PROMPT_RETENTION } })
+  const expired = { kind: 'missing', records: { partition: 0, from: 0, to: 2 } }
+  shows(t, await broker.json('topic undelete rates --dry-run'), { effects: [expired] })
+  await broker.ok('topic undelete rates --keep-expired')
+  await produce(broker, 'rates', [3])
+  t.equal(await broker.ok('consume rates --exit --format %k'), 'k0\nk1\nk2\nk3\n')
 })

@@ -67,3 +67,14 @@ testEach(releasedFiles('postponed-jobs.tgz', '0.6.0'), 'postponed jobs outlast a
   shows(t, await broker.http('POST /api/groups/phone/retry', postponed), { isChanged: true })
   t.strictSame(await work(queueOf(broker, 'calls'), 1), ['2#1'])
 })
+
+testEach(releasedFiles('skipped-jobs.tgz', '0.7.0'), 'a skip keeps the jobs that are not due', async (t, directory) => {
+  const broker = await brokerIn(t, directory)
+  t.strictSame((await work(queueOf(broker, 'calls'), 2)).sort(), ['7#1', '8#1'])
+  for (const offset of [1, 3])
+    shows(t, await broker.http('POST /api/groups/phone/retry', { topic: 'calls', partition: 0, offset }), {
+      isChanged: true
+    })
+  t.strictSame((await work(queueOf(broker, 'calls'), 2)).sort(), ['1#2', '3#1'])
+  shows(t, await broker.http('/api/groups/phone/jobs'), { jobs: [{ offset: 5 }] })
+})

@@ -8,13 +8,14 @@ import { PROJECT } from '../../harness/directories.ts'
 import { outputOf } from '../../harness/processes.ts'
 import { writeBackupHistory } from './backup-history.ts'
 import { writeCoordinators, writeStartOffsets } from './coordinators.ts'
-import { writeDeadLetters } from './dead-letters.ts'
-import { writeDeletedTopics } from './deleted-topics.ts'
+import { writeDeadLetters, writeDismissedLetters, writeQueueTopics } from './dead-letters.ts'
+import { writeDeletedTopics, writeExpiredSegments } from './deleted-topics.ts'
+import { writeDeferredStarts, writeEmptyGroups } from './idle-groups.ts'
 import { writeJournal, writeLargeJournal, writeOverlappingJournal } from './journal.ts'
 import { writeMarkedCommits } from './marked-commits.ts'
 import { writeMissingLogs, writeTopicMarks } from './new-logs.ts'
 import { writeRecoveredQuorum, writeSkippedEpochs, writeUncommitted } from './outages.ts'
-import { writePostponedJobs, writeQueues } from './queues.ts'
+import { writePostponedJobs, writeQueues, writeSkippedJobs } from './queues.ts'
 import { writeLaterSnapshots, writeReplacedTopics } from './replaced-topics.ts'
 import { writeReplayEpochs, writeReplayPositions } from './replay-positions.ts'
 import { writeSchemas } from './schemas.ts'
@@ -60,6 +61,12 @@ const STEPS: Readonly<Record<string, Writer>> = {
   uncommitted: writeUncommitted,
   'later-snapshots': writeLaterSnapshots,
   'replay-epochs': writeReplayEpochs,
+  'queue-topics': writeQueueTopics,
+  'skipped-jobs': writeSkippedJobs,
+  'dismissed-letters': writeDismissedLetters,
+  'deferred-starts': writeDeferredStarts,
+  'empty-groups': writeEmptyGroups,
+  'expired-segments': writeExpiredSegments,
   schemas: writeSchemas,
   tiered: writeTiered,
   'backup-history': writeBackupHistory,

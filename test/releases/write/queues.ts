@@ -2,10 +2,11 @@
 
 import assert from 'node:assert/strict'
 import type { Job, NewJob } from '../../../clients/queue/index.ts'
+import { shows } from '../../harness/shows.ts'
 import { brokerIn } from '../broker.ts'
 import { startWithStore } from '../data/brokers.ts'
 import { isPostponed, MAILS, ORDERS, type QueueTopic, queueOf, work } from '../data/queues.ts'
-import { produce, range, timeOf } from '../data/records.ts'
+import { messageAt, produce, range, timeOf } from '../data/records.ts'
 import type { Writer } from './workspace.ts'
 
 const FIFTY_YEARS_MS = 50 * 365 * 86_400_000
@@ -63,4 +64,21 @@ export const writePostponedJobs: Writer = async (t, workspace) => {
   await broker.kill()
   assert.ok(Date.now() < dueMs, 'jobs became due too early')
   workspace.pack('postponed-jobs.tgz', 'data')
+}
+
+/** A seek has skipped to job 7, except for three that are not due: job 1 has failed, 3 is postponed, and 5 is scheduled. */
+export const writeSkippedJobs: Writer = async (t, workspace) => {
+  const broker = await brokerIn(t, workspace.directory)
+  await broker.ok('topic create calls -p 1')
+  await produce(broker, 'calls', range(0, 4))
+  await work(queueOf(broker, 'calls'), 4, async job => {
+    if (job.offset % 2 === 1) await job.release({ delayMs: FIFTY_YEARS_MS, usesAttempt: job.offset === 1 })
+  })
+  const scheduled = { 'moldau.not.before': `${Date.now() + FIFTY_YEARS_MS}` }
+  const messages = range(4, 9).map(offset => ({ ...messageAt(offset), headers: offset === 5 ? scheduled : {} }))
+  await (await broker.producer()).send({ topic: 'calls', messages })
+  const seek = await broker.json(`group seek phone --to ${new Date(timeOf(7)).toISOString()}`)
+  shows(t, seek, { partitions: [{ to: 7, earlierJobs: 'discarded', notDue: 3 }] })
+  await broker.kill()
+  workspace.pack('skipped-jobs.tgz', 'data')
 }
