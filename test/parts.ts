@@ -152,12 +152,12 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     about: 'commands, rolling upgrades, object stores, the package and its release',
     tools: ['clients', 'java', 'compilers', 's3', 'postgres', 'helm'],
     ci: ['commands', 'installed', 'last-release', 'readme', 'upgrade'],
-    full: ['alerts', 'mirror-upgrade', 'publishing', 'test-kit', 'tiering'],
-    release: ['securing', 'upgrade-0.1.0', 'upgrade-0.2.0', 'upgrade-0.3.0', 'upgrade-0.4.0', 'upgrade-0.5.0']
+    full: ['alerts', 'publishing', 'test-kit', 'tiering', 'upgrade-levels'],
+    release: ['securing']
   },
   {
     name: 'fault-table',
-    about: 'moldau/kafkajs under faults, compared with stock kafkajs and 0.5.0',
+    about: 'moldau/kafkajs under faults, compared with stock kafkajs and the last release',
     tools: [],
     release: ['fault-table']
   },

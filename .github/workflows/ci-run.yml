@@ -21,7 +21,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # The upgrade suites build the releases.
+          fetch-depth: 0 # The upgrade suites build the last release.
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:

@@ -22,14 +22,7 @@ import { nodeRdkafka } from './clients/node-rdkafka.ts'
 import { platformatic } from './clients/platformatic.ts'
 import { python } from './clients/python.ts'
 import { replicas } from './cluster/replicas.ts'
-import {
-  upgrade,
-  upgradeFromFifth,
-  upgradeFromFirst,
-  upgradeFromFourth,
-  upgradeFromSecond,
-  upgradeFromThird
-} from './cluster/upgrade.ts'
+import { upgrade, upgradeLevels } from './cluster/upgrade.ts'
 import { voters } from './cluster/voters.ts'
 import { connect } from './connect/connect.ts'
 import { mirrorMaker } from './connect/mirror-maker.ts'
@@ -60,7 +53,6 @@ import { mixedGroup } from './mended/mixed-group.ts'
 import { kafkajsOwnTests } from './mended/own-tests.ts'
 import { replayOnKafka } from './mended/replay.ts'
 import { mirror } from './mirror/mirror.ts'
-import { mirrorUpgrade } from './mirror/upgrade.ts'
 import { mixed } from './move/mixed/mixed.ts'
 import { move } from './move/move.ts'
 import { moveIn } from './move/move-in.ts'
@@ -115,7 +107,6 @@ export const SUITES: readonly Suite[] = [
   connect,
   mirrorMaker,
   mirror,
-  mirrorUpgrade,
   schemas,
   avroJava,
   protoc,
@@ -127,11 +118,7 @@ export const SUITES: readonly Suite[] = [
   powerCuts,
   lastRelease,
   upgrade,
-  upgradeFromFifth,
-  upgradeFromFourth,
-  upgradeFromThird,
-  upgradeFromSecond,
-  upgradeFromFirst,
+  upgradeLevels,
   securing,
   readme,
   manual,
@@ -182,13 +169,8 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
         moveIn,
         securing,
         javaGroups,
-        mirrorUpgrade,
         upgrade,
-        upgradeFromFifth,
-        upgradeFromFourth,
-        upgradeFromThird,
-        upgradeFromSecond,
-        upgradeFromFirst,
+        upgradeLevels,
         faultTableQuick,
         lastRelease,
         platformatic,
@@ -255,17 +237,12 @@ export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {
     connect: ['connect'],
     'mirror-maker': ['connect'],
     mirror: isFast ? [] : ['kafka-2.8', 'kafka-3.6'],
-    'mirror-upgrade': ['0.3.0'],
-    'fault-table': ['0.5.0'],
-    'fault-table-quick': ['0.5.0'],
+    'fault-table': [NEWEST_RELEASE],
+    'fault-table-quick': [NEWEST_RELEASE],
     chart: [NEWEST_RELEASE],
     'last-release': [EARLIER, LATER].filter(isRelease),
     upgrade: [NEWEST_RELEASE],
-    'upgrade-0.5.0': isFast ? [] : ['0.5.0'],
-    'upgrade-0.4.0': isFast ? [] : ['0.4.0'],
-    'upgrade-0.3.0': isFast ? [] : ['0.3.0'],
-    'upgrade-0.2.0': isFast ? [] : ['0.2.0'],
-    'upgrade-0.1.0': isFast ? [] : ['0.1.0']
+    'upgrade-levels': [NEWEST_RELEASE]
   }
   return builds[name] ?? []
 }

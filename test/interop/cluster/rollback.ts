@@ -3,13 +3,12 @@
 import assert from 'node:assert/strict'
 import { mkdirSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
-import { isBefore } from '../../../broker/features/rollback/releases.ts'
 import type { RollbackReport } from '../../../clients/admin/rollback-check.ts'
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere } from '../../../clients/launch/processes/layout.ts'
 import { run } from '../../../scripts/kafka/process.ts'
 import { checkPartition, groupLag, readPartition } from '../../../scripts/soak/check.ts'
-import { GROUP, type Notes } from '../../../scripts/soak/load.ts'
+import type { Notes } from '../../../scripts/soak/load.ts'
 import { CLI } from '../../harness/processes.ts'
 
 /** Returns the URL. */
@@ -31,16 +30,6 @@ export async function obstaclesTo(release: string, bootstrap: string): Promise<R
   const obstacles = (JSON.parse(stdout) as RollbackReport).findings.filter(each => each.level !== 'note')
   assert.equal(code, obstacles.length === 0 ? 0 : 1)
   return obstacles
-}
-
-/** Uses a setting of 0.5.0. For an earlier release, the printed command must undo that. */
-export async function prepareRollback(release: string, bootstrap: string): Promise<void> {
-  await moldau(bootstrap, `config set group:${GROUP} moldau.alerts.enable=false`)
-  const commands = (await obstaclesTo(release, bootstrap)).flatMap(each => each.commands)
-  const undoing = `moldau config delete group:${GROUP} moldau.alerts.enable`
-  assert.deepEqual(commands, isBefore(release, '0.5.0') ? [undoing] : [])
-  for (const each of commands) await moldau(bootstrap, each.slice('moldau '.length))
-  assert.deepEqual(await obstaclesTo(release, bootstrap), [])
 }
 
 /** Restores a new cluster of `program` from the store, and compares it with the ledger. */

@@ -1,13 +1,11 @@
-// Upgrades a cluster from a release to this one, node by node, while clients produce and consume. For a
-// while, both versions run together. No acknowledged record is lost or stored twice, and a node that stops has handed
-// over its partitions. Finally the metadata.version is raised, as `kafka-features upgrade` does, and then the
-// transaction.version. Release 0.1.0 has no transactions; with later ones they work while the versions are mixed.
-// The newest release is also rolled back to, and then restores the backup that both versions have written.
+// Upgrades a cluster from the last release to this version, node by node, while clients produce and consume. For a
+// while, both versions run together. No acknowledged record is lost or stored twice, transactions work, and a node that
+// stops has handed over its partitions. The cluster is then rolled back, and restored from the backup that both versions
+// have written. In `upgrade-levels`, it starts at lower feature levels, which are raised before the rollback.
 
 import assert from 'node:assert/strict'
-import { existsSync } from 'node:fs'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { isBefore } from '../../../broker/features/rollback/releases.ts'
 import { VERSION } from '../../../broker/version.ts'
 import { connect } from '../../../clients/connection.ts'
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
@@ -15,21 +13,28 @@ import { layOutAnywhere, type NodeLayout } from '../../../clients/launch/process
 import { Dice } from '../../../clients/simulate/world/random.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
+import {
+  METADATA_VERSION as HIGHEST_LEVEL,
+  initialFeatureRecords,
+  TRANSACTION_VERSION,
+  upToLevel
+} from '../../../replication/controller/features/features.ts'
+import { snapshotBatches } from '../../../replication/metadata/batches.ts'
 import { checkCopies, checkPartition, groupLag, readPartition } from '../../../scripts/soak/check.ts'
 import { Notes, SoakConsumer, SoakProducer, TOPIC } from '../../../scripts/soak/load.ts'
+import { BOOTSTRAP_CHECKPOINT } from '../../../storage/catalog/directory/log-directory.ts'
 import { CLI, LATE_SYNCS } from '../../harness/processes.ts'
 import { eventually } from '../../harness/waiting.ts'
 import { missingTool } from '../../missing-tools.ts'
-import { NEWEST_RELEASE, programOf, RELEASES, type Release } from '../frame/cache.ts'
+import { NEWEST_RELEASE, programOf, RELEASES } from '../frame/cache.ts'
 import { setLevel } from '../frame/cluster-requests.ts'
 import { checkHealth } from '../frame/health.ts'
 import { expectReusedSequencesReplicated } from '../frame/reused-sequences.ts'
 import { Silences } from '../frame/silences.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
 import { noTools } from '../java/tools.ts'
-import { expectRestored, moldau, newStore, obstaclesTo, prepareRollback } from './rollback.ts'
-import { checkQueueRollback } from './rollback-queue.ts'
-import { checkTransactionsAfterUpgrade, expectNoTransactions, expectTransactions } from './upgrade-transactions.ts'
+import { expectRestored, moldau, newStore, obstaclesTo } from './rollback.ts'
+import { checkTransactionsAfterUpgrade, expectTransactions } from './upgrade-transactions.ts'
 
 const PARTITIONS = 6
 const NODE_IDS = [1, 2, 3]
@@ -37,28 +42,25 @@ const HEAL_LIMIT_MS = 60_000
 /** After each upgraded node, both versions run together for this time. */
 const TOGETHER_MS = 2000
 const METADATA_VERSION = 'metadata.version'
+/** 4.3-IV0. A cluster that is formatted at this level has no transaction.version either. */
+const LOWER_LEVEL = 30
+const RELEASED = programOf(RELEASES[NEWEST_RELEASE])
 
-export const upgrade = upgradeFrom(NEWEST_RELEASE, 'upgrade')
-export const upgradeFromFifth = upgradeFrom('0.5.0', 'upgrade-0.5.0')
-export const upgradeFromFourth = upgradeFrom('0.4.0', 'upgrade-0.4.0')
-export const upgradeFromThird = upgradeFrom('0.3.0', 'upgrade-0.3.0')
-export const upgradeFromSecond = upgradeFrom('0.2.0', 'upgrade-0.2.0')
-export const upgradeFromFirst = upgradeFrom('0.1.0', 'upgrade-0.1.0')
+export const upgrade = upgradeFrom(HIGHEST_LEVEL, 'upgrade')
+export const upgradeLevels = upgradeFrom(LOWER_LEVEL, 'upgrade-levels')
 
-function upgradeFrom(release: Release, name: string): Suite {
+function upgradeFrom(level: number, name: string): Suite {
   return {
     name,
     settings: {},
     async run(target, checks) {
       const { kind, scratch } = target
       if (kind !== 'moldau') return checks.notApplicable('all', 'this suite starts its own brokers')
-      if (target.fast && release !== NEWEST_RELEASE) return checks.notApplicable('all', 'only without --fast')
-      if (!existsSync(programOf(RELEASES[release]))) {
+      if (!existsSync(RELEASED)) {
         return checks.skip('all', missingTool('releases', '--build compiles them in a clone with its history'))
       }
-      if (release === '0.4.0') await checkQueueRollback(scratch, checks)
-      // On slow disks, upgraded followers ask for continued fetch sessions, which releases up to 0.3.0 do not know.
-      const stage = await setUp(scratch, release, target.fast ? [] : LATE_SYNCS)
+      // On slow disks, upgraded followers ask for continued fetch sessions.
+      const stage = await setUp(scratch, level, target.fast ? [] : LATE_SYNCS)
       try {
         await upgradeUnderLoad(stage, checks, target)
       } finally {
@@ -69,10 +71,11 @@ function upgradeFrom(release: Release, name: string): Suite {
 }
 
 interface Stage {
-  readonly release: Release
+  /** The metadata.version with which the cluster starts. */
+  readonly level: number
   readonly layout: readonly NodeLayout[]
-  /** The URL of the object store, if the cluster is rolled back. */
-  readonly store: string | null
+  /** The URL of the object store. */
+  readonly store: string
   /** There are two clusters with the same nodes, ports and directories. `released` runs the released program, and
    *  `current` runs this one. */
   readonly released: LocalCluster
@@ -81,28 +84,38 @@ interface Stage {
   readonly silences: Silences
 }
 
-async function setUp(directory: string, release: Release, nodeOptions: readonly string[]): Promise<Stage> {
-  const store = isBefore(release, '0.4.0') ? null : newStore(join(directory, 'store'))
-  const set = store === null ? [] : [`moldau.remote.store=${store}`, 'moldau.remote.backup.interval.ms=5000']
-  const layout = await layOutAnywhere({ directory, brokers: NODE_IDS.length, set, withConsole: release !== '0.1.0' })
+async function setUp(directory: string, level: number, nodeOptions: readonly string[]): Promise<Stage> {
+  const store = newStore(join(directory, 'store'))
+  const set = [`moldau.remote.store=${store}`, 'moldau.remote.backup.interval.ms=5000']
+  const layout = await layOutAnywhere({ directory, brokers: NODE_IDS.length, set, withConsole: true })
+  if (level < HIGHEST_LEVEL) format(layout, level)
   const notes = new Notes(PARTITIONS)
   const onFailed = (nodeId: number, reason: string): void => {
     notes.wrong.push(`node ${nodeId} ended by itself: ${reason}`)
   }
   return {
-    release,
+    level,
     layout,
     store,
-    released: new LocalCluster({ nodes: layout, command: [process.execPath, programOf(RELEASES[release])], onFailed }),
+    released: new LocalCluster({ nodes: layout, command: [process.execPath, RELEASED], onFailed }),
     current: new LocalCluster({ nodes: layout, command: [process.execPath, ...nodeOptions, CLI], onFailed }),
     notes,
     silences: new Silences(notes, PARTITIONS)
   }
 }
 
+function format(layout: readonly NodeLayout[], level: number): void {
+  const batches = [
+    ...snapshotBatches(upToLevel(initialFeatureRecords(), level), { epoch: 0, lastContainedLogTimestamp: 0, nowMs: 0 })
+  ]
+  for (const { directory } of layout) {
+    mkdirSync(directory, { recursive: true })
+    writeFileSync(join(directory, BOOTSTRAP_CHECKPOINT), Buffer.concat(batches))
+  }
+}
+
 async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools, scratch }: Target): Promise<void> {
   const { layout, released, current, notes, silences } = stage
-  const hasTransactions = stage.release !== '0.1.0'
   await released.start()
   await createTopic(layout[0]!)
   const random = new Dice('upgrade')
@@ -114,6 +127,7 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools, scr
   await Promise.all(consumers.map(each => each.start()))
   await everyPartitionWorks(silences)
   const { finalized: before } = await levelsOf(layout[0]!)
+  assert.equal(before.get(METADATA_VERSION), stage.level)
 
   for (const nodeId of NODE_IDS) {
     const isUpgraded = await checks.check(
@@ -131,8 +145,7 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools, scr
         const { finalized } = await levelsOf(layout[nodeId - 1]!)
         assert.deepEqual(finalized, before, 'the new program does not raise feature levels')
         if (nodeId === 1) await expectReusedSequencesReplicated(addressesOf(layout), NODE_IDS)
-        if (hasTransactions) await expectTransactions(addressesOf(layout), `mixed-${nodeId}`)
-        else if (nodeId < NODE_IDS.length) await expectNoTransactions(addressesOf(layout.slice(0, nodeId)))
+        await expectTransactions(addressesOf(layout), before.get(TRANSACTION_VERSION) ?? 0, `mixed-${nodeId}`)
       },
       { limitMs: HEAL_LIMIT_MS }
     )
@@ -142,9 +155,8 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools, scr
   // A Java program starts slowly while the cluster is under load, so the fast run uses only kafkajs.
   const java = fast ? undefined : tools
   if (!fast && tools === undefined) checks.skip('Java', noTools)
-  if (!hasTransactions) await checkTransactionsAfterUpgrade(addressesOf(layout), 0, java, checks)
-  // A cluster of 0.4.0 or later is at the highest level already, and its nodes restart in the rollback.
-  if (stage.store === null) {
+  if (stage.level < HIGHEST_LEVEL) {
+    await checkTransactionsAfterUpgrade(addressesOf(layout), 0, java, checks)
     await checks.check('metadata.version is raised under load, and kept after a restart of each node', () =>
       raiseLevel(stage)
     )
@@ -152,17 +164,16 @@ async function upgradeUnderLoad(stage: Stage, checks: Checks, { fast, tools, scr
   await checkTransactionsAfterUpgrade(addressesOf(layout), 2, java, checks)
   const httpAddresses = layout.flatMap(({ consolePort }) => (consolePort ? `localhost:${consolePort}` : []))
   await checkHealth({ bootstrap: addressesOf(layout), httpAddresses }, scratch, checks)
-  if (stage.store !== null && !(await rollBack(stage, checks))) return
+  if (!(await rollBack(stage, checks))) return
 
-  const running = stage.store === null ? current : released
   await checks.check('no acknowledged record is lost or stored twice, and the group reads everything', async () => {
     for (const each of producers) each.stop()
     await producing
-    const isRead = async (): Promise<boolean> => (await groupLag(running, PARTITIONS).catch(() => 1)) === 0
+    const isRead = async (): Promise<boolean> => (await groupLag(released, PARTITIONS).catch(() => 1)) === 0
     await eventually(isRead, Boolean, { what: 'the group to finish', limitMs: HEAL_LIMIT_MS, pauseMs: 20 })
     for (const each of consumers) await each.stop()
-    if (stage.store !== null) await moldau(addressesOf(layout), 'store backup')
-    await stopAndCompare(running, stage)
+    await moldau(addressesOf(layout), 'store backup')
+    await stopAndCompare(released, stage)
   })
   await checkRestores(stage, scratch, fast, checks)
 }
@@ -181,17 +192,19 @@ async function raiseLevel({ layout, current }: Stage): Promise<void> {
   }
 }
 
-async function rollBack({ release, layout, released, current, silences }: Stage, checks: Checks): Promise<boolean> {
+async function rollBack({ layout, released, current, silences }: Stage, checks: Checks): Promise<boolean> {
   const bootstrap = addressesOf(layout)
-  await checks.check('the printed commands make a rollback safe', () => prepareRollback(release, bootstrap))
+  await checks.check('nothing prevents a rollback', async () =>
+    assert.deepEqual(await obstaclesTo(NEWEST_RELEASE, bootstrap), [])
+  )
   await checks.check('the snapshots of both versions are complete', () => moldau(bootstrap, 'store verify'))
   for (const nodeId of NODE_IDS) {
     const isRolledBack = await checks.check(`node ${nodeId} is rolled back under load`, async () => {
-      if (nodeId === 2) assert.deepEqual(await obstaclesTo(release, bootstrap), [], 'with mixed versions')
+      if (nodeId === 2) assert.deepEqual(await obstaclesTo(NEWEST_RELEASE, bootstrap), [], 'with mixed versions')
       await current.process(nodeId).stop()
       await expectHandedOver(nodeId, [released, current])
       if (nodeId === 1)
-        assert.ok((await obstaclesTo(release, bootstrap)).some(each => each.text.startsWith('node 1 is')))
+        assert.ok((await obstaclesTo(NEWEST_RELEASE, bootstrap)).some(each => each.text.startsWith('node 1 is')))
       await released.process(nodeId).start()
       await inSync(released)
       await everyPartitionWorks(silences)
@@ -214,14 +227,8 @@ async function stopAndCompare(running: LocalCluster, { layout, notes }: Stage): 
   assert.deepEqual(wrong.slice(0, 20), [])
 }
 
-async function checkRestores(
-  { release, store, notes }: Stage,
-  scratch: string,
-  isFast: boolean,
-  checks: Checks
-): Promise<void> {
-  if (store === null) return
-  const programs = { [release]: programOf(RELEASES[release]), ...(!isFast && { [VERSION]: CLI }) }
+async function checkRestores({ store, notes }: Stage, scratch: string, isFast: boolean, checks: Checks): Promise<void> {
+  const programs = { [NEWEST_RELEASE]: RELEASED, ...(!isFast && { [VERSION]: CLI }) }
   for (const [version, program] of Object.entries(programs)) {
     await checks.check(`${version} restores every record and the group's offsets from the backup`, () =>
       expectRestored(program, join(scratch, `restored-${version}`), store, notes)

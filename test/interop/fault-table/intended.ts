@@ -34,7 +34,7 @@ export const INTENDED: readonly Difference[] = [
   {
     cells:
       /^(first transaction|admin.(deleteTopicRecords|fetchOffsets)): Metadata, (\w*TOPIC_\w+|INVALID_\w+), once: rejected$/,
-    reason: 'The error is permanent, as for stock kafkajs. 0.5.0 happens to ask twice, and fails only if it lasts.'
+    reason: 'The error is permanent, as for stock kafkajs.'
   },
   {
     cells: /(consumer|commits)[\w ]*: \w+, UNKNOWN_SERVER_ERROR, lasting: waited$/,
@@ -42,16 +42,15 @@ export const INTENDED: readonly Difference[] = [
   },
   {
     cells: /^reconnecting consumer: Metadata, (closed after|silence), lasting: waited$/,
-    reason:
-      'After a leader change, a consumer needs the new epoch to detect a truncation (KIP-320). 0.5.0 does not check.'
+    reason: 'After a leader change, a consumer needs the new epoch to detect a truncation (KIP-320).'
   },
   {
     cells: /^reconnecting consumer: ApiVersions, INVALID_REQUEST, lasting: other error$/,
-    reason: 'The crash reports the protocol error itself, as in 0.5.0 for all other requests. Stock kafkajs wraps it.'
+    reason: 'The crash reports the protocol error itself, as for all other requests. Stock kafkajs wraps it.'
   },
   {
     cells: /^manual commits: OffsetCommit, closed after, lasting: slower$/,
-    reason: 'A commit is retried for 30 s to outlast a failover, as in 0.5.0. Stock kafkajs gives up after about 10 s.'
+    reason: 'A commit is retried for 30 s to outlast a failover. Stock kafkajs gives up after about 10 s.'
   },
   {
     cells: /(silence|^admin.*closed after), lasting: wrapped error$/,
@@ -63,7 +62,7 @@ export const INTENDED: readonly Difference[] = [
   },
   {
     cells: /^new consumer: (ApiVersions|Metadata), silence, lasting: rejected$/,
-    reason: 'connect() and subscribe() reject, as in stock kafkajs. 0.5.0 takes minutes to do so.'
+    reason: 'connect() and subscribe() reject, as in stock kafkajs.'
   },
   {
     cells: /^admin.deleteTopicRecords: DeleteRecords, UNKNOWN_SERVER_ERROR, lasting: other error$/,
@@ -79,7 +78,7 @@ export const INTENDED: readonly Difference[] = [
   },
   {
     cells: /^admin.fetchTopicMetadata: Metadata, (LISTENER_NOT_FOUND|REPLICA_NOT_AVAILABLE), \w+: wrong result$/,
-    reason: "The result reports the partition's error, as in 0.5.0."
+    reason: "The result reports the partition's error."
   },
   {
     cells: /^admin.createTopics: Metadata, [A-Z_]+, lasting: other error$/,

@@ -1,8 +1,8 @@
-// Compares `moldau/kafkajs` with stock kafkajs and with release 0.5.0 in each cell of the table. See README.md.
+// Compares `moldau/kafkajs` with stock kafkajs and with the last release in each cell of the table. See README.md.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { missingTool } from '../../missing-tools.ts'
-import { folderOf, RELEASES } from '../frame/cache.ts'
+import { folderOf, NEWEST_RELEASE, RELEASES } from '../frame/cache.ts'
 import type { Checks, Suite } from '../frame/suite.ts'
 import { type Fault, nameOf } from './faults.ts'
 import { INTENDED } from './intended.ts'
@@ -10,7 +10,8 @@ import { describe, isFlawless, regressionsOf } from './outcome.ts'
 import type { Program } from './stage.ts'
 import { PROGRAMS, Row } from './table.ts'
 
-const OTHERS = { stock: 'kafkajs', '0.5.0': join(folderOf(RELEASES['0.5.0']), 'build/bin/kafkajs.cjs') }
+const RELEASED = join(folderOf(RELEASES[NEWEST_RELEASE]), 'build/bin/kafkajs.cjs')
+const OTHERS = { stock: 'kafkajs', [NEWEST_RELEASE]: RELEASED }
 const TRACED_LINES = 40
 
 /** The cells of the quick suite. Most are the kind of fault that has revealed a bug. */
@@ -35,7 +36,7 @@ function suiteOf(name: string, includes: (cell: string) => boolean): Suite {
     settings: {},
     async run({ kind }, checks) {
       if (kind !== 'moldau') return checks.notApplicable('all', 'this suite starts its own brokers')
-      if (!existsSync(OTHERS['0.5.0']))
+      if (!existsSync(RELEASED))
         return checks.skip('all', missingTool('releases', '--build compiles them in a clone with its history'))
       for (const program of PROGRAMS) await checkProgram(program, includes, checks)
     }

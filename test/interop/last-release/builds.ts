@@ -37,18 +37,18 @@ export class Build {
   readonly #name: string
   readonly #process: ServerProcess
 
-  private constructor(name: string, directory: string, [port, httpPort]: readonly number[], more: object) {
+  private constructor(name: string, directory: string, [port, httpPort]: readonly number[]) {
     this.#name = name
     this.bootstrap = `127.0.0.1:${port}`
     this.url = `http://127.0.0.1:${httpPort}`
     const listeners = { listeners: `PLAINTEXT://${this.bootstrap}`, 'moldau.http.listener': `127.0.0.1:${httpPort}` }
-    const settings = Object.entries({ ...SETTINGS, ...listeners, 'log.dirs': directory, ...more })
+    const settings = Object.entries({ ...SETTINGS, ...listeners, 'log.dirs': directory })
     const command = [process.execPath, commandOf(name), 'start', ...setFlags(settings.map(each => each.join('=')))]
     this.#process = new ServerProcess(command, { output: `${directory}.out` })
   }
 
-  static async start(name: string, directory: string, settings: object = {}): Promise<Build> {
-    const build = new Build(name, directory, await freePorts(2), settings)
+  static async start(name: string, directory: string): Promise<Build> {
+    const build = new Build(name, directory, await freePorts(2))
     await until(`${name} is ready`, 60_000, () => build.#process.hasPrinted(/ready on/) || undefined)
     return build
   }

@@ -7,7 +7,6 @@ import type { Checks, Suite } from '../frame/suite.ts'
 import { Build, commandOf, EARLIER, LATER } from './builds.ts'
 import { INTENDED } from './intended.ts'
 import { finish, PROGRAMS, type Stage } from './programs.ts'
-import { rollBackAndReturn } from './queue-rollback.ts'
 import { differences, normalised, parsed, timeOf } from './results.ts'
 import { SCENARIOS } from './scenarios.ts'
 
@@ -27,8 +26,6 @@ export const lastRelease: Suite = {
       Build.start(LATER, join(scratch, 'later'))
     ])
     await compare(builds, scratch, checks).finally(() => Promise.all(builds.map(each => each.stop())))
-    const title = 'a queue keeps its dead letters through a rollback and a second upgrade'
-    if (IS_USUAL_PAIR) await checks.check(title, () => rollBackAndReturn(join(scratch, 'rollback')), LIMIT)
   }
 }
 
