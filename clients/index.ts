@@ -60,9 +60,8 @@ export interface RunningBroker extends Inspection {
   readonly schemaRegistry: string
   readonly clusterId: string
   readonly dataDirectory: string
-  /** A kafkajs client for the broker, without log output, and with the credentials and certificates that the brokers use. `config`
-   *  overrides any of this. A producer or consumer with an option that stock kafkajs lacks is that of `moldau/kafkajs`.
-   *  stop() disconnects its producers, consumers, admins and replays. */
+  /** A client of `moldau/kafkajs` for the broker, without log output, and with the credentials and certificates that the brokers
+   *  use. `config` overrides any of this. stop() disconnects its producers, consumers, admins and replays. */
   kafka(config?: Partial<KafkaConfig>): KafkaWithReplay
   /** Makes the next requests of clients fail or wait. */
   readonly faults: Faults

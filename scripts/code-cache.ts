@@ -55,10 +55,7 @@ const levelBinding: Plugin = {
 const givenKafkajs: Plugin = {
   name: 'given-kafkajs',
   setup({ onLoad }) {
-    onLoad({ filter: /load-kafkajs\.js$/ }, () => ({
-      contents: `export const loadKafkajs = () => __kafkajs().stock
-        export const loadOwnClient = () => __kafkajs().loadOwnClient()`
-    }))
+    onLoad({ filter: /load-kafkajs\.js$/ }, () => ({ contents: 'export const loadKafkajs = __kafkajs' }))
   }
 }
 /** These modules of kafkajs have no timers, and must be those that a test imports: it may register a codec, and compare
@@ -125,7 +122,7 @@ function replace(path: string, content: string | Buffer): void {
 const kafkajs = await build({
   ...BUNDLE,
   stdin: {
-    contents: "module.exports = { stock: require('kafkajs'), loadOwnClient: () => require('./bin/kafkajs.cjs').Kafka }",
+    contents: "module.exports = require('./bin/kafkajs.cjs')",
     resolveDir: root
   },
   external: EXTERNAL.filter(name => name !== 'kafkajs'),

@@ -48,9 +48,8 @@ export interface RunningCluster extends Inspection {
   readonly bootstrap: string
   /** The URL of the cluster's schema registry. It is served by a broker that is running. */
   readonly schemaRegistry: string
-  /** A kafkajs client for the cluster, without log output, and with the credentials and certificates that the brokers use. `config`
-   *  overrides any of this. A producer or consumer with an option that stock kafkajs lacks is that of `moldau/kafkajs`.
-   *  stop() disconnects its producers, consumers and admins. */
+  /** A client of `moldau/kafkajs` for the cluster, without log output, and with the credentials and certificates that the brokers
+   *  use. `config` overrides any of this. stop() disconnects its producers, consumers and admins. */
   kafka(config?: Partial<KafkaConfig>): KafkaWithReplay
   readonly nodes: readonly InProcessNode[]
   node(nodeId: number): InProcessNode

@@ -1,4 +1,4 @@
-// The clients that `kafka()` returns to a test: those of stock kafkajs, unless they get an option that it would ignore.
+// The clients that `kafka()` returns to a test. They are those of `moldau/kafkajs`, and end with the broker.
 import type { KafkaConfig, Mechanism } from 'kafkajs'
 import type { Broker } from '../../../broker/broker.ts'
 import type { Properties } from '../../../broker/config/security-properties.ts'
@@ -9,8 +9,7 @@ import { within } from '../../cluster/waiting.ts'
 import { ABANDON_HANDLERS } from '../../kafkajs/hooks/test-kit.ts'
 import type { KafkaWithReplay, ReplayOptions } from '../../kafkajs/types.ts'
 import { checkOptions, type Rule } from './arguments.ts'
-import { loadKafkajs, loadOwnClient } from './load-kafkajs.ts'
-import { hasOwnOption, replaceAtRun } from './own-options.ts'
+import { loadKafkajs } from './load-kafkajs.ts'
 
 interface Connected {
   disconnect(): Promise<unknown>
@@ -33,10 +32,6 @@ const RULES: Readonly<Record<keyof KafkaConfig, Rule>> = {
   logLevel: ["a number of kafkajs's logLevel", value => typeof value === 'number'],
   logCreator: ANY
 }
-/** The default of kafkajs, one second, is too short for a machine that runs many tests at once. */
-const CONNECT_MS = 10_000
-/** A consumer ends only after its fetch, for which kafkajs would wait five seconds. */
-const FETCH_WAIT_MS = 100
 /** A handler that never returns, or a dead broker, must not keep stop() waiting. */
 const DISCONNECT_MS = 2000
 
@@ -50,35 +45,24 @@ export class KafkaClients {
 
   create(config: Partial<KafkaConfig> = {}): KafkaWithReplay {
     checkOptions('kafka', config, RULES)
-    const { Kafka, logLevel, Partitioners } = loadKafkajs()
+    const { Kafka, logLevel } = loadKafkajs()
     const given = Object.fromEntries(Object.entries(config).filter(([, value]) => value !== undefined))
-    const defaults = { clientId: 'test', logLevel: logLevel.NOTHING, connectionTimeout: CONNECT_MS }
-    const complete = { ...defaults, ...this.#connection('sasl' in given || 'ssl' in given), ...given }
-    const kafka = new Kafka(complete)
-    const { producer, consumer, admin } = Kafka.prototype
+    const defaults = { clientId: 'test', logLevel: logLevel.NOTHING }
+    const kafka = new Kafka({ ...defaults, ...this.#connection('sasl' in given || 'ssl' in given), ...given })
+    const { producer, consumer, admin, replay } = Kafka.prototype
     const kept = <T extends Connected>(client: T): T => {
       this.#made.push(client)
       return client
     }
-    let loaded: KafkaWithReplay | undefined
-    const ownClient = (): KafkaWithReplay => (loaded ??= new (loadOwnClient())(complete))
-    kafka.producer = options => {
-      if (hasOwnOption(options)) return kept(ownClient().producer(options))
-      // Without a named partitioner, kafkajs warns that its default has changed.
-      return kept(producer.call(kafka, { createPartitioner: Partitioners.DefaultPartitioner, ...options }))
-    }
-    kafka.consumer = options => {
-      const withWait = { maxWaitTimeInMs: FETCH_WAIT_MS, ...options }
-      const createOwn = () => ownClient().consumer(withWait)
-      return kept(hasOwnOption(withWait) ? createOwn() : replaceAtRun(consumer.call(kafka, withWait), createOwn))
-    }
+    kafka.producer = options => kept(producer.call(kafka, options))
+    kafka.consumer = options => kept(consumer.call(kafka, options))
     kafka.admin = options => kept(admin.call(kafka, options))
-    const replay = (options: ReplayOptions) => {
-      const records = ownClient().replay(options)
+    const keptReplay = (options: ReplayOptions) => {
+      const records = replay.call(kafka, options)
       kept({ disconnect: () => records.return() })
       return records
     }
-    return Object.assign(kafka, { replay }) as KafkaWithReplay
+    return Object.assign(kafka, { replay: keptReplay }) as KafkaWithReplay
   }
 
   /** A consumer that outlives its broker would try to connect for ever, and keep the test's process alive. */

@@ -1,4 +1,4 @@
-// The options that only `moldau/kafkajs` has take effect in the clients of `broker.kafka()`.
+// The clients of `broker.kafka()` are those of `moldau/kafkajs`, with its options and defaults.
 import { type Test, test } from 'tap'
 import type { RunningBroker } from '../../../clients/index.ts'
 import type { ConsumerConfig, ExtendedConsumer } from '../../../clients/kafkajs/types.ts'
@@ -64,24 +64,10 @@ test('options of run() take effect, with the listeners and a seek that does not 
   t.strictSame(seen.toSorted(), ['assigned 1', 'batch 1', 'batch 2', 'disconnected', 'joined'])
 })
 
-test('a consumer without such an option is that of stock kafkajs', async t => {
-  const broker = await brokerWithPayments(t)
-  const consumer = await subscribed(broker, { groupId: 'billing', groupProtocol: undefined })
-  await consumer.run({ eachMessage: async () => {}, maxBatchRecords: undefined })
-  await broker.caughtUp('billing')
-  t.equal(consumer.status, undefined)
-})
-
-test('a disconnect() does not overtake such a run(), and spies stay in place', async t => {
+test('a producer without options is idempotent, and a consumer has status()', async t => {
   const broker = await brokerWithPayments(t)
   const consumer = await subscribed(broker, { groupId: 'billing' })
-  const { disconnect } = consumer
-  const spy = (): Promise<void> => disconnect()
-  consumer.disconnect = spy
-  const running = consumer.run({ maxBatchRecords: 1, eachMessage: async () => {} })
-  await Promise.all([running, consumer.disconnect()])
-  t.equal(consumer.status().state, 'stopped')
-  t.equal(consumer.disconnect, spy)
+  t.strictSame([broker.kafka().producer().isIdempotent(), consumer.status().state], [true, 'stopped'])
 })
 
 test('stop() ends a consumer whose handler never returns', async t => {

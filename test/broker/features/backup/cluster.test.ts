@@ -4,6 +4,7 @@ import { verify } from '../../../../clients/admin/store/verify.ts'
 import { ofTopic } from '../../../../clients/remote/configs.ts'
 import { topicsOf } from '../../../../clients/remote/topics.ts'
 import { longOnly } from '../../../form.ts'
+import { stockKafka } from '../../../harness/stock-kafkajs.ts'
 import { until } from '../../../harness/waiting.ts'
 import { Bucket, Site } from './fixture.ts'
 import { TransactionalLoad, UNDER_LOAD } from './transactional-load.ts'
@@ -17,7 +18,7 @@ test('three nodes come back as three, of which one dies meanwhile, and as one', 
   // The nodes share this thread, and a put into the bucket takes some 30 turns of the event loop. A load that fills every
   // turn would leave them one or two puts a second.
   const load = new TransactionalLoad(6)
-  await load.start(old.cluster.kafka({ retry: { retries: 3, initialRetryTime: 5 } }))
+  await load.start(stockKafka(t, old.cluster, { retry: { retries: 3, initialRetryTime: 5 } }))
   await load.covered(() => single.preview(bucket))
   await old.lose()
   await load.stop()

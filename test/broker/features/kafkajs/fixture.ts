@@ -13,6 +13,7 @@ import { electLeaders } from '../../../../protocol/messages/elect-leaders.ts'
 import { produce } from '../../../../protocol/messages/produce.ts'
 import { type BatchDraft, buildBatch } from '../../../../protocol/records/builder.ts'
 import { startCluster } from '../../../harness/brokers.ts'
+import { stockKafka } from '../../../harness/stock-kafkajs.ts'
 import { until } from '../../../harness/waiting.ts'
 import { logIn } from '../../permissions/users.ts'
 
@@ -40,17 +41,19 @@ export interface Member {
 
 export class Brokers {
   readonly cluster: RunningCluster
+  readonly #t: Test
   readonly #hasLogins: boolean
   readonly #opened: Connection[] = []
 
-  private constructor(cluster: RunningCluster, hasLogins: boolean) {
+  private constructor(t: Test, cluster: RunningCluster, hasLogins: boolean) {
+    this.#t = t
     this.cluster = cluster
     this.#hasLogins = hasLogins
   }
 
   static async start(t: Test, settings: Record<string, string | boolean> = {}): Promise<Brokers> {
     const cluster = await startCluster({ settings: { ...SETTINGS, ...settings } })
-    const brokers = new Brokers(cluster, 'sasl.enabled.mechanisms' in settings)
+    const brokers = new Brokers(t, cluster, 'sasl.enabled.mechanisms' in settings)
     t.teardown(async () => {
       for (const each of brokers.#opened) each.destroy()
       await cluster.stop()
@@ -124,7 +127,7 @@ export class Brokers {
 
   /** Resolves when the member has its positions. Its group has the name of the topic. */
   async member(topic: string, run: ConsumerRunConfig = {}, fromBeginning = false): Promise<Member> {
-    const consumer = this.cluster.kafka().consumer({ groupId: topic, heartbeatInterval: 100 })
+    const consumer = stockKafka(this.#t, this.cluster).consumer({ groupId: topic, heartbeatInterval: 100 })
     const member: Member = { consumer, read: [], joins: 0, heartbeats: 0, crashes: 0 }
     consumer.on(consumer.events.GROUP_JOIN, () => member.joins++)
     consumer.on(consumer.events.HEARTBEAT, () => member.heartbeats++)

@@ -5,6 +5,7 @@ import { CONSUMER_OFFSETS } from '../../../../protocol/constants.ts'
 import { joinGroup } from '../../../../protocol/messages/join-group.ts'
 import { leaveGroup } from '../../../../protocol/messages/leave-group.ts'
 import { syncGroup } from '../../../../protocol/messages/sync-group.ts'
+import { stockKafka } from '../../../harness/stock-kafkajs.ts'
 import { until } from '../../../harness/waiting.ts'
 import { Brokers, type Member, SPREAD, toEach, valuesOf } from './fixture.ts'
 
@@ -124,7 +125,11 @@ test('groups', async t => {
     await brokers.create('told', [...SPREAD, ...SPREAD])
     const read: string[] = []
     let heartbeats = 0
-    const consumer = cluster.kafka().consumer({ groupId: 'told', sessionTimeout: 120_000, heartbeatInterval: 100_000 })
+    const consumer = stockKafka(t, cluster).consumer({
+      groupId: 'told',
+      sessionTimeout: 120_000,
+      heartbeatInterval: 100_000
+    })
     consumer.on(consumer.events.HEARTBEAT, () => heartbeats++)
     await consumer.subscribe({ topic: 'told' })
     await consumer.run({ eachMessage: async ({ message }) => void read.push(String(message.value)) })
@@ -175,7 +180,7 @@ test('groups', async t => {
 
   await t.test('a member gets the offsets of a transaction that is ending', async t => {
     await filled('exact')
-    const producer = cluster.kafka().producer({ idempotent: true, transactionalId: 'exact' })
+    const producer = stockKafka(t, cluster).producer({ idempotent: true, transactionalId: 'exact' })
     await producer.connect()
     const transaction = await producer.transaction()
     const partitions = [0, 1, 2].map(partition => ({ partition, offset: '1' }))

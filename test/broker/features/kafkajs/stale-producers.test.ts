@@ -9,6 +9,7 @@ import { longOnly } from '../../../form.ts'
 import { startBroker } from '../../../harness/brokers.ts'
 import { temporaryDirectory } from '../../../harness/directories.ts'
 import { freePorts } from '../../../harness/ports.ts'
+import { stockKafka } from '../../../harness/stock-kafkajs.ts'
 import { Brokers, SPREAD, toEach, valuesOf } from './fixture.ts'
 
 const HOST = '127.0.0.1'
@@ -107,7 +108,7 @@ test('a send whose part a quota holds back beyond the stop is rejected', longOnl
   const brokers = await Brokers.start(t)
   await brokers.create('orders', SPREAD)
   await brokers.limit('limited', 1000)
-  const producer = brokers.cluster.kafka({ clientId: 'limited' }).producer()
+  const producer = stockKafka(t, brokers.cluster, { clientId: 'limited' }).producer()
   await producer.connect()
   await producer.send({ topic: 'orders', messages: [{ partition: 0, key: Buffer.alloc(60_000), value: 'large' }] })
   await Promise.all([

@@ -22,6 +22,7 @@ import { produce } from '../../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
 import type { RequestOf } from '../../../../protocol/schema.ts'
 import { SimulatedClock } from '../../../harness/clock.ts'
+import { stockKafka } from '../../../harness/stock-kafkajs.ts'
 import { until } from '../../../harness/waiting.ts'
 import { Brokers, SPREAD, toEach, valuesOf, write } from './fixture.ts'
 
@@ -36,7 +37,7 @@ test('producers lose nothing, and a group moves to its new coordinator without a
   let isSending = true
   const configs = { plain: {}, idempotent: { idempotent: true }, shop: { idempotent: true, transactionalId: 'shop' } }
   const loops = Object.entries(configs).map(async ([name, config]) => {
-    const producer = cluster.kafka().producer(config)
+    const producer = stockKafka(t, cluster).producer(config)
     await producer.connect()
     for (let count = 0; isSending; count++) {
       const transaction = 'transactionalId' in config ? await producer.transaction() : null
@@ -73,7 +74,10 @@ test('a transactional producer does not ask a stopped broker for its coordinator
     if (port === stopped.port && stopped.state === 'down') lateConnections++
     return net.connect(port, host, onConnect)
   }
-  const producer = brokers.cluster.kafka({ socketFactory }).producer({ idempotent: true, transactionalId: 'shop' })
+  const producer = stockKafka(t, brokers.cluster, { socketFactory }).producer({
+    idempotent: true,
+    transactionalId: 'shop'
+  })
   await producer.connect()
   const names: string[] = []
   const transact = async () => {
@@ -132,7 +136,7 @@ test('producers that have not written to the stopping broker lose nothing of a s
   const brokers = await Brokers.start(t)
   await brokers.create('orders', SPREAD)
   await write(await brokers.open(1), 'orders', 'first')
-  const kafka = brokers.cluster.kafka({ brokers: [`127.0.0.1:${brokers.cluster.node(1).port}`] })
+  const kafka = stockKafka(t, brokers.cluster, { brokers: [`127.0.0.1:${brokers.cluster.node(1).port}`] })
   const names = ['a', 'b', 'c', 'd']
   const preparing = names.map(async name => {
     const producer = kafka.producer({ idempotent: true, transactionalId: name })
@@ -198,7 +202,7 @@ test('the part of a send that a quota holds back is stored', async t => {
   const brokers = await Brokers.start(t)
   await brokers.create('orders', SPREAD)
   await brokers.limit('limited', 1000)
-  const producer = brokers.cluster.kafka({ clientId: 'limited' }).producer()
+  const producer = stockKafka(t, brokers.cluster, { clientId: 'limited' }).producer()
   await producer.connect()
   await producer.send({ topic: 'orders', messages: [{ partition: 0, key: Buffer.alloc(24_000), value: 'large' }] })
   await Promise.all([producer.send({ topic: 'orders', messages: toEach('a') }), brokers.cluster.restart(1)])

@@ -15,6 +15,7 @@ import { metadata } from '../../../../protocol/messages/metadata.ts'
 import { produce } from '../../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
 import type { ResponseOf } from '../../../../protocol/schema.ts'
+import { stockKafka } from '../../../harness/stock-kafkajs.ts'
 import { until } from '../../../harness/waiting.ts'
 import { aclOf, oneRecordTo, SECURED, setAcls } from '../../permissions/users.ts'
 import { Brokers, SPREAD, toEach, valuesOf, write } from './fixture.ts'
@@ -32,7 +33,7 @@ test('writes at a former leader', async t => {
   })) {
     await t.test(`a ${topic} send is stored whole and once`, async t => {
       await brokers.create(topic, SPREAD)
-      const producer = cluster.kafka().producer(config)
+      const producer = stockKafka(t, cluster).producer(config)
       await producer.connect()
       const transaction = 'transactionalId' in config ? await producer.transaction() : null
       const send = (name: string) => (transaction ?? producer).send({ topic, messages: toEach(name) })

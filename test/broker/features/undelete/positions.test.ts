@@ -5,6 +5,7 @@ import { deleteEach } from '../../../../clients/admin/topics.ts'
 import { queue } from '../../../../clients/queue/queue.ts'
 import { brokerWith } from '../../../clients/commands/command-process.ts'
 import { shows } from '../../../harness/shows.ts'
+import { stockKafka } from '../../../harness/stock-kafkajs.ts'
 import { until } from '../../../harness/waiting.ts'
 
 test('a queue delivers only what was not finished, under the new name', async t => {
@@ -26,7 +27,7 @@ test('a queue delivers only what was not finished, under the new name', async t 
 
 test('a transaction that is committed after the deletion has its records and its offsets', async t => {
   const { broker, remote } = await brokerWith(t, { input: 1, output: 1 })
-  const producer = broker.kafka().producer({ transactionalId: 'copy' })
+  const producer = stockKafka(t, broker).producer({ transactionalId: 'copy' })
   await producer.connect()
   const transaction = await producer.transaction()
   await transaction.send({ topic: 'output', messages: [{ value: 'result' }] })
@@ -38,7 +39,7 @@ test('a transaction that is committed after the deletion has its records and its
   await t.rejects(undeleteTopic(remote, { name: 'output' }), /a transaction that was open at the deletion/)
   await transaction.commit()
   // A new producer of this id waits until the transaction is complete.
-  const next = broker.kafka().producer({ transactionalId: 'copy' })
+  const next = stockKafka(t, broker).producer({ transactionalId: 'copy' })
   await next.connect()
   await next.transaction()
   await undeleteTopic(remote, { name: 'output' })

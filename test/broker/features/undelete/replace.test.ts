@@ -18,6 +18,7 @@ import { DiskSpace } from '../../../../storage/files/disk-space.ts'
 import { brokerWith, run } from '../../../clients/commands/command-process.ts'
 import { temporaryDirectory } from '../../../harness/directories.ts'
 import { shows } from '../../../harness/shows.ts'
+import { stockKafka } from '../../../harness/stock-kafkajs.ts'
 import { until } from '../../../harness/waiting.ts'
 
 const topic = 'orders'
@@ -74,7 +75,7 @@ test('keys return to their partitions, also those of a producer that knows the r
   const { broker, recreate, replace } = await setUp(t, 3)
   await recreate()
   const keys = [...'abcdefgh']
-  const producer = broker.kafka().producer({ transactionalId: 'shop' })
+  const producer = stockKafka(t, broker).producer({ transactionalId: 'shop' })
   await producer.connect()
   const write = async (): Promise<void> => {
     const transaction = await producer.transaction()
@@ -90,7 +91,7 @@ test('keys return to their partitions, also those of a producer that knows the r
 
 test('a transactional producer continues its sequence, and its open transaction delays the replacement', async t => {
   const { broker, recreate, replace, texts, commit, offsetsOf } = await setUp(t)
-  const producer = broker.kafka().producer({ transactionalId: 'shop' })
+  const producer = stockKafka(t, broker).producer({ transactionalId: 'shop' })
   await producer.connect()
   const begin = async (value: string) => {
     const transaction = await producer.transaction()
@@ -198,7 +199,7 @@ test('a running queue worker skips no job of the topic that was created in betwe
 
 test('a restore keeps a transaction that was open in the snapshot, and added partitions', async t => {
   const { broker, remote, texts } = await withStore(t)
-  const producer = broker.kafka().producer({ transactionalId: 'shop' })
+  const producer = stockKafka(t, broker).producer({ transactionalId: 'shop' })
   await producer.connect()
   const transaction = await producer.transaction()
   await transaction.send({ topic, messages: [{ value: 'a' }] })
@@ -220,7 +221,7 @@ test('a restore joins later snapshots, and commits no transaction whose marker i
   const { broker, remote, texts, commit, offsetsOf } = await withStore(t)
   const backUp = () => storeJob(remote, { action: 'backup' })
   const trim = () => run(broker, ['topic', 'trim', topic, '--before', 'end'])
-  const producer = broker.kafka().producer({ transactionalId: 'shop' })
+  const producer = stockKafka(t, broker).producer({ transactionalId: 'shop' })
   await producer.connect()
   const begin = async (value: string) => {
     const transaction = await producer.transaction()

@@ -5,6 +5,7 @@ import { Requests } from '../../../../clients/cluster/requests.ts'
 import type { ConfigChange, ExtendedAdmin, KafkaConfig } from '../../../../clients/kafkajs/types.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { startBroker, startCluster } from '../../../harness/brokers.ts'
+import { stockKafka } from '../../../harness/stock-kafkajs.ts'
 import { numbers, Stage } from '../stage.ts'
 import { outcomesOf } from './comparison.ts'
 
@@ -25,8 +26,7 @@ async function prepare(t: Test, config: Partial<KafkaConfig> = {}) {
   /** What consumers and other tools find. */
   const stored = async (groupId = topic) =>
     (
-      await broker
-        .kafka()
+      await stockKafka(t, broker)
         .admin()
         .fetchOffsets({ groupId, topics: [topic] })
     )[0]!.partitions[0]!.offset
@@ -35,7 +35,7 @@ async function prepare(t: Test, config: Partial<KafkaConfig> = {}) {
 
 test('results and errors equal those of stock kafkajs', async t => {
   const { broker, stage, admin } = await prepare(t)
-  const stock = broker.kafka(FEW_RETRIES).admin()
+  const stock = stockKafka(t, broker, FEW_RETRIES).admin()
   await stock.connect()
   const outcomes = []
   for (const [topic, each] of Object.entries({
