@@ -15,7 +15,7 @@ import type { Failure } from './errors.ts'
 import { errorOf } from './errors.ts'
 import type { HookedCluster } from './hooks/plug-in-cluster.ts'
 import { Patience } from './patience.ts'
-import { Siblings } from './siblings.ts'
+import { type Offsets, Siblings } from './siblings.ts'
 import { seedsOf } from './transport/seeds.ts'
 import { type CompleteOptions, type TransportOptions, transportOf, withDefaults } from './transport/transport.ts'
 
@@ -144,12 +144,8 @@ export class Cluster extends BaseCluster implements HookedCluster {
     return Array.from(this.brokers.listed.keys(), String)
   }
 
-  /** By topic and partition. */
-  committedOffsets({ groupId }: { groupId: string }): Record<string, Record<number, string>> {
-    const { offsets } = this.siblings
-    // A topic can be named like a property of Object.prototype.
-    if (!offsets.has(groupId)) offsets.set(groupId, Object.create(null))
-    return offsets.get(groupId)!
+  committedOffsets({ groupId }: { groupId: string }): Offsets {
+    return this.siblings.offsetsOf(groupId)
   }
 
   markOffsetAsCommitted({ groupId, topic, partition, offset }: Place & { groupId: string; offset: string }): void {

@@ -9,6 +9,7 @@ import { markHandlers } from './hooks/marked-handlers.ts'
 import { kafkajs } from './hooks/stock.ts'
 import { isMock, spiedClient } from './hooks/substitute.ts'
 import { throughWrappers } from './hooks/wrappers.ts'
+import { warnOfMisplaced } from './misplaced-options.ts'
 import { adminOptionsOf, clientOptionsOf, consumerOptionsOf, producerOptionsOf } from './option-reading.ts'
 import { createProducer } from './producer/producer.ts'
 import { ReplayIterator } from './replay/replay.ts'
@@ -26,6 +27,7 @@ export class Kafka extends kafkajs.Kafka {
 
   constructor(config: KafkaConfig) {
     super(config)
+    warnOfMisplaced(this.logger(), 'new Kafka()', config)
     this.#config = clientOptionsOf(config)
     const spied = spiedClient(config)
     // biome-ignore lint/correctness/noConstructorReturn: a test has replaced the class, and expects no real client
@@ -34,6 +36,7 @@ export class Kafka extends kafkajs.Kafka {
 
   override producer(...args: [config?: ProducerConfig | undefined]): Producer {
     return throughWrappers(this, 'producer', args, (given = {}) => {
+      warnOfMisplaced(this.logger(), 'kafka.producer()', given)
       const config = producerOptionsOf(given)
       const options = { ...config, ...this.#partsFor(config) }
       return hookedProducer(createProducer(options), options)
@@ -43,6 +46,7 @@ export class Kafka extends kafkajs.Kafka {
   override consumer(...args: [config?: ConsumerConfig]): Consumer {
     let ownRun: unknown
     const consumer = throughWrappers(this, 'consumer', args, (given = {} as ConsumerConfig) => {
+      warnOfMisplaced(this.logger(), 'kafka.consumer()', given)
       const config = consumerOptionsOf(given)
       const handlerRetry = { ...this.#config.retry, ...(config.retry ?? CONSUMER_RETRY) }
       const options = { ...config, ...this.#partsFor(config, config.readUncommitted ? 0 : 1), handlerRetry }
@@ -55,9 +59,10 @@ export class Kafka extends kafkajs.Kafka {
   }
 
   override admin(...args: [config?: AdminConfig | undefined]): Admin {
-    return throughWrappers(this, 'admin', args, (given = {}) =>
-      createAdmin(this.#partsFor({ ...adminOptionsOf(given), allowAutoTopicCreation: false, metadataMaxAge: 0 }))
-    )
+    return throughWrappers(this, 'admin', args, (given = {}) => {
+      warnOfMisplaced(this.logger(), 'kafka.admin()', given)
+      return createAdmin(this.#partsFor({ ...adminOptionsOf(given), allowAutoTopicCreation: false, metadataMaxAge: 0 }))
+    })
   }
 
   replay(options: ReplayOptions & { batches?: false | undefined }): Replay<ReplayMessage>

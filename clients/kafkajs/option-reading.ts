@@ -18,14 +18,15 @@ const same: Reader = value => value
 const unlessNaN: Reader = value => (Number.isNaN(value) ? undefined : value)
 
 /** The result has no property that is undefined. */
-function readerOf<T>(readers: Readers<T>): (given: T) => T {
-  return given => {
+function readerOf<T>(readers: Readers<T>): ((given: T) => T) & { readonly names: readonly string[] } {
+  const readAll = (given: T): T => {
     const entries = Object.entries<Reader>(readers).map(([name, read]) => [name, read(given?.[name as keyof T])])
     return Object.fromEntries(entries.filter(([, value]) => value !== undefined))
   }
+  return Object.assign(readAll, { names: Object.keys(readers) })
 }
 
-const retryOptionsOf = readerOf<RetryOptions>({
+export const retryOptionsOf = readerOf<RetryOptions>({
   retries: numberOf,
   initialRetryTime: numberOf,
   maxRetryTime: numberOf,
@@ -65,7 +66,7 @@ export const producerOptionsOf = readerOf<ProducerConfig>({
   maxBufferedBytes: unlessNaN
 })
 
-const HANDLERS = { onPartitionsAssigned: same, onPartitionsRevoked: same, maxBatchRecords: unlessNaN }
+const HANDLERS = { onPartitionsAssigned: same, onPartitionsRevoked: same, maxBatchRecords: unlessNaN, deadLetter: same }
 
 export const consumerOptionsOf = readerOf<ConsumerConfig>({
   ...CLUSTER,
@@ -86,7 +87,6 @@ export const consumerOptionsOf = readerOf<ConsumerConfig>({
   handlerTimeout: unlessNaN,
   maxBufferedBytes: unlessNaN,
   commitInitialOffsets: same,
-  deadLetter: same,
   followNewTopics: same
 })
 

@@ -31,6 +31,8 @@ export interface HandlerOptions {
   onPartitionsRevoked?: ((event: RevokedPartitions) => unknown) | undefined
   /** The largest number of messages in a batch of `eachBatch`. Default: no limit. */
   maxBatchRecords?: number | undefined
+  /** Where to write a record for which the handler keeps failing. By default, no record is skipped. */
+  deadLetter?: DeadLetterOptions | undefined
 }
 
 export interface PartitionStatus {
@@ -66,8 +68,6 @@ export interface ConsumerOptions extends HandlerOptions {
   /** Whether to commit the starting position in a partition without a committed offset. Default: yes, but with
    *  `autoCommit: false` only from the application's first commit on. */
   commitInitialOffsets?: boolean
-  /** Where to write a record for which the handler keeps failing. By default, no record is skipped. */
-  deadLetter?: DeadLetterOptions
-  /** Whether regular expressions in `subscribe()` also match topics that are created later. Default: false. */
+  /** Whether regular expressions in `subscribe()` also match topics that are created later. Default: true. */
   followNewTopics?: boolean
 }

@@ -1,7 +1,9 @@
-// What the consumers and transactional producers of one `Kafka` object know of each other. kafkajs's `sendOffsets()`
+// What the consumers and producers of one `Kafka` object know of each other. kafkajs's `sendOffsets()`
 // names only a group, so the member whose offsets it sends is found here (KIP-447).
 
 import { keyOf, type Place } from './by-topic.ts'
+import type { Cluster } from './cluster.ts'
+import type { Identity } from './producer/identity.ts'
 
 export interface MemberIdentity {
   readonly groupId: string
@@ -14,8 +16,9 @@ export interface Claim {
   readonly member: MemberIdentity
   /** True if the member has given the partition up. With KIP-848, its epoch need not show that. */
   readonly isReleased: boolean
-  /** Sends the offsets. Repeats a request that has failed only because the epoch has changed meanwhile. */
-  withCurrentEpoch(request: () => Promise<void>): Promise<void>
+  /** Sends the offsets. Repeats a request that has failed only because the epoch has changed meanwhile. `cluster`
+   *  is the producer's. */
+  withCurrentEpoch(request: () => Promise<void>, cluster: Cluster): Promise<void>
   /** True if a handler of that generation is running for the partition. */
   readonly isHandling: boolean
   /** The leader epoch of the record before an offset, or -1. */
@@ -30,28 +33,60 @@ interface Release {
   readonly uncommittedAt: number
 }
 
+/** By topic and partition. */
+export type Offsets = Record<string, Record<number, string>>
+
+interface Group {
+  readonly offsets: Offsets
+  /** By partition. They outlast the consumers, because offsets without a member would be accepted whoever has it. */
+  readonly released: Map<string, Release>
+}
+
+/** A server can use a new group for each request. Beyond this number, the groups without a consumer are forgotten, the
+ *  oldest first. A time limit would instead end the fencing of a slow job. */
+export const REMEMBERED_GROUPS = 1000
+
 export class Siblings {
-  /** By group, topic and partition. */
-  readonly offsets = new Map<string, Record<string, Record<number, string>>>()
   /** The running consumers. Each has a claim to the partitions that it owns or still handles. */
   readonly consumers = new Set<{ readonly groupId: string; claimOf(place: Place): Claim | undefined }>()
   /** The connected transactional producers. */
   readonly producers = new Set<{ replacePredecessor(): Promise<void> }>()
+  /** The producer ids that disconnected producers have left. */
+  readonly idleIdentities: Identity[] = []
   /** Counts the partitions that consumers have given up. */
   releases = 0
-  /** Outlasts the consumers, because offsets without a member would be accepted whoever has the partition. */
-  readonly #released = new Map<string, Release>()
+  /** In the order of their last releases. */
+  readonly #groups = new Map<string, Group>()
+
+  offsetsOf(groupId: string): Offsets {
+    return this.#groupOf(groupId).offsets
+  }
+
+  #groupOf(groupId: string): Group {
+    if (!this.#groups.has(groupId)) {
+      const running = new Set(Array.from(this.consumers, each => each.groupId))
+      const stopped = [...this.#groups.keys()].filter(each => !running.has(each))
+      for (const each of stopped.slice(0, -REMEMBERED_GROUPS)) this.#groups.delete(each)
+      // A topic can be named like a property of Object.prototype.
+      this.#groups.set(groupId, { offsets: Object.create(null), released: new Map() })
+    }
+    return this.#groups.get(groupId)!
+  }
 
   noteRelease(place: Place, claim: Claim, hasUncommitted: boolean): void {
-    const key = `${keyOf(place)} ${claim.member.groupId}`
-    const earlier = this.#released.get(key)?.uncommittedAt ?? 0
+    const { groupId } = claim.member
+    const group = this.#groupOf(groupId)
+    const { released } = group
+    this.#groups.delete(groupId)
+    this.#groups.set(groupId, group)
+    const earlier = released.get(keyOf(place))?.uncommittedAt ?? 0
     this.releases++
-    this.#released.set(key, { claim, uncommittedAt: hasUncommitted ? this.releases : earlier })
+    released.set(keyOf(place), { claim, uncommittedAt: hasUncommitted ? this.releases : earlier })
   }
 
   /** `begunAt` is the value of `releases` when the transaction was asked for. Undefined if no consumer has had the partition. */
   claimOf(groupId: string, place: Place, begunAt = this.releases): Claim | undefined {
-    const release = this.#released.get(`${keyOf(place)} ${groupId}`)
+    const release = this.#groups.get(groupId)?.released.get(keyOf(place))
     // The transaction may have the results of records that the member gets again, now that it has the partition back.
     if (release !== undefined && release.uncommittedAt > begunAt) return release.claim
     const claims = oldestFirst(this.consumersOf(groupId).flatMap(each => each.claimOf(place) ?? []))

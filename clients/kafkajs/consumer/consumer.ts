@@ -12,6 +12,7 @@ import { longOf, plainConsumer } from '../hooks/internals.ts'
 import { plugInCluster } from '../hooks/plug-in-cluster.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import { ABANDON_HANDLERS } from '../hooks/test-kit.ts'
+import { warnOfMisplaced } from '../misplaced-options.ts'
 import { Subscription } from './group/subscription.ts'
 import { Lifecycle } from './lifecycle.ts'
 import { type GivenOptions, settingsOf } from './settings.ts'
@@ -57,6 +58,7 @@ export function createConsumer(options: GivenOptions): OwnConsumer {
     async subscribe(given) {
       if (lifecycle.member)
         throw new kafkajs.KafkaJSNonRetriableError('Cannot subscribe to topic while consumer is running')
+      warnOfMisplaced(stock.logger(), 'consumer.subscribe()', given)
       const { topic, topics } = given as { topic?: string | RegExp; topics?: (string | RegExp)[] }
       const entries = topics ?? (topic && [topic])
       if (Array.isArray(entries) && entries.every(each => typeof each === 'string' || types.isRegExp(each)))

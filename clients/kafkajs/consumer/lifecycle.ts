@@ -5,6 +5,7 @@ import type { Place } from '../by-topic.ts'
 import { keyOf } from '../by-topic.ts'
 import type { Failure } from '../errors.ts'
 import { isRetriable } from '../errors.ts'
+import { warnOfMisplaced } from '../misplaced-options.ts'
 import type { ConsumerStatus } from '../options.ts'
 import { ENDING_MS, RETRY_DEFAULTS } from '../patience.ts'
 import { Controls } from './controls.ts'
@@ -59,7 +60,9 @@ export class Lifecycle {
       })
       return
     }
+    warnOfMisplaced(this.#logger, 'consumer.run()', config)
     const settings = runSettingsOf(this.#settings, config)
+    this.#subscription.exclude(settings.deadLetter?.topic)
     this.#run?.cancelled.open()
     this.#run = {
       settings,

@@ -282,6 +282,7 @@ export class Member implements GenerationOwner {
     if (this.#isEnding) return
     emitter.emit('consumer.connect')
     await cluster.refreshMetadataIfNecessary()
+    if (!this.#isEnding) await this.positions.noteAddedTopics(this.coordinator)
   }
 
   async #run(): Promise<Failure | undefined> {

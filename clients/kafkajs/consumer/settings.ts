@@ -99,9 +99,8 @@ export function settingsOf(given: GivenOptions): Settings {
     rackId: given.rackId ?? '',
     retry,
     handlerRetry: backoffOf(given.handlerRetry ?? retry),
-    deadLetter: given.deadLetter ? deadLetterOf(given.deadLetter) : undefined,
     commitInitialOffsets: given.commitInitialOffsets,
-    followNewTopics: Boolean(given.followNewTopics)
+    followNewTopics: Boolean(given.followNewTopics ?? true)
   }
 }
 
@@ -118,7 +117,10 @@ function protocolOf({ groupProtocol = 'classic', groupInstanceId, partitionAssig
   return { isIncremental: groupProtocol === 'consumer', groupInstanceId: String(groupInstanceId ?? '') || null }
 }
 
-function handlerOptionsOf(given: HandlerOptions, defaults: HandlerOptions): HandlerOptions {
+function handlerOptionsOf(
+  given: HandlerOptions,
+  defaults: HandlerOptions
+): HandlerOptions & Pick<Settings, 'deadLetter'> {
   const maxBatchRecords = Number(given.maxBatchRecords ?? defaults.maxBatchRecords ?? Number.POSITIVE_INFINITY)
   if (!(maxBatchRecords >= 1 && Math.floor(maxBatchRecords) === maxBatchRecords))
     throw invalidOption('maxBatchRecords', 'a positive integer', given.maxBatchRecords)
@@ -128,7 +130,8 @@ function handlerOptionsOf(given: HandlerOptions, defaults: HandlerOptions): Hand
   }
   for (const [name, value] of Object.entries(callbacks))
     if (value !== undefined && typeof value !== 'function') throw invalidOption(name, 'a function', value)
-  return { ...callbacks, maxBatchRecords }
+  const deadLetter = given.deadLetter ?? defaults.deadLetter
+  return { ...callbacks, maxBatchRecords, deadLetter: deadLetter ? deadLetterOf(deadLetter) : undefined }
 }
 
 function deadLetterOf({ topic, attempts = 5 }: DeadLetterOptions): Required<DeadLetterOptions> {

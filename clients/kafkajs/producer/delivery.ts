@@ -3,7 +3,6 @@
 // the sequence numbers of batches that are stored.
 
 import type { Logger } from 'kafkajs'
-import { REMEMBERED_BATCHES } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
@@ -27,13 +26,12 @@ import type { Limits, OpenSends, Send } from './open-sends.ts'
 import { PartitionQueue, type PartitionResponse } from './partition-queue.ts'
 import type { Partitioner } from './partitioner.ts'
 import { RequestLimit } from './request-limit.ts'
-import { Sequences } from './sequences.ts'
 
 export interface Surroundings {
   readonly cluster: Cluster
   readonly patience: Patience
   readonly logger: Logger
-  /** With `maxInFlightRequests: 1`, an application asks for ordered retries without idempotence. */
+  /** With `maxInFlightRequests: 1`, retries keep their order even without idempotence. */
   readonly isSequential: boolean
 }
 
@@ -80,9 +78,7 @@ export class Delivery {
   add({ topic, partition }: Place, send: Send, index: number, messages: readonly CheckedMessage[]): void {
     let queue = this.#queues.get(topic)?.get(partition)
     if (queue === undefined) {
-      const maxInFlight = this.#identities ? REMEMBERED_BATCHES : Number.POSITIVE_INFINITY
-      const sequences = this.#identities && new Sequences()
-      queue = new PartitionQueue({ topic, partition }, this.#with.isSequential ? 1 : maxInFlight, sequences)
+      queue = new PartitionQueue({ topic, partition }, this.#with.isSequential, this.#isSequenced)
       this.#queues.set(topic, (this.#queues.get(topic) ?? new Map()).set(partition, queue))
     }
     const batches = queue.waiting.length
@@ -91,6 +87,9 @@ export class Delivery {
     queue.waiting.at(-1)!.dividedFor = this.#with.cluster.topics.get(topic)
     this.#dispatcher.wake(queue)
   }
+
+  readonly #isSequenced = (batch: Batch): boolean =>
+    batch.identity !== undefined || this.#identities?.appliesTo(batch.firstSend.settings.acks) === true
 
   /** A topic that is created again or replaced may have another number of partitions. */
   #followReplacedTopics(partitioner: Partitioner): void {
@@ -198,7 +197,8 @@ export class Delivery {
     }
     const { acks, timeout: timeoutMs, compression } = first.firstSend.settings
     failIfAbandoned(entries)
-    const identity = first.identity ?? (await this.#identities?.writingTo(entries))
+    const identity =
+      first.identity ?? (this.#isSequenced(first) ? await this.#identities!.writingTo(entries) : undefined)
     if (compression !== 0) await Promise.all(entries.map(each => each.batch.compress()))
     failIfAbandoned(entries)
     const connection = await cluster.connectionTo(leader)
@@ -249,12 +249,12 @@ export class Delivery {
   #stamp({ queue, batch }: Entry, identity: Identity): boolean {
     if (batch.stamp === undefined) {
       batch.topicId = this.#topicIdOf(queue)
-      if (queue.sequences!.isOvertaken(batch)) {
+      if (queue.sequences.isOvertaken(batch)) {
         this.#giveUp(queue, batch, errorOf(ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER))
         return false
       }
     }
-    if (queue.sequences!.stamp(batch, identity)) return true
+    if (queue.sequences.stamp(batch, identity)) return true
     queue.putBack(batch)
     return false
   }
@@ -269,7 +269,7 @@ export class Delivery {
     const mayRetry = error instanceof kafkajs.KafkaJSError && isRetriable(error)
     // Even NOT_LEADER_OR_FOLLOWER can follow an append that the next leader keeps.
     batch.isInDoubt ||= batch.stamp !== undefined && mayRetry && !means(error, 'busy')
-    queue.sequences?.noteFailure(batch)
+    queue.sequences.noteFailure(batch)
     if (batch.stamp !== undefined && means(error, 'sequence-gap')) this.#afterGap(queue, batch, error)
     else if (batch.isAbandoned) this.#giveUp(queue, batch, error)
     else if (batch.stamp && !batch.whole && this.#identities?.replaceIfExpired?.(batch.stamp.identity, error)) {
@@ -291,7 +291,7 @@ export class Delivery {
       queue.putBack(batch)
       return
     }
-    const isAbsent = queue.sequences!.isBehindGap(batch)
+    const isAbsent = queue.sequences.isBehindGap(batch)
     if (batch.whole !== undefined && !isAbsent) {
       queue.reunite(batch.whole)
       return

@@ -1,12 +1,8 @@
 // The id and epoch of an idempotent producer.
 
-import { ErrorCode } from '../../../protocol/errors.ts'
 import { initProducerId } from '../../../protocol/messages/init-producer-id.ts'
 import { withBigint } from '../../cluster/bigints.ts'
-import { ResponseError } from '../../cluster/errors.ts'
-import { Shared } from '../../cluster/waiting.ts'
 import type { Place } from '../by-topic.ts'
-import type { Cluster } from '../cluster.ts'
 
 export const INIT_PRODUCER_ID = withBigint(initProducerId, 'producerId')
 /** The default of kafkajs. */
@@ -23,8 +19,14 @@ export interface Identity {
 /** Where an idempotent producer gets its id. */
 export interface Identities {
   readonly transactionalId?: string
-  /** The identity under which new batches for these partitions are written. */
-  writingTo(places: Place[]): Promise<Identity>
+  /** True if a send that can have no identity is rejected. */
+  readonly isRequired: boolean
+  /** False if new batches with these `acks` are written without an identity. */
+  appliesTo(acks: number): boolean
+  /** Starts to get the identity while a send waits for metadata. */
+  prepare?(): void
+  /** The identity under which new batches for these partitions are written. Undefined if the broker refuses one. */
+  writingTo(places: Place[]): Promise<Identity | undefined>
   /** The next sequence number of a partition is not known. A guess could make the leader drop new records as duplicates. */
   retire(identity: Identity, cause: Error): void
   /** A request with this identity got no response, and may still arrive. */
@@ -35,25 +37,4 @@ export interface Identities {
   replaceIfExpired?(identity: Identity, error: Error): boolean
   /** Called before a send is rejected. */
   noteRejected?(cause: Error): void
-}
-
-/** Outside of transactions, any broker gives a new id. */
-export function renewedIdentities(cluster: Cluster): Identities {
-  const renewal = new Shared<null, Identity>()
-  let current: Identity | undefined
-  const renew = async (): Promise<Identity> => {
-    current = await cluster.brokers.askAny(async connection => {
-      const request = { transactionalId: null, transactionTimeoutMs: TRANSACTION_TIMEOUT_MS }
-      const { errorCode, producerId, producerEpoch } = await connection.send(INIT_PRODUCER_ID, request, { upTo: 4 })
-      if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'producer id')
-      return { producerId, producerEpoch }
-    })
-    return current
-  }
-  return {
-    writingTo: async () => current ?? renewal.run(null, renew),
-    retire(identity) {
-      if (identity === current) current = undefined
-    }
-  }
 }

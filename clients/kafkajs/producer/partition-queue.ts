@@ -1,11 +1,12 @@
 // The batches that wait for one partition, in the order of their sends. Sends that wait together share a batch.
+import { REMEMBERED_BATCHES } from '../../../protocol/constants.ts'
 import type { produce } from '../../../protocol/messages/produce.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { Place } from '../by-topic.ts'
 import { Batch } from './batch.ts'
 import { bytesOf, type CheckedMessage } from './messages.ts'
 import type { Send } from './open-sends.ts'
-import type { Sequences } from './sequences.ts'
+import { Sequences } from './sequences.ts'
 
 export type PartitionResponse = ResponseOf<typeof produce>['responses'][number]['partitionResponses'][number]
 
@@ -18,8 +19,7 @@ const SHARED_MS = 1000
 export class PartitionQueue implements Place {
   readonly topic: string
   readonly partition: number
-  /** Only for an idempotent producer. */
-  readonly sequences: Sequences | undefined
+  readonly sequences: Sequences
   waiting: Batch[] = []
   inFlight = 0
   /** The broker that has the batches in flight. */
@@ -30,7 +30,10 @@ export class PartitionQueue implements Place {
   isFailing = false
   /** The last acknowledgement, or the start of a later request that followed neither a failure nor an open request. */
   progressMs = 0
-  readonly #maxInFlight: number
+  readonly #isSequential: boolean
+  readonly #isSequenced: (batch: Batch) => boolean
+  /** True if the batches in flight have sequence numbers. */
+  #isSendingSequenced = false
   #parts = 0
   /** Lowered when the partition rejects a batch as too large. */
   #limitBytes = Number.POSITIVE_INFINITY
@@ -41,11 +44,17 @@ export class PartitionQueue implements Place {
   /** True if the last batch taken may be rejected only because sends were combined. */
   #mayBeTooLarge = false
 
-  constructor({ topic, partition }: Place, maxInFlight: number, sequences: Sequences | undefined) {
+  constructor({ topic, partition }: Place, isSequential: boolean, isSequenced: (batch: Batch) => boolean) {
     this.topic = topic
     this.partition = partition
-    this.#maxInFlight = maxInFlight
-    this.sequences = sequences
+    this.#isSequential = isSequential
+    this.#isSequenced = isSequenced
+    this.sequences = new Sequences(this)
+  }
+
+  #maxInFlightWith(batch: Batch): number {
+    if (this.#isSequential) return 1
+    return this.#isSequenced(batch) ? REMEMBERED_BATCHES : Number.POSITIVE_INFINITY
   }
 
   /** The messages stay in one batch, so that the partition stores all or none of them. */
@@ -63,7 +72,7 @@ export class PartitionQueue implements Place {
   }
 
   #mayShare(batch: Batch, send: Send, bytes: number): boolean {
-    const sharedBytes = this.waiting.length > this.#maxInFlight ? BACKLOG_BYTES : SHARED_BYTES
+    const sharedBytes = this.waiting.length > this.#maxInFlightWith(batch) ? BACKLOG_BYTES : SHARED_BYTES
     return (
       batch.isOpen &&
       batch.bytes + bytes <= Math.min(sharedBytes, this.#limitBytes) &&
@@ -72,12 +81,14 @@ export class PartitionQueue implements Place {
     )
   }
 
-  /** Without sequence numbers, a batch overtakes the retries of those in flight. */
+  /** Without sequence numbers, a batch overtakes the retries of those in flight. So the two kinds take turns. */
   maySendTo(leader: number | undefined): boolean {
     if (this.waiting.length === 0 || this.isBackingOff) return false
     if (this.inFlight === 0) return true
-    if (this.inFlight >= this.#maxInFlight || this.isFailing || this.leader !== leader) return false
-    return this.sequences?.mayFollow(this.waiting[0]!) ?? !this.#mayBeTooLarge
+    const next = this.waiting[0]!
+    if (this.inFlight >= this.#maxInFlightWith(next) || this.isFailing || this.leader !== leader) return false
+    if (this.#isSequenced(next) !== this.#isSendingSequenced) return false
+    return this.#isSendingSequenced ? this.sequences.mayFollow(next) : !this.#mayBeTooLarge
   }
 
   noteFailure(batch: Batch): void {
@@ -97,13 +108,14 @@ export class PartitionQueue implements Place {
   }
 
   mayDivide(batch: Batch): boolean {
-    return batch.parts.length > 1 && !batch.isIsolated && !this.sequences?.isOvertaken(batch)
+    return batch.parts.length > 1 && !batch.isIsolated && !this.sequences.isOvertaken(batch)
   }
 
   take(leader: number | undefined): Batch {
     const batch = this.waiting.shift()!
     batch.isOpen = false
     this.#mayBeTooLarge = batch.parts.length > 1 && batch.bytes > this.#acceptedBytes
+    this.#isSendingSequenced = this.#isSequenced(batch)
     batch.isFollower = this.inFlight++ > 0
     this.leader = leader
     return batch
@@ -165,6 +177,6 @@ export class PartitionQueue implements Place {
     }
     this.isFailing = false
     this.#acceptedBytes = Math.max(this.#acceptedBytes, bytes)
-    this.sequences?.noteStored(batch)
+    if (batch.stamp !== undefined) this.sequences.noteStored(batch)
   }
 }

@@ -7,8 +7,8 @@ import { checkPositive } from '../option-checks.ts'
 import type { ProducerOptions } from '../options.ts'
 import { ENDING_MS, Patience } from '../patience.ts'
 import { withoutRepeats } from '../quiet-logger.ts'
-import { renewedIdentities } from './identity.ts'
 import { partitionerOf } from './partitioner.ts'
+import { ProducerIds } from './producer-ids.ts'
 import { Sender } from './sender.ts'
 import { Transactions } from './transactions.ts'
 
@@ -44,13 +44,14 @@ export function createProducer(
     await cluster.connect()
     status = 'connected'
     if (transactions) cluster.siblings.producers.add(transactions)
-    if (identities) await patience.repeat(cluster.untilDisconnect(() => identities.writingTo([])))
+    if (identities?.isRequired) await patience.repeat(cluster.untilDisconnect(() => identities.writingTo()))
   }
   const disconnect = async (): Promise<void> => {
     status = 'disconnecting'
     patience.setEnding(true)
     if (transactions) cluster.siblings.producers.delete(transactions)
     await cluster.brokers.drain(Promise.all([sender.idle(), transactions?.idle()]), ENDING_MS)
+    identities?.release()
     hasDisconnected = true
     await closeIfUnused()
     status = 'disconnected'
@@ -69,11 +70,12 @@ export function createProducer(
   const logger = withoutRepeats(plain.logger())
   const isSequential = options.maxInFlightRequests === 1
   const shared = { isSequential, cluster, patience, partitioner, limits, logger, getConnectionStatus: () => status }
-  const identities = options.idempotent ? renewedIdentities(cluster) : undefined
+  const isIdempotent = Boolean(options.idempotent ?? true)
+  const identities = isIdempotent ? new ProducerIds(cluster, logger, Boolean(options.idempotent)) : undefined
   const sender = new Sender(shared, identities)
   const transactions = transactionalId
     ? new Transactions({ ...shared, transactionalId, transactionTimeout }, closeIfUnused)
     : undefined
   const transaction = transactions === undefined ? plain.transaction : () => transactions.begin()
-  return { ...plain, send: sender.send, sendBatch: sender.sendBatch, transaction }
+  return { ...plain, send: sender.send, sendBatch: sender.sendBatch, transaction, isIdempotent: () => isIdempotent }
 }

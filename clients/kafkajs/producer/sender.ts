@@ -7,6 +7,7 @@ import type { Place } from '../by-topic.ts'
 import { kafkajsErrorOf } from '../errors.ts'
 import { plainSender } from '../hooks/internals.ts'
 import { kafkajs } from '../hooks/stock.ts'
+import { type Call, warnOfMisplaced } from '../misplaced-options.ts'
 import { numberOf } from '../option-reading.ts'
 import { Delivery, type Surroundings } from './delivery.ts'
 import type { Identities } from './identity.ts'
@@ -50,25 +51,28 @@ export class Sender {
     this.#delivery = new Delivery(options, this.#sends, identities)
     this.#metadataWait = new MetadataWait(options, this.#sends)
     // With a retrier that makes no attempt, kafkajs checks the arguments and sends nothing.
-    this.#stock = plainSender({ ...options, idempotent: identities !== undefined, retrier: ignore })
+    this.#stock = plainSender({ ...options, idempotent: identities?.isRequired, retrier: ignore })
   }
 
-  readonly send: Producer['send'] = record => this.#start(record ?? {}, [record])
+  readonly send: Producer['send'] = record => this.#start('send()', record ?? {}, [record])
 
-  readonly sendBatch: Producer['sendBatch'] = batch => this.#start(batch ?? {}, batch && (batch.topicMessages ?? []))
+  readonly sendBatch: Producer['sendBatch'] = batch =>
+    this.#start('sendBatch()', batch ?? {}, batch && (batch.topicMessages ?? []))
 
   /** Resolves when the sends that were called until now have ended. */
   idle(): Promise<void> {
     return this.#sends.idle()
   }
 
-  #start(given: ProducerBatch, topicMessages: TopicMessages[]): Promise<RecordMetadata[]> {
+  #start(call: Call, given: ProducerBatch, topicMessages: TopicMessages[]): Promise<RecordMetadata[]> {
+    warnOfMisplaced(this.#options.logger, call, given)
     const timeout = numberOf(given.timeout) ?? ACK_TIMEOUT_MS
     // Other Kafka clients spell -1 as 'all'.
     const acks = (given.acks as unknown) === 'all' ? -1 : (given.acks ?? -1)
     const send = this.#sends.add({ acks: Number(acks), timeout, compression: Number(given.compression ?? 0) })
     try {
-      const isAllowed = this.#options.getConnectionStatus() === 'connected' && (acks === -1 || !this.#identities)
+      const isConnected = this.#options.getConnectionStatus() === 'connected'
+      const isAllowed = isConnected && (acks === -1 || !this.#identities?.isRequired)
       if (!isAllowed) throw new kafkajs.KafkaJSNonRetriableError('The producer cannot send')
       checkSettings(send.settings)
       this.#accept(send, contentsOf(topicMessages))
@@ -98,6 +102,7 @@ export class Sender {
 
   #enqueueLater(send: Send, contents: TopicContent[]): void {
     const topics = contents.map(each => each.topic)
+    if (this.#identities?.appliesTo(send.settings.acks)) this.#identities.prepare?.()
     this.#metadataWait.add(send, topics, () => {
       try {
         this.#enqueue(send, contents)

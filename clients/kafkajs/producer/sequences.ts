@@ -4,6 +4,7 @@
 // any failure, the batches that have stamps are repeated one at a time, each with its stamp unless it is certainly not stored.
 // The numbers before a batch in doubt go only to records that were ahead of it, so they never reach into its own.
 import { sequenceAfter } from '../../../protocol/records/batch.ts'
+import { keyOf, type Place } from '../by-topic.ts'
 import type { Batch, Stamp } from './batch.ts'
 import type { Identity } from './identity.ts'
 
@@ -18,15 +19,24 @@ interface Numbers {
   readonly inDoubt: Set<number>
 }
 
+/** By partition. They belong to the identity, which can pass from one producer to the next. */
+const numbersByIdentity = new WeakMap<Identity, Map<string, Numbers>>()
+
 export class Sequences {
-  readonly #numbers = new WeakMap<Identity, Numbers>()
+  readonly #key: string
   #stored: { readonly order: number; readonly identity: Identity; readonly ms: number } | undefined
   /** The stamp of a batch that follows those in flight. Undefined if none may. */
   #following: Stamp | undefined
 
+  constructor(place: Place) {
+    this.#key = keyOf(place)
+  }
+
   #numbersOf(identity: Identity): Numbers {
-    if (!this.#numbers.has(identity)) this.#numbers.set(identity, { next: 0, inDoubt: new Set() })
-    return this.#numbers.get(identity)!
+    if (!numbersByIdentity.has(identity)) numbersByIdentity.set(identity, new Map())
+    const byPartition = numbersByIdentity.get(identity)!
+    if (!byPartition.has(this.#key)) byPartition.set(this.#key, { next: 0, inDoubt: new Set() })
+    return byPartition.get(this.#key)!
   }
 
   mayFollow(batch: Batch): boolean {

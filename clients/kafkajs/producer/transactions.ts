@@ -23,6 +23,7 @@ const refusal = (message: string): Error => new kafkajs.KafkaJSNonRetriableError
 
 export class Transactions implements Identities {
   readonly transactionalId: string
+  readonly isRequired = true
   readonly #sender: Sender
   readonly #cluster: Cluster
   readonly #requests: TransactionRequests
@@ -148,6 +149,10 @@ export class Transactions implements Identities {
     return transaction
   }
 
+  appliesTo(): boolean {
+    return true
+  }
+
   /** The partitions of all leaders are added in one request, because a coordinator refuses a second one meanwhile. */
   async writingTo(places: Place[]): Promise<Identity> {
     if (this.#replacing !== undefined) await this.#replacing
@@ -237,7 +242,7 @@ export class Transactions implements Identities {
           failIfReleased(claims)
           await this.#requests.commitOffsets(identity, groupId, claims[0]?.member, offsets)
         }
-        await (claims[0]?.withCurrentEpoch(commit) ?? commit())
+        await (claims[0]?.withCurrentEpoch(commit, this.#cluster) ?? commit())
         // A member that has got the partition again meanwhile may have fetched the old offset, and is not fenced (KIP-1251).
         failIfReleased(claims)
         this.#sent.push(...offsets)

@@ -27,9 +27,9 @@ export function withKafkajs({ Kafka, CompressionTypes, logLevel }: typeof Kafkaj
   const { brokers, topic, isTls: ssl = false } = place
   const kafka: AnyKafka = new Kafka({ brokers, ssl, logLevel: logLevel.NOTHING, connectionTimeout: 30_000 })
   return {
-    async producer({ isIdempotent = false, codec }) {
+    async producer({ isIdempotent, codec }) {
       const compression = codec === 'lz4' ? CompressionTypes.LZ4 : CompressionTypes.None
-      const producer = kafka.producer({ idempotent: isIdempotent })
+      const producer = kafka.producer(isIdempotent ? { idempotent: true } : {})
       await producer.connect()
       return messages => producer.send({ topic, messages, compression })
     },

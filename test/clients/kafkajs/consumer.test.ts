@@ -201,14 +201,14 @@ test('a seek to -1 goes to the end, also without autoCommit', async t => {
   t.strictSame(await stage.handledWith(['1']), ['1'])
 })
 
-test('a pattern follows new topics only if asked to, and reads them from their beginning', async t => {
+test('a pattern follows new topics unless that is turned off, and reads them from their beginning', async t => {
   const stage = await new Stage(t, standard).create()
   const later = `${stage.topic}-later`
   const topics = [new RegExp(`^${later}`, 'g')]
   const assigned: string[] = []
-  const fixed = await stage.consumer({ groupId: 'fixed' })
+  const fixed = await stage.consumer({ groupId: 'fixed', followNewTopics: false })
   fixed.on('consumer.group_join', ({ payload }) => assigned.push(...Object.keys(payload.memberAssignment)))
-  const following = await Promise.all([0, 1].map(() => stage.consumer({ followNewTopics: true })))
+  const following = await Promise.all([0, 1].map(() => stage.consumer()))
   await Promise.all([fixed, ...following].map(each => each.subscribe({ topics }).then(() => each.run(stage))))
   await stage.create(4, later)
   await standard.produce(later, spread(numbers(4), 4))

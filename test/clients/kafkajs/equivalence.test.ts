@@ -51,7 +51,7 @@ const oneSendOf = (messages: Message[]): Writing => ({
   partitions: 1,
   timestampType: 'CreateTime',
   partitioner: 'unset',
-  producer: 'default',
+  producer: 'plain',
   steps: [{ sends: [{ messages, isCompressed: false, isSplit: false }], end: 'commit' }]
 })
 

@@ -285,7 +285,7 @@ test('without idempotence, no send overtakes a combined batch that is too large 
   const stage = new Stage(t, broker)
   const configEntries = [{ name: 'max.message.bytes', value: '128000' }]
   await stage.admin.createTopics({ topics: [{ topic: stage.topic, configEntries }] })
-  const { put } = await stage.producer()
+  const { put } = await stage.producer({ idempotent: false })
   await Promise.all(numbers(10).map(each => put([each.padEnd(30_000)])))
   t.strictSame((await stage.stored()).map(Number), numbers(10).map(Number))
 })

@@ -4,6 +4,9 @@ import { Batch } from '../../../clients/kafkajs/producer/batch.ts'
 import type { Send } from '../../../clients/kafkajs/producer/open-sends.ts'
 import { Sequences } from '../../../clients/kafkajs/producer/sequences.ts'
 
+let partitions = 0
+/** The numbers of an identity last for as long as it does, so each test has its own partition. */
+const nextPlace = () => ({ topic: 'orders', partition: partitions++ })
 const FIRST = { producerId: 1n, producerEpoch: 0 }
 const SECOND = { producerId: 2n, producerEpoch: 0 }
 
@@ -12,7 +15,7 @@ const batchOf = (order: number, fields: Partial<Batch> = {}): Batch =>
 
 /** One batch is stored, and the next two are in flight, with the sequence numbers 10 and 20. */
 function pipeline() {
-  const sequences = new Sequences()
+  const sequences = new Sequences(nextPlace())
   const stored = batchOf(0)
   const head = batchOf(1)
   const follower = batchOf(2, { isFollower: true })
@@ -24,7 +27,7 @@ function pipeline() {
 }
 
 test('no batch follows the first one of an identity, which the leader may not know', async t => {
-  const sequences = new Sequences()
+  const sequences = new Sequences(nextPlace())
   sequences.stamp(batchOf(0), FIRST)
   t.notOk(sequences.mayFollow(batchOf(1)))
 })

@@ -26,7 +26,8 @@ export interface Reader {
   readonly crashes: { error: Error & { type?: string }; restart: boolean }[]
 }
 
-type ReadOptions = Partial<ConsumerConfig> & KafkaJs.ConsumerRunConfig & { fromBeginning?: boolean; topics?: string[] }
+type ReadOptions = Partial<ConsumerConfig> &
+  KafkaJs.ConsumerRunConfig & { fromBeginning?: boolean; topics?: (string | RegExp)[] }
 
 export class Process {
   readonly kafka: Kafka

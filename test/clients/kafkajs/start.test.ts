@@ -44,18 +44,13 @@ test('what a consumer remembers of a partition', async t => {
   const reader: Progress = {
     position: 9,
     sought: undefined,
-    fromBeginning: false,
     isStartStored: true,
     expectsCommit: false
   }
   const sought = { offset: 5, base: 20 }
   const rows: [Partial<Progress>, ReturnType<typeof ownOf>][] = [
-    [{}, { offset: 9, despite: undefined }],
-    [{ fromBeginning: true }, undefined],
-    [
-      { fromBeginning: true, sought },
-      { offset: 9, despite: 20 }
-    ],
+    [{}, undefined],
+    [{ sought }, { offset: 9, despite: 20 }],
     [{ expectsCommit: true }, undefined],
     [
       { expectsCommit: true, sought },

@@ -6,17 +6,19 @@ import { Cluster as OwnCluster } from '../../../clients/kafkajs/cluster.ts'
 import { createConsumer as ownConsumer } from '../../../clients/kafkajs/consumer/consumer.ts'
 import { plugInCluster } from '../../../clients/kafkajs/hooks/plug-in-cluster.ts'
 import { createProducer as ownProducer } from '../../../clients/kafkajs/producer/producer.ts'
-import { Siblings } from '../../../clients/kafkajs/siblings.ts'
+import { type Offsets, Siblings } from '../../../clients/kafkajs/siblings.ts'
 import { applyMocksOf } from './mocked-requests.ts'
 
-type Options = ConstructorParameters<typeof OwnCluster>[0] & Partial<Pick<Siblings, 'offsets'>>
+type Options = ConstructorParameters<typeof OwnCluster>[0] & { offsets?: Map<string, Offsets> }
 
 /** Both clusters have these methods, so a spy on the test's cluster can see the calls of our client. */
 const SHARED = ['disconnect', 'refreshMetadataIfNecessary', 'committedOffsets', 'markOffsetAsCommitted'] as const
 const owners = new WeakMap<object, OwnCluster>()
 
 export function Cluster({ offsets = new Map(), ...options }: Options): object {
-  const own = new OwnCluster({ ...options, siblings: Object.assign(new Siblings(), { offsets }) })
+  // Tests share this map between clusters.
+  const offsetsOf = (groupId: string) => offsets.get(groupId) ?? offsets.set(groupId, {}).get(groupId)!
+  const own = new OwnCluster({ ...options, siblings: Object.assign(new Siblings(), { offsetsOf }) })
   const visible = plugInCluster(own)
   for (const name of SHARED) {
     Reflect.set(visible, name, own[name].bind(own))

@@ -120,6 +120,19 @@ test('the first seeds draw each value of each option that is not excused', async
   )
 })
 
+test('a quarter of the applications have a producer and a consumer, and set no option', async t => {
+  const hasOption = (part: object): boolean =>
+    Object.entries(part).some(([name, value]) =>
+      /^(options|client|admin|send|run|receipts|mistake|callbacks|commits|fromBeginning)$/.test(name)
+        ? JSON.stringify(value) !== '{}'
+        : typeof value === 'object' && value !== null && hasOption(value)
+    )
+  const plain = PLANS.filter(
+    ({ services, steps }) => !hasOption(services) && !hasOption(steps.filter(step => step.do === 'call'))
+  )
+  t.ok(plain.filter(({ services }) => services.shop && services.billing).length >= PLANS.length / 4)
+})
+
 test('a failing plan shrinks to the steps and options that it needs', async t => {
   const fails = ({ steps, services }: Plan): boolean =>
     steps.some(step => step.do === 'recreate') && services.billing?.consumer?.options?.groupProtocol === 'consumer'

@@ -25,6 +25,8 @@ export class AssignedPartition implements Place {
   seek: Seek | undefined
   /** The last seek that was applied, until the next commit. */
   sought: Sought | undefined
+  /** The offset of the last seek that was applied, also after a commit. */
+  soughtOffset: number | undefined
   /** Counts the seeks, so that a handler can tell that its batch is stale. */
   seeks = 0
   /** True from a commit by the application until the handler next makes progress. Automatic commits leave it alone. */

@@ -1,14 +1,12 @@
 // Whether a transaction may still send offsets for partitions that a member has given up. It may not, unless the
 // application has stopped the consumer and nobody has taken over: a job can read, disconnect, and then write its results.
+// These claims outlast their consumer, so they must not refer to its settings or its cluster, which hold its handlers.
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
 import { describeGroups } from '../../admin/groups.ts'
+import type { Cluster } from '../../cluster.ts'
 import { errorOf } from '../../errors.ts'
-import type { Claim, MemberIdentity } from '../../siblings.ts'
-import type { Settings } from '../settings.ts'
-
-/** By topic and partition. */
-type Offsets = Record<string, Record<number, string>>
+import type { Claim, MemberIdentity, Offsets, Siblings } from '../../siblings.ts'
 
 const UNUSED = { isHandling: false, epochBefore: () => -1 }
 
@@ -17,14 +15,14 @@ export function releasedClaim(member: MemberIdentity): Claim {
 }
 
 /** The offsets are sent without a member, and checked afterwards: a later member waits for the transaction. */
-export function stoppedClaim(settings: Settings, memberId: string): Claim {
-  const { cluster, groupId } = settings
+export function stoppedClaim(siblings: Siblings, stopped: MemberIdentity): Claim {
+  const { groupId } = stopped
   // Copied at the first use, because the client's table also gets the offsets of transactions that are aborted later.
   let copy: Offsets | undefined
   const known = (): Offsets => {
     // Older versions of Jest have no structuredClone.
     copy ??= Object.fromEntries(
-      Object.entries(cluster.committedOffsets({ groupId })).map(([topic, offsets]) => [topic, { ...offsets }])
+      Object.entries(siblings.offsetsOf(groupId)).map(([topic, offsets]) => [topic, { ...offsets }])
     )
     return copy
   }
@@ -35,24 +33,24 @@ export function stoppedClaim(settings: Settings, memberId: string): Claim {
     },
     member: { groupId, memberId: '', groupGenerationId: -1 },
     get isReleased() {
-      return cluster.siblings.consumersOf(groupId).length > 0
+      return siblings.consumersOf(groupId).length > 0
     },
-    async withCurrentEpoch(request) {
+    async withCurrentEpoch(request, cluster) {
       await request()
-      if (await hasSuccessor(settings, memberId, known())) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
+      if (await hasSuccessor(cluster, stopped, known())) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
     }
   }
 }
 
 /** True if the group has another member, or one has committed beyond the offsets that this client knows. */
 async function hasSuccessor(
-  { cluster: closed, groupId, retry }: Settings,
-  memberId: string,
+  ofProducer: Cluster,
+  { groupId, memberId }: MemberIdentity,
   known: Offsets
 ): Promise<boolean> {
-  const cluster = closed.duplicate()
+  const cluster = ofProducer.duplicate()
   try {
-    const requests = cluster.requests(retry)
+    const requests = cluster.requests(cluster.options.retry)
     const { groups } = await describeGroups(requests, [groupId])
     if (groups[0]!.members.some(each => each.memberId !== memberId)) return true
     const topics = Object.entries(known).map(([name, offsets]) => ({

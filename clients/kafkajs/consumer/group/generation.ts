@@ -118,7 +118,7 @@ export class Generation {
     const { settings, isStopped } = this.#owner
     const isKept = ({ isRevoked }: AssignedPartition): boolean => isStopped && !this.isLost && !isRevoked
     for (const each of partitions) if (!each.isRevoked) this.heldToEnd.push(each)
-    const stopped = stoppedClaim(settings, this.member.memberId)
+    const stopped = stoppedClaim(settings.cluster.siblings, this.member)
     const released = releasedClaim(this.member)
     for (const each of partitions) {
       const hasUncommitted =

@@ -2,6 +2,8 @@
 // position is out of range. One object lasts from run() to stop(), through rebalances and restarts.
 import { EARLIEST, LATEST, READ_UNCOMMITTED } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
+import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
+import type { Coordinator } from '../../../cluster/coordinator.ts'
 import { ignore } from '../../../cluster/waiting.ts'
 import type { Place } from '../../by-topic.ts'
 import { listOffsets } from '../../fetch/list-offsets.ts'
@@ -34,6 +36,20 @@ export class Positions {
     this.#settings = settings
     this.#subscription = subscription
     this.initial = new InitialOffsets(settings)
+  }
+
+  /** Finds the topics that were created while the group was stopped. This precedes the first join, after which other
+   *  members of a new group commit their starts: with `orders-a` committed and `orders-b` not yet, the latter would seem new. */
+  async noteAddedTopics(coordinator: Coordinator): Promise<void> {
+    if (this.#original !== undefined || !this.#subscription.hasPatternFromEnd || !this.initial.areCommitted) return
+    const request = { groupId: this.#settings.groupId, topics: null }
+    const started = await coordinator.ask(async connection => {
+      const { errorCode, topics } = await connection.send(offsetFetch, request, { upTo: 7 })
+      coordinator.check(errorCode)
+      return topics.filter(({ partitions }) => partitions.some(each => each.committedOffset >= 0))
+    })
+    const added = new Set(this.#subscription.addedSince(started.map(each => each.name)))
+    this.#original = new Map([...this.#subscription.shapes()].filter(([topic]) => !added.has(topic)))
   }
 
   /** Called repeatedly. Without topic ids, only its absence shows that a topic is created again. */
@@ -75,11 +91,10 @@ export class Positions {
     if (!this.initial.areCommitted && partitions.every(each => each.position >= 0)) this.#original = shapes
   }
 
-  #toRemember({ topic, topicId, position, sought, uncommittedStart }: AssignedPartition): Remembered | undefined {
+  #toRemember({ topicId, position, sought, uncommittedStart }: AssignedPartition): Remembered | undefined {
     const own = ownOf({
       position,
       sought,
-      fromBeginning: this.#isFromBeginning(topic),
       isStartStored: uncommittedStart === undefined,
       expectsCommit: this.initial.expectsCommit
     })
@@ -190,6 +205,7 @@ export class Positions {
     else await this.#reloadBases(offsets, commits)
     for (const [each, offset] of offsets) {
       moveTo(each, offset)
+      each.soughtOffset = offset
       if (each.buffer.chunks.length === 0) each.buffer.epochs.clear()
       if (!this.#settings.autoCommit) each.sought = { offset, base: commits.baseOf(each) }
       if (each.seek === seeks.get(each)) each.seek = undefined
@@ -260,7 +276,8 @@ export class Positions {
     }
   }
 
-  #offsetWithin({ topic, partition, position, buffer }: AssignedPartition, first: number, end: number): number {
+  #offsetWithin(assigned: AssignedPartition, first: number, end: number): number {
+    const { topic, partition, position, soughtOffset, buffer } = assigned
     const { groupId, logger } = this.#settings
     const truncatedAt = buffer.failure?.truncatedAt
     if (truncatedAt !== undefined) {
@@ -273,7 +290,9 @@ export class Positions {
     }
     const isDeleted = position < first
     if (!isDeleted && position <= end) return position
-    const resetTo = isDeleted || this.#isFromBeginning(topic) ? first : end
+    // Any other position beyond the end comes from a log that was lost or replaced, so no record is known to be handled.
+    const isSeekToEnd = !isDeleted && position === soughtOffset && !this.#isFromBeginning(topic)
+    const resetTo = isSeekToEnd ? end : first
     const skipped = resetTo - (isDeleted ? position : first)
     const cause = isDeleted
       ? 'Records were deleted before the group read them'

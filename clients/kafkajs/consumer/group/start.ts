@@ -59,18 +59,17 @@ export interface Sought {
 export interface Progress {
   readonly position: number
   readonly sought: Sought | undefined
-  readonly fromBeginning: boolean
   /** False if the group has no offset from which the next owner could continue. */
   readonly isStartStored: boolean
   /** An application that commits may drop what it has not committed, and must then get those records again. */
   readonly expectsCommit: boolean
 }
 
-/** The `own` of the consumer's next start. */
-export function ownOf({ position, sought, fromBeginning, isStartStored, expectsCommit }: Progress): Own | undefined {
+/** The `own` of the consumer's next start. Without a seek, a stored start takes precedence: an application that has not
+ *  committed yet may be waiting for its first flush. */
+export function ownOf({ position, sought, isStartStored, expectsCommit }: Progress): Own | undefined {
   assert(position >= 0, 'the partition has a position')
   const despite = sought?.base
   if (!isStartStored) return { offset: position, despite }
-  if (expectsCommit) return sought && { offset: sought.offset, despite }
-  return sought === undefined && fromBeginning ? undefined : { offset: position, despite }
+  return sought && { offset: expectsCommit ? sought.offset : position, despite }
 }

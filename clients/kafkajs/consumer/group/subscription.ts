@@ -29,8 +29,9 @@ export class Subscription {
   /** Each with its `fromBeginning`. */
   readonly topics = new Map<string, boolean>()
   readonly #settings: Settings
-  readonly #followed: { pattern: RegExp; fromBeginning: boolean }[] = []
+  readonly #patterns: { pattern: RegExp; fromBeginning: boolean }[] = []
   readonly #named = new Set<string>()
+  #deadLetterTopic: string | undefined
   /** Spreads the polls of members that have started together. */
   readonly #jitter = 1 - Math.random() / 4
   #searchDueMs = 0
@@ -39,6 +40,31 @@ export class Subscription {
 
   constructor(settings: Settings) {
     this.#settings = settings
+    this.#deadLetterTopic = settings.deadLetter?.topic
+  }
+
+  /** Leaves out the dead-letter topic, which run() can name after a pattern has matched it. */
+  exclude(deadLetterTopic: string | undefined): void {
+    refuseOwnDeadLetters([...this.#named], deadLetterTopic)
+    this.#deadLetterTopic = deadLetterTopic
+    if (deadLetterTopic !== undefined) this.#remove(deadLetterTopic)
+  }
+
+  #remove(topic: string): void {
+    this.topics.delete(topic)
+    this.#settings.cluster.targetTopics.delete(topic)
+  }
+
+  /** True if a pattern may have topics that start at their end. */
+  get hasPatternFromEnd(): boolean {
+    return this.#patterns.some(each => !each.fromBeginning)
+  }
+
+  /** The topics that have come to match a pattern after the group began to read that pattern's other topics. */
+  addedSince(startedTopics: readonly string[]): string[] {
+    const started = this.#patterns.filter(({ pattern }) => startedTopics.some(each => this.#matches(pattern, each)))
+    const others = [...this.topics.keys()].filter(each => !startedTopics.includes(each) && !this.#named.has(each))
+    return others.filter(topic => started.some(each => this.#matches(each.pattern, topic)))
   }
 
   add(entries: (string | RegExp)[], fromBeginning: boolean): Promise<void> {
@@ -53,11 +79,8 @@ export class Subscription {
   }
 
   async #add(entries: (string | RegExp)[], fromBeginning: boolean): Promise<void> {
-    const { cluster, deadLetter, followNewTopics } = this.#settings
-    if (deadLetter && entries.includes(deadLetter.topic))
-      throw new kafkajs.KafkaJSNonRetriableError(
-        `A consumer cannot subscribe to its dead-letter topic ${deadLetter.topic}`
-      )
+    const { cluster } = this.#settings
+    refuseOwnDeadLetters(entries, this.#deadLetterTopic)
     const patterns = entries.filter(each => typeof each !== 'string')
     const existing = patterns.length > 0 ? (await cluster.metadata()).topicMetadata.map(each => each.topic) : []
     const names = entries.flatMap(each =>
@@ -66,7 +89,7 @@ export class Subscription {
     for (const name of names) this.topics.set(name, fromBeginning)
     for (const each of entries) {
       if (typeof each === 'string') this.#named.add(each)
-      else if (followNewTopics) this.#followed.push({ pattern: each, fromBeginning })
+      else this.#patterns.push({ pattern: each, fromBeginning })
     }
     this.#findCoordinator().catch(ignore)
     await cluster.addMultipleTargetTopics(names)
@@ -89,15 +112,13 @@ export class Subscription {
   }
 
   #matches(pattern: RegExp, topic: string): boolean {
-    const { deadLetter, followNewTopics } = this.#settings
-    if (topic === deadLetter?.topic || (followNewTopics && INTERNAL_TOPICS.has(topic))) return false
-    return topic.search(pattern) >= 0
+    return topic !== this.#deadLetterTopic && !INTERNAL_TOPICS.has(topic) && topic.search(pattern) >= 0
   }
 
   /** Subscribes to those of the topics that match a followed pattern. */
   follow(topics: Iterable<string>): void {
-    for (const topic of topics) {
-      const match = this.#followed.findLast(each => this.#matches(each.pattern, topic))
+    for (const topic of this.#settings.followNewTopics ? topics : []) {
+      const match = this.#patterns.findLast(each => this.#matches(each.pattern, topic))
       if (match === undefined || this.topics.has(topic)) continue
       this.topics.set(topic, match.fromBeginning)
       this.#settings.cluster.targetTopics.add(topic)
@@ -136,17 +157,23 @@ export class Subscription {
 
   /** Updates the topics of the followed patterns. If that fails, a later poll tries again. */
   async search(): Promise<void> {
-    if (this.#followed.length === 0) return
-    const { cluster, metadataMaxAge } = this.#settings
+    const { cluster, metadataMaxAge, followNewTopics } = this.#settings
+    if (!followNewTopics || this.#patterns.length === 0) return
     this.#searchDueMs = Number.POSITIVE_INFINITY
     const all = (await cluster.load(null).catch(ignore))?.topics ?? []
     const partitions = all.reduce((sum, each) => sum + each.partitions.length, 0)
     this.#searchDueMs = performance.now() + Math.min(this.#jitter * pollMsFor(partitions), metadataMaxAge)
     this.follow(all.map(each => each.name!))
     for (const topic of this.topics.keys()) {
-      if (this.#named.has(topic) || cluster.errorOfTopic(topic)?.type !== 'UNKNOWN_TOPIC_OR_PARTITION') continue
-      this.topics.delete(topic)
-      cluster.targetTopics.delete(topic)
+      if (!this.#named.has(topic) && cluster.errorOfTopic(topic)?.type === 'UNKNOWN_TOPIC_OR_PARTITION')
+        this.#remove(topic)
     }
   }
+}
+
+function refuseOwnDeadLetters(entries: (string | RegExp)[], deadLetterTopic: string | undefined): void {
+  if (deadLetterTopic !== undefined && entries.includes(deadLetterTopic))
+    throw new kafkajs.KafkaJSNonRetriableError(
+      `A consumer cannot subscribe to its dead-letter topic ${deadLetterTopic}`
+    )
 }

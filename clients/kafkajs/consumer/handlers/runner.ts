@@ -50,6 +50,7 @@ export class Runner implements TaskOwner {
   /** By the key of the partition. */
   readonly running = new Map<string, Running>()
   isRunning = true
+  resolvesOffsets = false
   yieldedMs = 0
   progressAt: number | null = null
   readonly #fetcher: Fetcher

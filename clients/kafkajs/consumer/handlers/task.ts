@@ -26,6 +26,8 @@ export interface TaskOwner {
   readonly logger: Logger
   /** False once the application has called stop(). */
   readonly isRunning: boolean
+  /** True once `eachBatch` has called `resolveOffset()`, in any batch. */
+  resolvesOffsets: boolean
   /** When a task last let the event loop run. */
   yieldedMs: number
   progressAt: number | null
@@ -53,6 +55,8 @@ export class Task {
   readonly #owner: TaskOwner
   #hasEnded = false
   #hasResolved = false
+  /** True if `isRunning()` has returned false. */
+  #hasSeenStop = false
   #progressMs = performance.now()
   #notedPosition = -1
   #stampedPosition: number
@@ -190,6 +194,18 @@ export class Task {
     return undefined
   }
 
+  readonly #isRunning = (): boolean => {
+    this.#hasSeenStop ||= !this.#owner.isRunning
+    return this.#owner.isRunning
+  }
+
+  /** After a stop, a pause or a rebalance, a return does not show that the batch is finished. The exception is a handler
+   *  that neither resolves offsets nor has seen the stop: it would repeat a finished batch at each of them. */
+  get #mayHaveLeftEarly(): boolean {
+    const isInterrupted = !this.#mayContinue || this.paused.length > 0
+    return this.#hasSeenStop || (isInterrupted && this.#owner.resolvesOffsets)
+  }
+
   async #eachBatch(handler: EachBatchHandler, batch: Batch): Promise<HandlerFailure | undefined> {
     const { partition, generation } = this
     const { seeks } = partition
@@ -202,6 +218,7 @@ export class Task {
       const offset = Number(BigInt(String(given)))
       if (this.#hasEnded && isStale()) return
       this.#hasResolved = true
+      this.#owner.resolvesOffsets = true
       // Only transaction markers and aborted records follow the last message.
       partition.position = offset === lastVisible ? endOffset : Math.max(0, offset + 1)
       if (this.#hasEnded) this.#owner.update(partition)
@@ -217,11 +234,11 @@ export class Task {
           if (offsets || generation.commits.isDue) await generation.commit(offsets?.topics)
         },
         uncommittedOffsets: () => generation.commits.uncommitted(),
-        isRunning: () => this.#owner.isRunning,
+        isRunning: this.#isRunning,
         isStale
       })
-      // A handler returns early from a stale batch, and a commit of its end would skip the rest if the seek is lost.
-      if (this.#owner.settings.eachBatchAutoResolve && !isStale()) partition.position = endOffset
+      if (this.#owner.settings.eachBatchAutoResolve && !isStale() && !this.#mayHaveLeftEarly)
+        partition.position = endOffset
       return undefined
     } catch (error) {
       const offsets = messages.map(each => Number(each.offset)).filter(each => each >= partition.position)

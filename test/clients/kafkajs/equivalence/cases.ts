@@ -15,7 +15,7 @@ export interface Writing {
   readonly partitions: number
   readonly timestampType: 'CreateTime' | 'LogAppendTime'
   readonly partitioner: PartitionerName
-  readonly producer: 'default' | 'idempotent' | 'transactional'
+  readonly producer: 'plain' | 'idempotent' | 'transactional'
   /** A transactional producer uses one transaction for each step. */
   readonly steps: readonly { readonly sends: readonly Send[]; readonly end: 'commit' | 'abort' }[]
   readonly isConcurrent?: boolean
@@ -92,7 +92,7 @@ export function writingTo(partitions: number): fc.Arbitrary<Writing> {
     partitions: fc.constant(partitions),
     timestampType: fc.constantFrom('CreateTime', 'CreateTime', 'LogAppendTime'),
     partitioner: fc.constantFrom('unset', 'default', 'legacy', 'custom'),
-    producer: fc.constantFrom('default', 'idempotent', 'transactional', 'transactional'),
+    producer: fc.constantFrom('plain', 'idempotent', 'transactional', 'transactional'),
     steps: fc.array(step, { minLength: 1, maxLength: 3 })
   })
 }

@@ -41,7 +41,7 @@ function configOf({ library }: Client, topic: string, writing: Writing, calls: u
     custom: { createPartitioner: custom }
   }
   const producers = {
-    default: {},
+    plain: { idempotent: false },
     idempotent: { idempotent: true },
     transactional: { idempotent: true, transactionalId: topic }
   }
@@ -95,7 +95,7 @@ export async function write(client: Client, writing: Writing) {
   onEvents(producer, event => events.push(event))
   const { results, count } = await whileConnected(producer, () => runSteps(client, producer, topic, writing))
   const messages = Array.from({ length: writing.partitions }, (_, partition) => ({ partition, value: 'last' }))
-  await whileConnected(client.kafka.producer(), other => other.send({ topic, messages }))
+  await whileConnected(client.kafka.producer({ idempotent: false }), other => other.send({ topic, messages }))
   const comparable = (result: RecordMetadata) => ({
     ...result,
     topicName: result.topicName === topic,

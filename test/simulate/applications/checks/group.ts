@@ -69,8 +69,8 @@ export class GroupHistory {
     this.groupId = groupId
     this.#part = service.consumer!
     this.times = timesOf(service)
-    const { topics, options, fromBeginning } = this.#part
-    this.topics = options?.followNewTopics && topics.includes(TOPICS[0]) ? [...topics, LATE_TOPIC] : topics
+    const { topics, hasPattern, fromBeginning } = this.#part
+    this.topics = hasPattern && topics.includes(TOPICS[0]) ? [...topics, LATE_TOPIC] : topics
     this.commits = new CommittedOffsets(site, groupId, this.topics)
     if (service.mistake) return
     if (fromBeginning) for (const topic of this.topics) this.#coveredMs.set(topic, Number.NEGATIVE_INFINITY)

@@ -75,6 +75,10 @@ export class Positions {
     this.#seeks.set(keyOf(place), (this.#seeks.get(keyOf(place)) ?? 0) + 1)
   }
 
+  wasSought(place: Place): boolean {
+    return this.#seeks.has(keyOf(place))
+  }
+
   forget(): void {
     this.#offsets.clear()
   }

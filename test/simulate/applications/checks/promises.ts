@@ -1,7 +1,7 @@
 // What the manual promises to an application, and the error for a broken promise.
 
 export const PROMISES = {
-  'send-stored': 'an acknowledged record is at its offset; that of an idempotent producer once and in order',
+  'send-stored': 'an acknowledged record is at its offset; unless idempotence is off, once and in order',
   'nothing-skipped': 'a group handles each record since its start, writes it as a dead letter, or logs its loss',
   'work-resumes': 'soon after a fault or a deploy, a group handles its records again',
   'exactly-once': 'a transactional service writes one result for each record, and aborted records are not read',

@@ -14,7 +14,7 @@ import {
   type Step,
   TOPICS
 } from './plan.ts'
-import { drawServices } from './services.ts'
+import { drawServices, withoutOptions } from './services.ts'
 import { EXPIRY_CHECK_MS, expiriesOf, SHORT_SETTINGS, timeoutsOf } from './times.ts'
 
 /** No further step is drawn after this much waiting. */
@@ -22,6 +22,8 @@ const PLAN_MS = 300_000
 const LONGEST_WAIT_MS = 200_000
 const MOST_EVENTS = 24
 const SLOTS = 3
+
+const setsNoOption = (seed: number): boolean => seed % 4 === 1
 
 export function generate(seed: number): Plan {
   const dice = new Dice(`applications ${seed}`)
@@ -35,8 +37,11 @@ export function generate(seed: number): Plan {
   if (dice.isOneIn(2)) settings['moldau.deleted.topics.retention.ms'] = 0
   if (dice.isOneIn(4)) settings['auto.create.topics.enable'] = true
   const expiries = expiriesOf({ settings })
-  const services = drawServices(dice, () => near(dice, [...expiries, ...timeoutsOf([{}])]))
-  const steps = new Script(dice, services, expiries, some).draw()
+  const drawn = drawServices(dice, () => near(dice, [...expiries, ...timeoutsOf([{}])]))
+  const services = setsNoOption(seed) ? withoutOptions(drawn) : drawn
+  const steps = new Script(dice, services, expiries, some)
+    .draw()
+    .map(step => (step.do === 'call' && step.options && setsNoOption(seed) ? { ...step, options: {} } : step))
   const cluster = { brokers: dice.isOneIn(6) ? 3 : 1, partitions: dice.pick([1, 2, 2, 4]), settings }
   return { seed, ...cluster, isBeforeKip890: dice.isOneIn(4), services, steps }
 }

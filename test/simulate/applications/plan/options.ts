@@ -49,7 +49,7 @@ const PRODUCER: TableOf<ProducerConfig> = {
   retry: RETRY,
   metadataMaxAge: [0, 2000, UNSET],
   allowAutoTopicCreation: [false],
-  idempotent: [true],
+  idempotent: [true, false],
   transactionalId: ['slot'],
   transactionTimeout: [8000, UNSET],
   maxInFlightRequests: [1, 5, UNSET],
@@ -74,6 +74,7 @@ const MESSAGE: TableOf<KafkaJs.Message> = {
 }
 
 const HANDLERS: TableOf<HandlerOptions> = {
+  deadLetter: { topic: BY_PROCESS, attempts: [1, 3] },
   onPartitionsAssigned: BY_PLAN,
   onPartitionsRevoked: BY_PLAN,
   maxBatchRecords: [1, 7]
@@ -101,8 +102,7 @@ const CONSUMER: TableOf<ConsumerConfig> = {
   handlerTimeout: [20_000],
   maxBufferedBytes: [1, 8192],
   commitInitialOffsets: [true, false],
-  deadLetter: { topic: BY_PROCESS, attempts: [1, 3] },
-  followNewTopics: [true]
+  followNewTopics: [false]
 }
 
 const RUN: TableOf<KafkaJs.ConsumerRunConfig> = {

@@ -63,6 +63,8 @@ export interface Consuming {
   readonly options?: Options
   readonly run?: Options
   readonly topics: readonly string[]
+  /** Subscribes to the first topic with a pattern that also matches `LATE_TOPIC`. */
+  readonly hasPattern?: boolean
   readonly fromBeginning?: boolean
   readonly hasBatches?: boolean
   /** Without it, `autoCommit` is on. With 'later', a timer writes the collected records in a transaction. */

@@ -9,8 +9,7 @@ type Draw = (table: keyof typeof TABLES) => Options
 
 /** `longMs` draws a duration near a timeout or an expiry. */
 export function drawServices(dice: Dice, longMs: () => number): Record<string, Service> {
-  // A third of the plans has the defaults, which most applications use.
-  const oneIn = dice.pick([NEVER, 10, 4])
+  const oneIn = dice.pick([NEVER, 10, 10, 4, 4])
   const options: Draw = name => drawOptions(TABLES[name], dice, oneIn)
   const work = (): Work => ({
     usualMs: dice.pick([0, 0, 5, 300]),
@@ -39,6 +38,19 @@ export function drawServices(dice: Dice, longMs: () => number): Record<string, S
     services.mailer = service(() => ({ worker }))
   }
   return services
+}
+
+/** The application that most users write: it has a producer, and gives no option to any call. */
+export function withoutOptions(services: Record<string, Service>): Record<string, Service> {
+  const shop: Service = { producer: { topic: TOPICS[0], everyMs: 2000, burst: 8 } }
+  const plain = ({ producer, consumer, worker }: Service): Service => ({
+    ...(producer && { producer: without(producer, 'options', 'send', 'isCareless') }),
+    ...(consumer && {
+      consumer: without(consumer, 'options', 'run', 'fromBeginning', 'commits', 'receipts', 'callbacks')
+    }),
+    ...(worker && { worker: without(worker, 'options') })
+  })
+  return Object.fromEntries(Object.entries({ shop, ...services }).map(([name, each]) => [name, plain(each)]))
 }
 
 /** kafkajs refuses an idempotent producer without retries, so a plan gives it some. */
@@ -79,6 +91,7 @@ function consuming(dice: Dice, client: Options, draw: Draw, work: () => Work): C
     // A producer has one transaction at a time.
     run: isTransactional ? without(draw('run'), 'partitionsConsumedConcurrently') : draw('run'),
     topics: TOPICS.slice(0, dice.pick([1, 1, 2, 2, 3])),
+    hasPattern: options.followNewTopics === undefined && dice.isOneIn(5),
     fromBeginning: dice.isOneIn(3),
     hasBatches: commits === 'transaction' || dice.isOneIn(3),
     ...(commits ? { commits } : {}),
@@ -102,6 +115,6 @@ function mistakeIn({ producer, consumer }: Service, dice: Dice): Mistake {
   return { of, option: dice.pick(Object.keys(TABLES[of])), value: dice.pick(WRONG_VALUES) }
 }
 
-function without(options: Options, ...names: string[]): Options {
-  return Object.fromEntries(Object.entries(options).filter(([name]) => !names.includes(name)))
+function without<T extends object>(fields: T, ...names: (keyof T)[]): T {
+  return Object.fromEntries(Object.entries(fields).filter(([name]) => !names.includes(name as keyof T))) as T
 }

@@ -78,8 +78,8 @@ export class Reader implements Member {
   async start(): Promise<void> {
     const instance = this.#instance
     const { machine } = instance
-    const { topics, fromBeginning = false, options } = this.part
-    const names = topics.map(topic => (topic === TOPICS[0] && options?.followNewTopics ? /^orders/ : topic))
+    const { topics, fromBeginning = false, hasPattern } = this.part
+    const names = topics.map(topic => (topic === TOPICS[0] && hasPattern ? /^orders/ : topic))
     const expectation = { needsBroker: true, mayFail: () => instance.isStopping }
     this.#joinGroup()
     await this.#receipts?.writer.connect()
@@ -240,11 +240,9 @@ export class Reader implements Member {
     const { topic, partition, messages } = payload.batch
     const records = messages.map(each => this.#received(topic, partition, each))
     const units = this.part.commits === 'transaction' ? [records] : records.map(each => [each])
-    // With `eachBatchAutoResolve`, returning early would skip the rest.
-    const mayReturn = this.part.run?.eachBatchAutoResolve === false
     await this.#handle({ topic, partition }, async () => {
       for (const unit of units) {
-        if (mayReturn && (!payload.isRunning() || payload.isStale())) return
+        if (!payload.isRunning() || payload.isStale()) return
         await this.#process(unit, payload.pause, payload.isStale)
         payload.resolveOffset(String(unit.at(-1)!.offset))
         if (this.part.commits === undefined && payload.uncommittedOffsets()) await payload.commitOffsetsIfNecessary()
@@ -280,18 +278,20 @@ export class Reader implements Member {
     })
     if (instance.machine.isDead) return
     this.group.handled(record.value, record)
-    if (this.#keepsOwnPosition && !isStale()) this.positions.handled(record, record.offset)
+    if (this.#keepsOwnPosition(record) && !isStale()) this.positions.handled(record, record.offset)
     else if (!isStale()) this.positions.forget()
     if (commits === 'manually') await this.commit([{ ...record, offset: record.offset + 1 }])
   }
 
   /** Whether no commit and no other member can decide where this one continues. */
-  get #keepsOwnPosition(): boolean {
+  #keepsOwnPosition(place: Place): boolean {
     const { commits, fromBeginning, options, callbacks } = this.part
     const { site, service, supervisor } = this.#instance
     // With these options, the client expects a commit.
     const mayCommit = callbacks !== undefined || options?.commitInitialOffsets === true
-    const isWithoutOffsets = commits === 'never' && !fromBeginning && !mayCommit
+    // Without a seek, the member returns to its provisional start for as long as that is stored.
+    const hasOwnStart = options?.commitInitialOffsets === false || this.positions.wasSought(place)
+    const isWithoutOffsets = commits === 'never' && !fromBeginning && !mayCommit && hasOwnStart
     return (
       isWithoutOffsets && !service.mistake && !this.#hasThrown && supervisor.hasOneProcess && !site.hasChangedOffsets
     )

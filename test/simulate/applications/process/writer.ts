@@ -36,7 +36,7 @@ export class Writer {
     const options = producerOptionsOf(instance.service)
     this.#instance = instance
     this.isTransactional = options.transactionalId !== undefined
-    this.#isIdempotent = options.idempotent === true
+    this.#isIdempotent = options.idempotent !== false
     this.#hasDeadline = options.deliveryTimeout !== undefined
     this.producer = instance.kafka.producer(optionsOf(instance, 'producer', options))
     instance.machine.clientCount++
