@@ -131,7 +131,7 @@ export function beyondEndWarning(place: Place, bounds: readonly Bounds[]): strin
   return [`the offset ${place.offset} is beyond the end, ${end}; a time is written as 2026-12-18T09:00`]
 }
 
-/** Whether `to` precedes `from` in every log. `kafka.replay()` refuses such a range, and the other readers warn. */
+/** Whether `to` precedes `from` in every log. */
 export function isReversed(from: Place, to: Place): boolean {
   if (from.kind === 'offset' && to.kind === 'offset') return to.offset < from.offset
   if (from.kind === 'time' && to.kind === 'time') return to.timestamp < from.timestamp

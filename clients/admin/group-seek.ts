@@ -14,7 +14,7 @@ import { boundsOf } from '../remote/places.ts'
 import { readSpans } from '../remote/reader.ts'
 import { hasErrorCode, type Remote } from '../remote/remote.ts'
 import { setShareOffsets } from '../remote/share-offsets.ts'
-import { spansOf } from '../remote/spans.ts'
+import { deletionWarnings, spansOf } from '../remote/spans.ts'
 import { keyOf, offsetsAt } from '../remote/topics.ts'
 import { ledPartitions, partitionsOf, timesAt } from './group-positions.ts'
 import { partitionsIn, type TopicChoice } from './partitions/choice.ts'
@@ -81,7 +81,8 @@ export async function planSeek(remote: Remote, info: GroupInfo, target: SeekTarg
   const bounds = await boundsOf(remote, partitions)
   const positions = bounds.map(each => ({ ...each, offset: offsets.get(keyOf(each)) ?? each.start }))
   const placed = by === undefined ? await spansOf(remote, partitions, { from: to as Place, exact: false }) : null
-  if (placed?.warnings.length) target.onWarnings?.(placed.warnings)
+  const warnings = placed === null ? [] : [...deletionWarnings(placed.deleted), ...placed.warnings]
+  if (warnings.length > 0) target.onWarnings?.(warnings)
   const targets = placed?.spans.map(each => each.from) ?? (await shifted(remote, positions, by as Shift))
   const moves = bounds.map((each, index) => ({
     topic: each.topic,

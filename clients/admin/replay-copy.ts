@@ -21,6 +21,8 @@ export interface CopyOptions extends Search, Pick<WriterOptions, 'compression'> 
   /** If given, the copies keep their timestamps, and this is called with each one. */
   readonly onKeptTimestamp: OnTimestamp | null
   readonly rate: Rate | null
+  /** Called with the records that the range has lost during the copy, after all others are written. It may throw. */
+  readonly onDeleted: (deleted: readonly DeletedRange[]) => void
   readonly signal: AbortSignal
 }
 
@@ -47,8 +49,6 @@ export class Copy {
   readonly #open = new Map<number, { readonly partition: number; readonly offset: Offset; readonly bytes: number }>()
   /** The timestamps of the first and the last copied record, by partition. */
   readonly #times = new Map<number, Pick<Part, 'first' | 'last'>>()
-  /** What was deleted between the lookup and the read. */
-  readonly deleted: DeletedRange[] = []
   written = 0
 
   constructor(remote: Remote, ranges: readonly (Span & { readonly to: Offset })[], options: CopyOptions) {
@@ -73,7 +73,8 @@ export class Copy {
         }
       }
     })
-    const onGap = (gap: OffsetRange) => this.deleted.push({ ...gap, certain: true })
+    const deleted: DeletedRange[] = []
+    const onGap = (gap: OffsetRange) => deleted.push({ ...gap, certain: true })
     let number = 0
     try {
       for await (const read of readSpans(this.#remote, this.#ranges, { signal, onGap })) {
@@ -84,7 +85,7 @@ export class Copy {
             const bytes = sizeOf(record)
             if (!limit.hasRoom) await writer.until(() => limit.hasRoom)
             await limit.pass(bytes, signal)
-            if (signal.aborted) return
+            if (signal.aborted) break
             await this.#o.onKeptTimestamp?.(record.timestamp)
             this.#times.set(partition, {
               first: this.#times.get(partition)?.first ?? record.timestamp,
@@ -95,11 +96,12 @@ export class Copy {
           }
           this.#next.set(partition, record.offset + 1)
         }
-        this.#next.set(partition, nextOffset)
+        if (!signal.aborted) this.#next.set(partition, nextOffset)
       }
       if (!signal.aborted) for (const { partition, to } of this.#ranges) this.#next.set(partition, to)
     } finally {
-      await writer.flush()
+      // After a failure too, because `rest` begins behind the deleted records.
+      await writer.flush().finally(() => this.#o.onDeleted(deleted))
     }
   }
 

@@ -30,13 +30,13 @@ export async function rangesOf(
   remote: Remote,
   topic: TopicInfo,
   range: RangeOptions & { readonly partition?: readonly number[] }
-): Promise<Pick<Spans, 'spans' | 'warnings'>> {
+): Promise<Pick<Spans, 'spans' | 'deleted' | 'warnings'>> {
   const numbers = range.partition ?? topic.partitions.map(each => each.partition)
   const partitions = [...new Set(numbers)].map(number => {
     return { topic: topic.name, partition: partitionOf(topic, number).partition }
   })
-  const { spans, warnings, shortening } = await spansOf(remote, partitions, range)
-  return { spans, warnings: shortening === null ? warnings : [...warnings, shortening] }
+  const { spans, deleted, warnings, shortening } = await spansOf(remote, partitions, range)
+  return { spans, deleted, warnings: shortening === null ? warnings : [...warnings, shortening] }
 }
 
 /** Finds the times of the first and the last record in each range, without reading the records between them.

@@ -1,10 +1,9 @@
 // kafka-console-consumer: prints the records of a topic, until a number of them is reached or none arrives for a time.
 import type { LogRecord } from '../../protocol/records/records.ts'
 import { createOnFirstUse } from '../admin/topics.ts'
-import { interrupts } from '../commands/base/interrupt.ts'
-import { Output } from '../commands/base/output.ts'
 import { note } from '../commands/base/print.ts'
 import { readAsMember } from '../commands/records/consume-group.ts'
+import { Delivery } from '../commands/records/delivery.ts'
 import { GroupMember } from '../remote/group-member.ts'
 import { boundsOf } from '../remote/places.ts'
 import { type ReadRecords, readSpans, type Span } from '../remote/reader.ts'
@@ -48,17 +47,25 @@ export async function run(args: readonly string[]): Promise<void> {
   const offset = flags.one('offset') ?? (isEarliest ? 'earliest' : 'latest')
   if (!/^(earliest|latest|\d{1,15})$/.test(offset)) refuse('--offset is a number, earliest or latest')
   if (flags.has('offset')) flags.required('partition')
-  const printer = new Printer(flags)
+  const joined = flags.has('partition') ? undefined : group
+  const delivery = new Delivery({
+    isBounded: ['max-messages', 'timeout-ms'].some(name => (flags.number(name) ?? -1) >= 0),
+    allowsMissing: /^(earliest|latest)$/.test(properties.get('auto.offset.reset') ?? ''),
+    remedy: '--command-property auto.offset.reset=earliest',
+    group: joined
+  })
+  const printer = new Printer(flags, delivery)
   await withCluster(flags, async remote => {
     const spans = await spansOf(remote, topic, flags.number('partition'), offset, isolation)
-    const options = { isolation, signal: printer.start() } as const
-    if (group !== undefined && !flags.has('partition')) {
-      const member = await GroupMember.open(remote, group, [topic])
-      return await readAsMember(remote, member, { ...options, spans, isEndless: true }, printer)
+    const options = { isolation, signal: printer.start(), onGap: delivery.onGap } as const
+    if (joined !== undefined) {
+      const member = await GroupMember.open(remote, joined, [topic])
+      return await readAsMember(remote, member, { ...options, spans, isEndless: true, delivery }, printer)
     }
     for await (const read of readSpans(remote, spans, options)) if (!(await printer.print(read))) return
   })
   note(`Processed a total of ${printer.count} messages`)
+  delivery.end()
 }
 
 async function spansOf(
@@ -88,14 +95,15 @@ async function spansOf(
 class Printer {
   count = 0
   onPrinted: (topic: string, partition: number, nextOffset: number) => void = () => {}
-  readonly #output = new Output()
+  readonly #delivery: Delivery
   readonly #format: ReadonlyMap<string, string>
   readonly #max: number
   readonly #timeoutMs: number
-  #signal = this.#output.closed
+  #isWriting = false
   #timer: NodeJS.Timeout | undefined
 
-  constructor(flags: Flags) {
+  constructor(flags: Flags, delivery: Delivery) {
+    this.#delivery = delivery
     this.#format = flags.pairs('formatter-property')
     for (const [name, value] of this.#format) {
       const isText = name.endsWith('.deserializer') && value.endsWith('.StringDeserializer')
@@ -109,20 +117,26 @@ class Printer {
   /** Returns the signal that ends the reading. As in Kafka, the timeout is not a failure. */
   start(): AbortSignal {
     const idle = new AbortController()
-    if (this.#timeoutMs >= 0)
-      this.#timer = setTimeout(() => idle.abort(), Math.min(this.#timeoutMs, 2 ** 31 - 1)).unref()
+    // A slow reader of the output is no sign that the topic has no more records.
+    const onTimeout = (): void => {
+      if (!this.#isWriting) idle.abort()
+    }
+    if (this.#timeoutMs >= 0) this.#timer = setTimeout(onTimeout, Math.min(this.#timeoutMs, 2 ** 31 - 1)).unref()
     if (this.#max === 0) idle.abort()
-    this.#signal = AbortSignal.any([idle.signal, interrupts().signal, this.#output.closed])
-    return this.#signal
+    return AbortSignal.any([idle.signal, this.#delivery.signal])
   }
 
   /** Resolves with false when no more records are wanted. */
   async print({ topic, partition, records }: ReadRecords): Promise<boolean> {
+    const { output, signal } = this.#delivery
     const wanted = records.slice(0, this.#max - this.count)
-    for (const record of wanted) this.#output.add(this.#partsOf(record, partition))
+    for (const record of wanted) output.add(this.#partsOf(record, partition))
+    this.#isWriting = true
+    const isWritten = await output.flush(signal)
+    this.#isWriting = false
     this.#timer?.refresh()
     const last = wanted.at(-1)
-    if (!(await this.#output.flush(this.#signal)) || last === undefined) return false
+    if (!isWritten || last === undefined) return false
     this.count += wanted.length
     this.onPrinted(topic, partition, last.offset + 1)
     return this.count < this.#max

@@ -50,7 +50,7 @@ export class GroupMember {
   #timer: NodeJS.Timeout | null = null
   /** The positions that are not committed yet. */
   readonly #positions = new Map<string, TopicPartitionOffset>()
-  #commits: Promise<void> = Promise.resolve()
+  #commits = Promise.resolve(true)
   #failure: unknown = null
 
   private constructor(remote: Remote, groupId: string, topics: readonly string[]) {
@@ -72,6 +72,7 @@ export class GroupMember {
   /** Joins the next generation and resolves with the partitions of this member. `ended` is aborted when the group
    *  rebalances, or when the session is lost. The caller must then stop reading and join again. */
   async join(): Promise<{ readonly partitions: readonly TopicPartition[]; readonly ended: AbortSignal }> {
+    this.#stopBeating()
     for (;;) {
       if (this.#failure !== null) throw this.#failure
       if (!(await this.#requestJoin())) continue
@@ -118,15 +119,15 @@ export class GroupMember {
 
   /** Commits all positions. Also waits for a commit that the heartbeat timer has started, because otherwise the member
    *  could leave before the coordinator has received that commit. If the group has rebalanced in the meantime, the
-   *  commit is dropped, because another member has the partitions now. */
-  commit(): Promise<void> {
+   *  commit is dropped and the result is false, because another member may have the partitions. */
+  commit(): Promise<boolean> {
     this.#commits = this.#commits.then(() => this.#commitPositions())
     return this.#commits
   }
 
-  async #commitPositions(): Promise<void> {
+  async #commitPositions(): Promise<boolean> {
     const positions = [...this.#positions.values()]
-    if (positions.length === 0) return
+    if (positions.length === 0) return true
     this.#positions.clear()
     const topics = byTopic(positions).map(([name, each]) => ({
       name,
@@ -144,6 +145,7 @@ export class GroupMember {
     const code = codeOf(response)
     if (!isRebalance(code) && code !== ErrorCode.NONE)
       throw new ResponseError(code, `group ${this.groupId}`, null, 'READ')
+    return code === ErrorCode.NONE
   }
 
   /** Leaves the group at once, so that the other members do not have to wait until the session of this member ends. */
@@ -204,12 +206,14 @@ export class GroupMember {
   }
 
   async #beat(): Promise<void> {
-    const { signal } = this.#round
+    const timer = this.#timer
     try {
       await this.commit()
       const { errorCode } = await this.#send(heartbeat, this.#member.identity, response => response.errorCode)
+      // The member has left or joined again meanwhile.
+      if (this.#timer !== timer) return
       if (!this.#mustJoinAgain(errorCode)) {
-        if (this.#timer !== null && !signal.aborted) this.#timer = setTimeout(() => void this.#beat(), HEARTBEAT_MS)
+        this.#timer = setTimeout(() => void this.#beat(), HEARTBEAT_MS)
         return
       }
     } catch (error) {

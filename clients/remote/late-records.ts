@@ -10,7 +10,7 @@ import { readSpans } from './reader.ts'
 import type { Remote } from './remote.ts'
 import type { Isolation } from './topics.ts'
 
-export interface LateRecord extends TopicPartition {
+interface LateRecord extends TopicPartition {
   readonly offset: Offset
 }
 

@@ -47,8 +47,6 @@ export interface ReadOptions {
   readonly signal?: AbortSignal
   /** Called for offsets whose records were deleted before they could be read. */
   readonly onGap?: (gap: TopicPartition & { readonly from: Offset; readonly to: Offset }) => void
-  /** Called with a record of each response that has some from before the `times` of its span. */
-  readonly onEarlier?: ((record: TopicPartition & { readonly offset: Offset }) => void) | undefined
   /** How long to keep trying while a broker cannot read the records from its storage. Default: for ever. */
   readonly storageWaitMs?: number
 }
@@ -131,7 +129,7 @@ export async function* readSpans(
           fetches.forgetLeaders()
         } else if (result !== null) {
           if (isHidden) awaitTransaction(remote, progress)
-          if (result.sound.length > 0) read.push(recordsOf({ ...progress }, result, options))
+          if (result.sound.length > 0) read.push(recordsOf({ ...progress }, result))
           advance(left, progress, afterGap(progress.skipped, result.nextOffset))
         }
       }
@@ -413,14 +411,12 @@ function offsetAfter({ offset, to }: Progress, buffer: Buffer): Offset {
  *  can need many times the memory of their batches, so it decodes PARTITION_BYTES at a time. */
 function* recordsOf(
   { topic, partition, offset, to, key, times }: Progress,
-  { fetched, sound, nextOffset }: Received,
-  { onEarlier }: ReadOptions
+  { fetched, sound, nextOffset }: Received
 ): Generator<ReadRecords, void, undefined> {
   const filter = new CommittedBatches(fetched.abortedTransactions)
   let records: LogRecord[] = []
   let compression: Codec = 'none'
   let partStart = 0
-  let hasEarlier = false
   for (const position of batchesOf(sound)) {
     const firstOffset = baseOffset(sound, position)
     if (firstOffset >= nextOffset) break
@@ -434,10 +430,6 @@ function* recordsOf(
     for (const record of decodeRecords(sound, position, { fromOffset: offset, key })) {
       if (to !== null && record.offset >= to) break
       if (times === undefined || isWithin(times, record.timestamp)) records.push(record)
-      else if (record.timestamp < times.since && !hasEarlier) {
-        hasEarlier = true
-        onEarlier?.({ topic, partition, offset: record.offset })
-      }
     }
   }
   if (records.length > 0) yield { topic, partition, records, nextOffset, compression }

@@ -1,4 +1,5 @@
 // Turns the range of a command or an HTTP request into spans for reader.ts, by the rules of ../ranges.ts.
+import { MoldauError } from '../../protocol/failure.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
 import { listed } from '../../protocol/listing.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
@@ -40,12 +41,10 @@ export interface BoundedSpan extends Span, Partial<Pick<ResolvedRange, 'stableTo
 export interface Spans {
   readonly spans: readonly BoundedSpan[]
   readonly deleted: readonly DeletedRange[]
-  /** What the spans lack of the request, or what is probably a mistake in it. */
+  /** Late records that the spans leave out, and what is probably a mistake in the request. */
   readonly warnings: readonly string[]
   /** Set if `openTransactions` has shortened a span. */
   readonly shortening: string | null
-  /** Whether a reader that goes on beyond the spans has yet to warn of late records. */
-  readonly watchesLate: boolean
 }
 
 /** How long the search for a late record may delay the first result. */
@@ -58,6 +57,8 @@ export async function spansOf(
   options: RangeOptions
 ): Promise<Spans> {
   const { from, to = { kind: 'end' }, isolation = 'read_committed', isHttp } = options
+  if (isReversed(from, to))
+    throw new MoldauError('ERR_USAGE', `${REVERSED} ${isHttp ? 'from and to' : '--from and --to'}`)
   const times = timesOf(from, to)
   const { logs, result } = await logsOf(remote, partitions, async requests => {
     const bounds = await boundsOf(requests, partitions)
@@ -66,8 +67,7 @@ export async function spansOf(
   })
   const { bounds, ranges, deleted, shortening, isExact } = result
   const hasTimes = isExact && (from.kind === 'time' || to.kind === 'time')
-  const warnings = [...deletionWarnings(deleted), ...beyondEndWarning(from, bounds)]
-  if (isReversed(from, to)) warnings.push(`${REVERSED} ${isHttp ? 'from and to' : '--from and --to'}`)
+  const warnings = beyondEndWarning(from, bounds)
   const mayPassOver = isExact && options.exact === undefined && from.kind === 'time'
   const limitMs = LATE_SEARCH_MS[isHttp ? 'http' : 'command']
   const late = mayPassOver ? await findLateRecord(remote, ranges, { since: times.since, isolation, limitMs }) : null
@@ -76,8 +76,7 @@ export async function spansOf(
     spans: ranges.map(each => ({ ...each, log: logs.get(keyOf(each)), ...(hasTimes && { times }) })),
     deleted,
     warnings,
-    shortening,
-    watchesLate: mayPassOver && late === null
+    shortening
   }
 }
 
@@ -91,4 +90,10 @@ export function deletionWarnings(deleted: readonly DeletedRange[]): string[] {
       return `${what}: ${listed(ranges, undefined, textOf)}`
     }
   )
+}
+
+/** `remedy` names the option that accepts the loss. */
+export function refuseDeleted(deleted: readonly DeletedRange[], remedy: string): void {
+  if (deleted.length === 0) return
+  throw new MoldauError('ERR_OUT_OF_RANGE', `${deletionWarnings(deleted).join('; ')}; ${remedy} accepts that`)
 }

@@ -1,6 +1,7 @@
 // Decodes the keys and values that name a schema, in a prefix or in a header. Codecs run compiled code, so this must
 // not be used on a broker's own thread.
 
+import { MoldauError } from '../../protocol/failure.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
 import { SchemaError } from '../../protocol/schema-formats/base/format.ts'
 import { type Framed, framed, ID_HEADERS, type Side } from '../../protocol/schema-formats/base/wire.ts'
@@ -14,9 +15,15 @@ export type Decoding =
       readonly json: string
       readonly schema: SchemaName
       readonly problem?: undefined
+      readonly isOutage?: undefined
       readonly message?: () => string
     }
-  | { readonly json?: undefined; readonly schema: SchemaName | null; readonly problem: string }
+  | {
+      readonly json?: undefined
+      readonly schema: SchemaName | null
+      readonly problem: string
+      readonly isOutage?: boolean
+    }
 
 /** Null if that side of the record names no schema. */
 export type Decodings = (side: Side) => Decoding | null
@@ -37,6 +44,14 @@ export function frameOf(record: Content, side: Side): Framed | null {
   if (bytes === null) return null
   const frame = framed(bytes, record.headers.findLast(each => each.key === ID_HEADERS[side])?.value)
   return typeof frame?.schemaId === 'number' && frame.schemaId <= 0 ? null : frame
+}
+
+/** For a caller whose result would be wrong without the schema. */
+export function outageError(problem: string | undefined): MoldauError {
+  return new MoldauError(
+    'ERR_REQUEST_FAILED',
+    `a record needs its schema, and the registry cannot be asked: ${problem}`
+  )
 }
 
 export class RecordDecoder {
@@ -75,7 +90,7 @@ export class RecordDecoder {
 function decodingOf(frame: Framed | null, schemas: ReadonlyMap<number | string, Found>): Decoding | null {
   const found = frame && schemas.get(frame.schemaId)
   if (!found) return null
-  if ('problem' in found) return { schema: null, problem: found.problem }
+  if ('problem' in found) return { schema: null, ...found }
   try {
     // In JSON, a line break can only be a blank.
     const json = found.codec.decode(frame.payload, frame.indexes).replace(/[\r\n]+/g, ' ')

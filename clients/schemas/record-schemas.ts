@@ -4,6 +4,7 @@
 import { DEFAULT_CONTEXT, qualify, split } from '../../broker/features/schemas/registry/subjects.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { type Codec, SchemaError, type SchemaType } from '../../protocol/schema-formats/base/format.ts'
+import { isDenied } from '../remote/denied.ts'
 import { type RegistryClient, RegistryError, type SchemaBody, type SubjectVersion } from './client.ts'
 import { parseStored } from './references.ts'
 
@@ -16,7 +17,10 @@ export interface SchemaName {
   readonly version: number | null
 }
 
-export type Found = { readonly codec: Codec; readonly name: SchemaName } | { readonly problem: string }
+/** `isOutage`: there is a registry, but it cannot be asked, so the schema may well exist. */
+export type Found =
+  | { readonly codec: Codec; readonly name: SchemaName }
+  | { readonly problem: string; readonly isOutage?: boolean }
 
 export interface Wanted {
   /** A number is an id, a string a guid. */
@@ -82,7 +86,12 @@ export class RecordSchemas {
       if (!(error instanceof SchemaError) && !isFailure(error)) throw error
       const nowMs = this.#nowMs()
       const problem = problemOf(wanted, error)
-      const entry = { found: { problem: problem ?? error.message }, size: 0, untilMs: nowMs + PROBLEM_MS }
+      const isOutage = problem === null && !isFailure(error, 'ERR_NO_REGISTRY') && !isDenied(error)
+      const entry = {
+        found: { problem: problem ?? error.message, ...(isOutage && { isOutage }) },
+        size: 0,
+        untilMs: nowMs + PROBLEM_MS
+      }
       if (problem === null) {
         this.#outage = entry
         return entry.found

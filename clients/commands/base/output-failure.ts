@@ -1,6 +1,6 @@
 // What a command does when its output cannot be written. It still finishes its changes to the cluster, because half of
 // them would be worse than a lost line; commands that only print stop by themselves. A closed pipe, as after `head`, is
-// no failure. Anything else, such as a full disk, is reported once and makes the exit code 1.
+// a failure only for an export (output.ts). Anything else, such as a full disk, is reported once and makes the exit code 1.
 import { fstatSync, writeFileSync } from 'node:fs'
 import { getSystemErrorMap } from 'node:util'
 
@@ -22,7 +22,7 @@ export function handleOutputFailures(): void {
   if (isOutputAFile()) process.stdout._write = writeWhole
 }
 
-function isOutputAFile(): boolean {
+export function isOutputAFile(): boolean {
   try {
     return fstatSync(process.stdout.fd).isFile()
   } catch {

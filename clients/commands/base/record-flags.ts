@@ -85,3 +85,7 @@ export function parseCount(text: string): number {
   if (/^[1-9]\d{0,14}$/.test(text)) return Number(text)
   throw new MoldauError('ERR_USAGE', `'${text}' is not a number of at least 1`)
 }
+
+export function allowMissingOption(): Option {
+  return new Option('--allow-missing', 'succeed although records of the range have been deleted')
+}

@@ -1,19 +1,33 @@
-// Reads as a member of a consumer group: joins, reads the assigned partitions from the group's offsets, commits the
-// offsets of printed records, and joins again after each rebalance.
+// Reads as a member of a consumer group: joins, reads the assigned partitions from the group's offsets, and joins again
+// after each rebalance. A run with a stop condition commits once, when it has delivered everything. Any other run commits
+// what it has printed as it goes.
+import { ignoreFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TopicPartition } from '../../../protocol/types.ts'
-import type { GroupMember } from '../../remote/group-member.ts'
-import { type ReadOptions, type ReadRecords, readSpans, type Span } from '../../remote/reader.ts'
+import type { DeletedRange } from '../../ranges.ts'
+import type { GroupMember, TopicPartitionOffset } from '../../remote/group-member.ts'
+import { boundsOf } from '../../remote/places.ts'
+import { type ReadRecords, readSpans, type Span } from '../../remote/reader.ts'
 import type { Remote } from '../../remote/remote.ts'
+import { type Isolation, keyOf } from '../../remote/topics.ts'
+import type { Delivery } from './delivery.ts'
+import { PrintedPositions } from './printed-positions.ts'
 
-export interface MemberOptions extends ReadOptions {
+export interface MemberOptions {
   /** All partitions of the topics. Reading starts at `from` in partitions where the group has committed no offset. */
   readonly spans: readonly Span[]
+  /** What is missing before the `from` of the spans. */
+  readonly deleted?: readonly DeletedRange[]
+  /** Whether the spans have no end. */
   readonly isEndless: boolean
+  readonly isolation: Isolation
+  readonly delivery: Delivery
+  /** Ends the reading. It includes the signal of `delivery`. */
   readonly signal: AbortSignal
 }
 
 interface RecordPrinter {
   onPrinted: (topic: string, partition: number, nextOffset: number) => void
+  /** Resolves with false when no more records are wanted. */
   print(read: ReadRecords): Promise<boolean>
 }
 
@@ -24,59 +38,127 @@ export async function readAsMember(
   options: MemberOptions,
   printer: RecordPrinter
 ): Promise<void> {
-  printer.onPrinted = (topic, partition, offset) => member.position({ topic, partition, offset })
   try {
-    let goesOn = true
-    while (goesOn) goesOn = await readGeneration(remote, member, options, printer)
+    await new GroupReading(remote, member, options, printer).run()
   } finally {
-    await member.leave()
+    // The session expires by itself, and a failure here would make a committed run look incomplete.
+    await member.leave().catch(ignoreFailure)
   }
 }
 
-/** Resolves with true if the group has rebalanced and there is more to read. */
-async function readGeneration(
-  remote: Remote,
-  member: GroupMember,
-  options: MemberOptions,
-  printer: RecordPrinter
-): Promise<boolean> {
-  const { signal, isEndless } = options
-  const joining = member.join()
-  // After an interrupt, the member leaves the group while this join is still pending. The join then fails, which is
-  // expected, so the error is ignored.
-  joining.catch(() => {})
-  const joined = await Promise.race([joining, aborted(signal)])
-  if (joined === undefined) return false
-  const spans = await assignedSpans(member, joined.partitions, options)
-  const round = AbortSignal.any([signal, joined.ended])
-  for await (const read of readSpans(remote, spans, { ...options, signal: round })) {
-    if (await printer.print(read)) continue
-    await member.commit()
-    return false
-  }
-  // A member without partitions waits for the next assignment.
-  if (isEndless) await aborted(round)
-  await member.commit()
-  return joined.ended.aborted && !signal.aborted
-}
+class GroupReading {
+  readonly #remote: Remote
+  readonly #member: GroupMember
+  readonly #o: MemberOptions
+  readonly #printer: RecordPrinter
+  readonly #printed: PrintedPositions
+  #wantsMore = true
 
-async function assignedSpans(
-  member: GroupMember,
-  partitions: readonly TopicPartition[],
-  { spans, isEndless }: MemberOptions
-): Promise<readonly Span[]> {
-  const committed = await member.committed(partitions)
-  return committed.flatMap(({ topic, partition, offset }) => {
-    const known = spans.find(each => each.topic === topic && each.partition === partition)
-    // A partition that was added to the topic after the start of this command is read from its first record.
-    const span = known ?? { topic, partition, from: 0, to: null }
-    if (known === undefined && !isEndless) return []
-    if (offset >= 0) return [{ ...span, from: offset }]
-    // Commits the start position before any record is read. Otherwise the next owner of the partition would start at a
-    // later log end offset, and would skip records.
-    member.position({ topic, partition, offset: span.from })
-    return [span]
-  })
+  constructor(remote: Remote, member: GroupMember, options: MemberOptions, printer: RecordPrinter) {
+    this.#remote = remote
+    this.#member = member
+    this.#o = options
+    this.#printer = printer
+    const { output, isBounded } = options.delivery
+    this.#printed = new PrintedPositions(output.unreadBytesMax)
+    printer.onPrinted = (topic, partition, offset) => {
+      this.#printed.advance({ topic, partition, offset }, output.writtenBytes)
+      if (!isBounded) member.position({ topic, partition, offset })
+    }
+  }
+
+  async run(): Promise<void> {
+    const { signal, delivery } = this.#o
+    for (let isFirst = true; ; isFirst = false) {
+      const joining = this.#member.join()
+      // After an interrupt, the member leaves the group while this join is still pending. The join then fails, which is
+      // expected, so the error is ignored.
+      joining.catch(() => {})
+      // After a rebalance, a run that has reached its stop condition still needs a generation for its commit.
+      const joined = await Promise.race([joining, aborted(isFirst ? signal : delivery.signal)])
+      if (joined === undefined) return
+      const spans = await this.#assignedSpans(joined.partitions)
+      const isAtEnd = await this.#read(spans, joined.ended)
+      if (await (delivery.isBounded ? this.#endBounded(spans, isAtEnd) : this.#endFollowing())) return
+    }
+  }
+
+  /** Resolves with false if a rebalance has interrupted the reading. */
+  async #read(spans: readonly Span[], rebalanced: AbortSignal): Promise<boolean> {
+    const { isolation, delivery, isEndless } = this.#o
+    if (!this.#wantsMore) return true
+    const signal = AbortSignal.any([this.#o.signal, rebalanced])
+    for await (const read of readSpans(this.#remote, spans, { isolation, signal, onGap: delivery.onGap })) {
+      this.#wantsMore = await this.#printer.print(read)
+      if (!this.#wantsMore) return true
+    }
+    // A member without partitions waits for the next assignment.
+    if (isEndless) await aborted(signal)
+    if (signal.aborted) return this.#o.signal.aborted
+    // The last offsets may have no record. Once retention has deleted them, they would count as missing.
+    for (const { topic, partition, from, to } of spans) {
+      this.#printer.onPrinted(topic, partition, Math.max(from, to ?? from))
+    }
+    return true
+  }
+
+  /** Resolves with false if the member has to join again. */
+  async #endBounded(spans: readonly Span[], isAtEnd: boolean): Promise<boolean> {
+    if (!isAtEnd) return false
+    if (!this.#o.delivery.settle()) return true
+    this.#wantsMore = false
+    for (const { topic, partition, from } of spans) {
+      this.#member.position({ topic, partition, offset: this.#printed.offsetOf({ topic, partition }) ?? from })
+    }
+    return await this.#member.commit()
+  }
+
+  async #endFollowing(): Promise<boolean> {
+    const { signal, delivery } = this.#o
+    // What was in the pipe when its reader exited is lost, although it may have been committed.
+    if (delivery.output.closed.aborted) for (const each of this.#printed.firstUnread()) this.#member.position(each)
+    await this.#member.commit()
+    return signal.aborted || !this.#wantsMore
+  }
+
+  async #assignedSpans(partitions: readonly TopicPartition[]): Promise<readonly Span[]> {
+    const known = new Map(this.#o.spans.map(each => [keyOf(each), each]))
+    const committed = await this.#member.committed(partitions)
+    await this.#refuseBeyondEnd(committed.filter(each => each.offset > (known.get(keyOf(each))?.to ?? each.offset)))
+    const spans = committed.flatMap(at => {
+      const { topic, partition } = at
+      // A partition that was added to the topic after the start of this command is read from its first record.
+      const span = known.get(keyOf(at)) ?? (this.#o.isEndless ? { topic, partition, from: 0, to: null } : null)
+      if (span === null) return []
+      const from = at.offset >= 0 ? at.offset : this.#firstStart(span)
+      const printedTo = this.#o.delivery.isBounded ? this.#printed.offsetOf(at) : undefined
+      return [{ ...span, from: Math.max(from, printedTo ?? from) }]
+    })
+    this.#printed.assign(spans.map(({ topic, partition, from }) => ({ topic, partition, offset: from })))
+    await this.#member.commit()
+    return spans
+  }
+
+  /** The start is committed before any record is read. Otherwise the next owner of the partition would start at a later
+   *  log end offset, and would skip records. A start behind deleted records is not, so that the next run reports them. */
+  #firstStart({ topic, partition, from }: Span): number {
+    const deleted = this.#o.deleted?.filter(each => each.topic === topic && each.partition === partition) ?? []
+    this.#o.delivery.noteDeleted(deleted)
+    if (deleted.length === 0) this.#member.position({ topic, partition, offset: from })
+    return from
+  }
+
+  /** The log was truncated or replaced, so the group would skip the records that get these offsets next. */
+  async #refuseBeyondEnd(positions: readonly TopicPartitionOffset[]): Promise<void> {
+    if (positions.length === 0) return
+    const bounds = await boundsOf(this.#remote, positions)
+    for (const [index, { topic, partition, offset }] of positions.entries()) {
+      const { end } = bounds[index]!
+      if (offset <= end) continue
+      const fact = `group ${this.#member.groupId} is at offset ${offset} of ${topic}:${partition}, which ends at ${end}`
+      throw new MoldauError('ERR_OUT_OF_RANGE', `${fact}; choose where it continues with 'moldau group seek'`)
+    }
+  }
 }
 
 function aborted(signal: AbortSignal): Promise<undefined> {

@@ -3,7 +3,7 @@
 import { type Command, Option } from 'commander'
 import pc from 'picocolors'
 import type { LogRecord } from '../../../protocol/records/records.ts'
-import type { Offset, TopicPartition } from '../../../protocol/types.ts'
+import type { Offset } from '../../../protocol/types.ts'
 import type { Search } from '../../admin/replay-plan.ts'
 import { FILTERS_HELP, Filter } from '../../records/filter/filter.ts'
 import { FORMS, type Forms, inForms, sidesWithoutForm } from '../../records/forms.ts'
@@ -16,18 +16,17 @@ import {
   valueFormat
 } from '../../records/record-format.ts'
 import { GroupMember } from '../../remote/group-member.ts'
-import { type LateRecord, lateWarning } from '../../remote/late-records.ts'
 import { parsePartitions } from '../../remote/places.ts'
-import { type ReadOptions, type ReadRecords, readSpans, type Span } from '../../remote/reader.ts'
+import { type ReadRecords, readSpans } from '../../remote/reader.ts'
 import type { Remote } from '../../remote/remote.ts'
-import { type RangeOptions, spansOf } from '../../remote/spans.ts'
+import { type RangeOptions, type Spans, spansOf } from '../../remote/spans.ts'
 import { type Isolation, partitionOf, topicsOf } from '../../remote/topics.ts'
-import { DECODE_NOTHING, type Decodings, RecordDecoder } from '../../schemas/decoder.ts'
+import { DECODE_NOTHING, type Decodings, outageError, RecordDecoder } from '../../schemas/decoder.ts'
 import { withConnection, withRemote } from '../base/connection-flags.ts'
-import { interrupts } from '../base/interrupt.ts'
-import { Output } from '../base/output.ts'
+import type { Output } from '../base/output.ts'
 import { hint, note, printableJson } from '../base/print.ts'
 import {
+  allowMissingOption,
   checkRangeFlags,
   exactOption,
   latenessOption,
@@ -41,12 +40,14 @@ import {
   parsePlaceOf
 } from '../base/record-flags.ts'
 import { type RegistryFlags, registryFor, withRegistryFlag } from '../base/registry-flags.ts'
-import { readAsMember } from './consume-group.ts'
+import { type MemberOptions, readAsMember } from './consume-group.ts'
+import { Delivery } from './delivery.ts'
 import { addFilter, FilterReport } from './filter-flags.ts'
 
 interface Flags extends RegistryFlags, Forms, Partial<RangeOptions> {
   readonly decode?: boolean
   readonly exit?: boolean
+  readonly allowMissing?: boolean
   readonly partition?: readonly number[]
   readonly number?: number
   readonly group?: string
@@ -75,7 +76,8 @@ JSON on a terminal, and elsewhere with --decode. JSON lines keep the bytes, and
 get decodedKey and decodedValue. Filters always see the decoded fields.
 
 With --group, reading starts at the group's committed offsets. --from applies to
-partitions where it has none.
+partitions where it has none. With --exit, --to or -n, the offsets are committed
+at the end, and only if all records were delivered.
 
 Examples:
   moldau consume orders                    new records, until Ctrl-C
@@ -97,6 +99,7 @@ export function define(command: Command): void {
     .addOption(noExactOption())
     .addOption(latenessOption())
     .addOption(openTransactionsOption())
+    .addOption(allowMissingOption())
     .option('--exit', 'exit after the last record that exists when the command starts')
     .option('-p, --partition <N>', 'only this partition; 0,2 for several', parsedList('--partition', parsePartitions))
     .option('-n, --number <N>', 'exit after this number of records', parsed('--number', parseCount))
@@ -128,50 +131,38 @@ export function define(command: Command): void {
 }
 
 async function consume(topics: readonly string[], flags: Flags): Promise<void> {
-  const interrupt = interrupts()
-  const output = new Output()
-  const signal = AbortSignal.any([interrupt.signal, output.closed])
+  const { group, isolation } = flags
   const isEndless = flags.exit !== true && flags.to === undefined
+  const delivery = new Delivery({
+    isBounded: !isEndless || flags.number !== undefined,
+    allowsMissing: flags.allowMissing === true,
+    remedy: '--allow-missing',
+    group
+  })
+  const { output, signal, onGap } = delivery
   const filter = new Filter(flags.filter ?? [])
   const report = new FilterReport(filter)
   const afterRead = (): void => {
     if (isEndless) report.printNotes()
   }
   const printed = await withRemote(flags, async remote => {
-    const search = { filter, decoder: new RecordDecoder(await registryFor(remote, flags)) }
-    const selection = { ...flags, ...search, decode: flags.decode ?? process.stdout.isTTY === true, afterRead }
-    const printer = new Printer(output, formatOf(flags, topics), selection, signal)
-    const { spans, onEarlier } = await chosenSpans(remote, topics, flags)
-    if (isEndless) {
-      const older = flags.from === undefined && flags.group === undefined ? '; --from start prints old records' : ''
-      hint(`waiting for new records${older} (Ctrl-C ends)`)
-    }
-    const options = { isolation: flags.isolation, signal, onGap: noteGap, onEarlier }
-    if (flags.group === undefined) await printSpans(remote, spans, options, printer)
-    else {
-      const member = await GroupMember.open(remote, flags.group, topics)
-      await readAsMember(remote, member, { spans, isEndless, ...options }, printer)
+    const decoder = new RecordDecoder(await registryFor(remote, flags))
+    const printer = new Printer(output, formatOf(flags, topics), { ...flags, filter, decoder, afterRead }, signal)
+    const { spans, deleted } = await chosenSpans(remote, topics, flags, isEndless)
+    if (group !== undefined) {
+      const member = await GroupMember.open(remote, group, topics)
+      await readAsMember(remote, member, { spans, deleted, isEndless, isolation, delivery, signal }, printer)
+    } else {
+      delivery.noteDeleted(deleted)
+      for await (const read of readSpans(remote, spans, { isolation, signal, onGap })) {
+        if (!(await printer.print(read))) break
+      }
     }
     return printer.printed
   })
-  if (interrupt.exitCode !== null) {
-    // Exits explicitly, because unread output in a pipe would keep the process running. If the command reads without a
-    // limit, the exit code is 0, because Ctrl-C is the normal way to stop it.
-    process.exit(isEndless && flags.number === undefined ? 0 : interrupt.exitCode)
-  }
   if (!isEndless && !signal.aborted) report.printNotes()
-  if (!isEndless && printed === 0) hint('no records there')
-}
-
-async function printSpans(
-  remote: Remote,
-  spans: readonly Span[],
-  options: ReadOptions,
-  printer: Printer
-): Promise<void> {
-  for await (const read of readSpans(remote, spans, options)) {
-    if (!(await printer.print(read))) return
-  }
+  delivery.end()
+  if (!isEndless && !signal.aborted && printed === 0) hint('no records there')
 }
 
 const terminalJsonFormat: RecordFormat = (...record) => {
@@ -187,8 +178,9 @@ function formatOf({ format, output }: Flags, topics: readonly string[]): RecordF
 async function chosenSpans(
   remote: Remote,
   topics: readonly string[],
-  flags: Flags
-): Promise<{ readonly spans: readonly Span[] } & Pick<ReadOptions, 'onEarlier'>> {
+  flags: Flags,
+  isEndless: boolean
+): Promise<Pick<MemberOptions, 'spans'> & Pick<Spans, 'deleted'>> {
   const found = await topicsOf(remote, topics)
   const partitions = found.flatMap(topic => {
     const numbers = flags.partition ?? topic.partitions.map(each => each.partition)
@@ -196,49 +188,34 @@ async function chosenSpans(
       return { topic: topic.name, partition: partitionOf(topic, number).partition }
     })
   })
-  const isBounded = flags.exit === true || flags.to !== undefined
-  const { spans, warnings, shortening, watchesLate } = await spansOf(remote, partitions, {
+  const { spans, deleted, warnings, shortening } = await spansOf(remote, partitions, {
     ...flags,
-    from: flags.from ?? { kind: isBounded ? 'start' : 'end' },
-    // A group would commit the records that a time leaves out.
-    exact: flags.group === undefined ? flags.exact : false,
+    from: flags.from ?? { kind: isEndless ? 'end' : 'start' },
+    // A group would commit the records that a time leaves out, and a new record may have any timestamp.
+    exact: flags.group === undefined ? (flags.exact ?? (isEndless ? false : undefined)) : false,
     // The records of open transactions count as new ones.
-    openTransactions: isBounded ? flags.openTransactions : 'stop'
+    openTransactions: isEndless ? 'stop' : flags.openTransactions
   })
-  noteWarnings(isBounded && shortening !== null ? [...warnings, shortening] : warnings)
-  if (isBounded) return { spans }
-  let isWatching = watchesLate
-  const onEarlier = (late: LateRecord): void => {
-    if (isWatching) noteWarnings([lateWarning(late)])
-    isWatching = false
-  }
-  return { spans: spans.map(each => ({ ...each, to: null, log: undefined })), onEarlier }
+  noteWarnings(isEndless || shortening === null ? warnings : [...warnings, shortening])
+  if (!isEndless) return { spans, deleted }
+  const older = flags.from === undefined && flags.group === undefined ? '; --from start prints old records' : ''
+  hint(`waiting for new records${older} (Ctrl-C ends)`)
+  return { spans: spans.map(each => ({ ...each, to: null, log: undefined })), deleted }
 }
 
-function noteGap({
-  topic,
-  partition,
-  from,
-  to
-}: TopicPartition & { readonly from: Offset; readonly to: Offset }): void {
-  note(
-    `moldau: topic ${topic}, partition ${partition}: offsets ${from} to ${to - 1} were deleted before they were read`
-  )
-}
-
-interface Selection extends Forms, Search, Pick<Flags, 'number' | 'output'> {
-  /** Whether what a schema has decoded is printed. */
-  readonly decode: boolean
+interface Selection extends Forms, Search, Pick<Flags, 'number' | 'output' | 'decode'> {
   readonly afterRead: () => void
 }
 
 /** Prints the records that match, up to the limit. */
-export class Printer {
+class Printer {
   readonly #output: Output
   readonly #format: RecordFormat
   readonly #selection: Selection
   readonly #misfits = new Set<string>()
   readonly #problems = new Set<string>()
+  /** Whether what a schema has decoded is printed. */
+  readonly #decodes: boolean
   readonly #limit: number
   readonly #signal: AbortSignal
   /** Called when the operating system has accepted printed records. `nextOffset` is the offset after these records. */
@@ -249,14 +226,15 @@ export class Printer {
     this.#output = output
     this.#format = format
     this.#selection = selection
+    this.#decodes = selection.decode ?? process.stdout.isTTY === true
     this.#limit = selection.number ?? Number.POSITIVE_INFINITY
     this.#signal = signal
   }
 
   /** Resolves with false when no more records are wanted. */
   async print({ topic, partition, records, nextOffset }: ReadRecords): Promise<boolean> {
-    const { filter, decoder, decode: isDecoding } = this.#selection
-    const isNeeded = isDecoding || !filter.isEmpty
+    const { filter, decoder } = this.#selection
+    const isNeeded = this.#decodes || !filter.isEmpty
     const decode = isNeeded ? await decoder.prepare(topic, records, sidesWithoutForm(this.#selection)) : DECODE_NOTHING
     for (const record of records) {
       const decodings = decode(record)
@@ -276,9 +254,10 @@ export class Printer {
   }
 
   #formatted(topic: string, partition: number, record: LogRecord, decodings: Decodings): readonly Uint8Array[] {
-    if (!this.#selection.decode) return this.#format(topic, partition, record)
+    if (!this.#decodes) return this.#format(topic, partition, record)
     const [key, value] = (['key', 'value'] as const).map(side => {
-      const { json, problem } = decodings(side) ?? {}
+      const { json, problem, isOutage } = decodings(side) ?? {}
+      if (isOutage && this.#selection.decode) throw outageError(problem)
       if (problem !== undefined && !this.#problems.has(problem) && this.#problems.size < PROBLEMS_NOTED) {
         const last = this.#problems.add(problem).size === PROBLEMS_NOTED ? '; further reasons are not printed' : ''
         note(`moldau: the ${side} at ${partition}@${record.offset} is shown as it is stored: ${problem}${last}`)

@@ -7,12 +7,13 @@ import { expiryCheck, targetSettings } from '../../admin/expiry-check.ts'
 import { Copy } from '../../admin/replay-copy.ts'
 import { countMatches, type OnTimestamp, type Part, preview, rangesOf, timeFilters } from '../../admin/replay-plan.ts'
 import { createInOtherCluster, createLike, whenKnown } from '../../admin/topics.ts'
+import type { DeletedRange } from '../../ranges.ts'
 import { FILTERS_HELP, Filter } from '../../records/filter/filter.ts'
 import { parseRate, type Rate } from '../../records/rate.ts'
 import { timeText } from '../../records/record-format.ts'
 import { parsePartitions } from '../../remote/places.ts'
 import type { Remote } from '../../remote/remote.ts'
-import { deletionWarnings, type RangeOptions } from '../../remote/spans.ts'
+import { deletionWarnings, type RangeOptions, refuseDeleted } from '../../remote/spans.ts'
 import { together } from '../../remote/together.ts'
 import { checkWritable, type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { RecordDecoder } from '../../schemas/decoder.ts'
@@ -22,6 +23,7 @@ import { type Interrupt, interrupts } from '../base/interrupt.ts'
 import { note, printJson, shellWord, tableText } from '../base/print.ts'
 import { Progress, progressText, recordsText } from '../base/progress.ts'
 import {
+  allowMissingOption,
   checkRangeFlags,
   exactOption,
   latenessOption,
@@ -49,6 +51,7 @@ interface Flags extends TargetFlags, OutputFlags, RangeOptions {
   readonly partition?: readonly number[]
   readonly rate?: Rate
   readonly keepTimestamps?: boolean
+  readonly allowMissing?: boolean
   readonly create?: boolean
   readonly dryRun?: boolean
   readonly yes?: boolean
@@ -85,6 +88,7 @@ export function define(command: Command): void {
     .addOption(noExactOption())
     .addOption(latenessOption())
     .addOption(openTransactionsOption())
+    .addOption(allowMissingOption())
     .requiredOption('--into <TOPIC>', 'where to write the copies; may be the same topic')
   withTargetFlags(command)
     .option('-p, --partition <N>', 'only this partition; 0,2 for several', parsedList('--partition', parsePartitions))
@@ -112,7 +116,10 @@ async function replay(name: string, flags: Flags): Promise<void> {
       const message = `there is no topic '${flags.into}'${where}; add --create to create it with the settings of ${name}`
       throw new MoldauError('ERR_UNKNOWN_NAME', message)
     }
-    const { spans: ranges, warnings } = await rangesOf(remote, topic, flags)
+    const { spans: ranges, deleted, warnings } = await rangesOf(remote, topic, flags)
+    const onDeleted = (lost: readonly DeletedRange[]): void =>
+      flags.allowMissing ? noteWarnings(deletionWarnings(lost)) : refuseDeleted(lost, '--allow-missing')
+    onDeleted(deleted)
     noteWarnings(warnings)
     const filter = new Filter(flags.filter ?? [])
     const report = new FilterReport(filter)
@@ -130,7 +137,10 @@ async function replay(name: string, flags: Flags): Promise<void> {
     const { parts, compression } = await preview(remote, ranges)
     process.stderr.write(planText(parts) + schemasText(translation))
     for (const each of parts) await onKeptTimestamp?.(each.first)
-    if (!(await isConfirmed(flags, where, interrupt.signal))) return note('nothing was copied')
+    if (!(await isConfirmed(flags, where, interrupt.signal))) {
+      process.exitCode = 1
+      return note('nothing was copied')
+    }
     const partitions = (target ?? (await createdLike(clusters, topic, flags.into))).partitions.length
     const copy = new Copy(remote, ranges, {
       into: flags.into,
@@ -139,6 +149,7 @@ async function replay(name: string, flags: Flags): Promise<void> {
       keepPartition: partitions === topic.partitions.length,
       onKeptTimestamp,
       ...search,
+      onDeleted,
       rate: flags.rate ?? null,
       signal: interrupt.signal,
       compression
@@ -186,12 +197,11 @@ async function runCopy(
     await copy.run()
   } catch (error) {
     progress.stop()
-    noteWarnings(deletionWarnings(copy.deleted))
+    note(`${recordsText(copy.written)} copied`)
     noteRest(copy)
     throw error
   }
   progress.stop()
-  noteWarnings(deletionWarnings(copy.deleted))
   note(`${recordsText(copy.written)} copied`)
   if (interrupt.signal.aborted) noteRest(copy)
 }

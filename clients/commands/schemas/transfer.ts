@@ -16,6 +16,7 @@ import { type ImportPlan, missingReferences } from '../../schemas/import-plan.ts
 import { commandText } from '../../shell-command.ts'
 import { readClientProperties } from '../base/connection-flags.ts'
 import { interrupts } from '../base/interrupt.ts'
+import { Output } from '../base/output.ts'
 import { note, printableJson, printJson, printLine } from '../base/print.ts'
 import { Progress } from '../base/progress.ts'
 import { withRegistry } from '../base/registry-flags.ts'
@@ -50,11 +51,13 @@ function summaryOf({ versions }: Contents): string {
 async function exportAll(path: string | undefined, flags: Flags): Promise<void> {
   const contents = await withRegistry(flags, client => contentsOf(client))
   const text = `${printableJson(contentsText(contents))}\n`
-  if (path === undefined || path === '-') process.stdout.write(text)
+  if (path === undefined || path === '-') await printWhole(text)
   else onDisk(path, () => writeFileSync(path, text))
   note(`exported ${summaryOf(contents)}`)
-  for (const each of missingReferences(contents))
+  for (const each of missingReferences(contents)) {
     note(`moldau: the export refers to ${each}, but lacks it; check your permissions`)
+    process.exitCode = 1
+  }
 }
 
 async function importAll(path: string | undefined, flags: ImportFlags): Promise<void> {
@@ -133,4 +136,10 @@ async function wantedOf(path: string | undefined, { from, fromConfig }: ImportFl
   const isOwn = ({ scope, mode }: Contents['settings'][number]): boolean =>
     scope !== null && !isContextScope(scope) && (mode !== 'READWRITE' || mode !== general)
   return { ...others, settings: settings.map(each => (isOwn(each) ? each : { ...each, mode: null })) }
+}
+
+async function printWhole(text: string): Promise<void> {
+  const output = new Output()
+  output.add([Buffer.from(text)])
+  await output.flush(output.closed)
 }

@@ -217,6 +217,7 @@ function failureOf(error: FastifyError | MoldauError): { status: number; body: F
       ERR_USAGE: 400,
       ERR_UNKNOWN_NAME: 404,
       ERR_NO_REGISTRY: 404,
+      ERR_OUT_OF_RANGE: 422,
       ERR_REQUEST_FAILED: 422
     }
     return { status: statuses[error.code] ?? 503, body: { error: error.message, code: error.code } }

@@ -269,7 +269,7 @@ export const ExportPart = Type.Object({
   text: Type.String({ description: 'One line for each record' }),
   records: count(),
   rest: Type.Array(Type.String(), { description: 'What is left to read. Pass these as `range` to get the next part' }),
-  deleted: Type.Array(Type.String(), { description: 'The parts of the given ranges that the log has deleted' }),
+  deleted: Type.Array(Type.String(), { description: 'The parts of the ranges that the log has deleted' }),
   tooLarge: Type.Array(Type.String(), { description: 'PARTITION@OFFSET of matches above 2 MiB, which are left out' }),
   withoutLeader: Type.Array(count(), { description: 'Partitions that are left out, because they cannot be read' })
 })
@@ -343,6 +343,7 @@ export const ReplayRequest = Type.Object(
     openTransactions: Type.Optional(
       Type.Enum(['wait', 'stop'], { description: 'By default, waits for their outcome' })
     ),
+    allowMissing: Type.Optional(Type.Boolean({ description: 'As --allow-missing' })),
     keepTimestamps: Type.Optional(Type.Boolean()),
     create: Type.Optional(Type.Boolean({ description: 'Creates a missing target with the settings of the source' })),
     dryRun: Type.Optional(Type.Boolean())

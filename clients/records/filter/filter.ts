@@ -1,6 +1,6 @@
 // The filters of `consume`, `replay` and the console: which records match, and what to tell the user about the result.
 import type { LogRecord } from '../../../protocol/records/records.ts'
-import type { Decodings } from '../../schemas/decoder.ts'
+import { type Decodings, outageError } from '../../schemas/decoder.ts'
 import { type Compile, type Context, comparisonOf } from './comparisons.ts'
 import { RecordFields } from './fields.ts'
 import { ConditionWatch, type Note } from './notes.ts'
@@ -55,6 +55,7 @@ export class Filter {
     if (this.isEmpty) return true
     const fields = new RecordFields(record, partition, side => {
       const decoding = decodings(side)
+      if (decoding?.isOutage) throw outageError(decoding.problem)
       if (decoding?.problem !== undefined && this.#undecoded === null) {
         const text = `the ${side} at ${partition}@${record.offset} was compared as it is stored: ${decoding.problem}`
         this.#undecoded = { kind: 'mismatch', field: `${side} with a schema`, text }

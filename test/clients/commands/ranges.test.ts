@@ -68,12 +68,12 @@ async function readers(broker: ConsoleProcess, range: Range) {
 test('every reader reports a bad range', async t => {
   const broker = await brokerWithSales(t, [10, 20, 30])
   const kafka = new Kafka({ brokers: [broker.bootstrap], logLevel: logLevel.NOTHING })
-  const reversed = { isRefused: false, said: /ends before it begins/, library: /at or after from/ }
+  const reversed = { isRefused: true, said: /ends before it begins/, library: /at or after from/ }
   const table: (Range & { isRefused: boolean; said: RegExp; library?: RegExp })[] = [
     { from: '2', to: '1', ...reversed },
     { from: at(30), to: at(10), ...reversed },
-    { from: '-1', to: '-2', isRefused: false, said: reversed.said },
-    { from: 'now', to: '1h', isRefused: false, said: reversed.said },
+    { from: '-1', to: '-2', isRefused: true, said: reversed.said },
+    { from: 'now', to: '1h', isRefused: true, said: reversed.said },
     { from: '20270102', isRefused: false, said: /beyond the end/ },
     { from: '1700000000', isRefused: true, said: /Unix time/, library: /Unix time/ },
     { from: '2026-02-31', isRefused: true, said: /does not exist/, library: /valid Date/ }
@@ -132,15 +132,15 @@ test('a reader warns of the late records that it passes over, unless it is told 
   shows(t, await run(broker, ['consume', 'sales', '--no-exact', '--max-lateness', '1h']), { err: /cannot be used/ })
 })
 
-test('an endless reader warns once of late records', async t => {
+test('for an endless reader, a time only sets the start', async t => {
   const { broker, remote } = await brokerWith(t, { sales: 1 }, { settings: { 'log.retention.ms': -1 } })
   await write(remote, [20])
-  const reading = start(broker, ['consume', 'sales', '--from', at(20), '-n', '3'])
+  const reading = start(broker, ['consume', 'sales', '--from', at(20), '-n', '5'])
   await reading.lines(1)
   await write(remote, [11, 21])
   await reading.lines(2)
   await write(remote, [12, 22])
-  shows(t, await reading.ended, { code: 0, out: '20\n21\n22\n', err: /^moldau: .*offset 1 of sales:0.*\n$/ })
+  shows(t, await reading.ended, { code: 0, out: '20\n11\n21\n12\n22\n', err: '' })
 })
 
 test('a search for late records that fails or takes too long is undecided', async t => {

@@ -110,7 +110,7 @@ test('consume commits no record that a full disk has refused', needsLinux('/dev/
   await run(broker, ['produce', 'orders'], 'a\n')
   const words = ['consume', 'orders', '--exit', '-g', 'g', '-b', broker.bootstrap]
   const ended = await startMoldau(words, { under: ['sh', '-c', '"$@" >/dev/full', '-'] }).ended
-  shows(t, ended, { code: 1, err: /^moldau: the output is incomplete.*\n$/ })
+  shows(t, ended, { code: 1, err: /^moldau: the output is incomplete.*\n.*group g was not moved\n$/ })
   shows(t, await run(broker, words), { out: 'a\n' })
 })
 

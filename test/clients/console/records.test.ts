@@ -112,7 +112,9 @@ async function exportsInParts(t: Test, broker: ConsoleProcess): Promise<void> {
     partition: 2
   }))
   await topicWith(broker.remote, 'all', [...ODD_RECORDS, content('large', Buffer.alloc(500_000)), ...filling])
-  const parts = await exported(broker, 'all')
+  shows(t, await read(broker, 'all/records/export', {}), { error: /would lack records above 2 MiB/ })
+  const allowMissing = 'true'
+  const parts = await exported(broker, 'all', { allowMissing })
   t.ok(parts.length > 2)
   t.strictSame(
     linesOf(parts).map(each => printed(parseJsonLine(Buffer.from(each)))),
@@ -130,7 +132,9 @@ async function exportsInParts(t: Test, broker: ConsoleProcess): Promise<void> {
   shows(t, await read(broker, 'all/records/export', { range: '2' }), { error: /invalid range/ })
   const topics = [{ name: 'all', partitions: [{ partitionIndex: 2, offset: 290 }] }]
   await broker.remote.to(1, deleteRecords, { topics, timeoutMs: 10_000 })
-  shows(t, await exported(broker, 'all', { range: '2@280-300' }), [{ records: 10, deleted: ['2@280-290'] }])
+  shows(t, await exported(broker, 'all', { range: '2@280-300', allowMissing }), [
+    { records: 10, deleted: ['2@280-290'] }
+  ])
 }
 
 test('records in /api', async t => {

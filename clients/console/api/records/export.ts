@@ -1,11 +1,14 @@
 // The results of a search as the lines of a file, with whole keys and values. One request returns a part, so that the
 // broker never holds the file. Each partition is read forwards, so the lines can be produced again in their order.
 import { isUtf8 } from 'node:buffer'
+import { MoldauError } from '../../../../protocol/failure.ts'
+import { listed } from '../../../../protocol/listing.ts'
 import type { LogRecord } from '../../../../protocol/records/records.ts'
 import { inForms, sidesWithoutForm } from '../../../records/forms.ts'
 import { jsonLineOf } from '../../../records/json-line.ts'
 import { readSpans } from '../../../remote/reader.ts'
 import type { Remote } from '../../../remote/remote.ts'
+import { refuseDeleted } from '../../../remote/spans.ts'
 import { topicsOf } from '../../../remote/topics.ts'
 import type { RecordDecoder } from '../../../schemas/decoder.ts'
 import type { ExportPart } from '../../contract/contract.ts'
@@ -26,6 +29,7 @@ import type { Range } from './search.ts'
 interface ExportQuery extends RecordQuery {
   readonly format?: 'jsonl' | 'csv'
   readonly range?: readonly string[]
+  readonly allowMissing?: boolean
 }
 
 const PART_LENGTH = 1024 * 1024
@@ -52,31 +56,51 @@ export async function exportPart(
     if (from < range.to) rest.push(rangeText({ ...range, from }))
   }
   const { text, records, tooLarge } = lines
-  return {
+  const part = {
     heading: query.format === 'csv' ? csvHeading(wanted.fields) : '',
     text,
     records,
     rest,
     tooLarge,
     withoutLeader,
-    deleted,
+    deleted: [...deleted, ...lines.deleted],
     ...(warnings.length > 0 && { warnings })
   }
+  if (!query.allowMissing) refuseIncomplete(part)
+  return part
+}
+
+function refuseIncomplete({ deleted, tooLarge, withoutLeader }: ExportPart): void {
+  const omissions = Object.entries({
+    'deleted records': deleted,
+    'records above 2 MiB': tooLarge,
+    'partitions without a leader': withoutLeader.map(String)
+  }).flatMap(([what, names]) => (names.length === 0 ? [] : `${what} (${listed(names)})`))
+  if (omissions.length === 0) return
+  throw new MoldauError(
+    'ERR_OUT_OF_RANGE',
+    `the export would lack ${omissions.join(' and ')}; allowMissing accepts that`
+  )
 }
 
 async function rangesOf(remote: Remote, topic: string, query: ExportQuery) {
   const given = query.range?.map(parseRange)
   const partitions = given ? [...new Set(given.map(each => each.partition))] : query.partitions
+  // A complete export waits for the outcome of open transactions, because committed records may follow them.
+  const isolation = query.allowMissing ? 'read_committed' : 'read_uncommitted'
   const [info] = await topicsOf(remote, [topic])
-  const bounds = new Map((await boundsFor(remote, topic, partitions)).map(each => [each.partition, each]))
+  const bounds = new Map((await boundsFor(remote, topic, partitions, isolation)).map(each => [each.partition, each]))
   const asked = partitions ?? info?.partitions.map(each => each.partition) ?? []
-  const first = given ? { ranges: given, warnings: [] } : await firstRanges(remote, topic, query)
+  const first = given
+    ? { ranges: given, deleted: [], warnings: [] }
+    : await firstRanges(remote, topic, query, query.allowMissing ? 'stop' : 'wait')
+  if (!query.allowMissing) refuseDeleted(first.deleted, 'allowMissing')
   // A read beyond the end would wait for new records.
   const ranges = first.ranges.flatMap(({ partition, from, to, times }) => {
     const found = bounds.get(partition)
     return found ? [{ partition, from: Math.max(from, found.start), to: Math.min(to, found.end), times }] : []
   })
-  const deleted = (given ?? []).flatMap(range => {
+  const deleted = first.ranges.flatMap(range => {
     const to = Math.min(range.to, bounds.get(range.partition)?.start ?? 0)
     return range.from < to ? [rangeText({ ...range, to, times: undefined })] : []
   })
@@ -87,6 +111,7 @@ class Lines {
   text = ''
   records = 0
   readonly tooLarge: string[] = []
+  readonly deleted: string[] = []
   readonly #topic: string
   readonly #wanted: Wanted
   readonly #isCsv: boolean
@@ -106,7 +131,8 @@ class Lines {
   async read(remote: Remote, range: Range): Promise<number> {
     const topic = this.#topic
     const wanted = this.#wanted
-    const reading = readSpans(remote, [{ topic, ...range }], { ...READING, key: wanted.key })
+    const onGap = (gap: Range) => this.deleted.push(rangeText(gap))
+    const reading = readSpans(remote, [{ topic, ...range }], { ...READING, key: wanted.key, onGap })
     for await (const { partition, records, nextOffset } of reading) {
       const decode = await wanted.decoder.prepare(topic, records, sidesWithoutForm(wanted))
       for (const record of records) {

@@ -4,14 +4,14 @@ import { MoldauError } from '../../../../protocol/failure.ts'
 import type { LogRecord } from '../../../../protocol/records/records.ts'
 import type { Offset, TopicPartition } from '../../../../protocol/types.ts'
 import type { Search } from '../../../admin/replay-plan.ts'
-import { type Bounds, timeFactsOf } from '../../../ranges.ts'
+import { type Bounds, type OpenTransactions, timeFactsOf } from '../../../ranges.ts'
 import type { Filter } from '../../../records/filter/filter.ts'
 import { type Forms, inForms, sidesWithoutForm } from '../../../records/forms.ts'
 import { boundsOf, lookupsOf, parsePlace } from '../../../remote/places.ts'
 import { readSpans, type Span } from '../../../remote/reader.ts'
 import type { Remote } from '../../../remote/remote.ts'
-import { spansOf } from '../../../remote/spans.ts'
-import { partitionOf, topicsOf } from '../../../remote/topics.ts'
+import { deletionWarnings, spansOf } from '../../../remote/spans.ts'
+import { type Isolation, partitionOf, topicsOf } from '../../../remote/topics.ts'
 import type { RecordDecoder } from '../../../schemas/decoder.ts'
 import { type FieldColumn, parseColumns } from '../../contract/columns.ts'
 import type { RecordPage, RecordView } from '../../contract/contract.ts'
@@ -93,17 +93,26 @@ export function notesOf(filter: Filter): Pick<RecordPage, 'notes'> {
   return filter.hasRead ? { notes: [...filter.notes()] } : {}
 }
 
-export async function firstRanges(remote: Remote, topic: string, query: RecordQuery) {
+/** A person waits for a search, so by default it reports an open transaction instead of waiting for it. */
+export async function firstRanges(
+  remote: Remote,
+  topic: string,
+  query: RecordQuery,
+  openTransactions: OpenTransactions = 'stop'
+) {
   const { from, to } = query
   const order = query.order ?? (from === undefined ? 'newest' : 'oldest')
-  const { spans, warnings, shortening } = await spansOf(remote, await ledPartitions(remote, topic, query.partitions), {
-    from: parsePlace(from ?? 'start'),
-    to: parsePlace(to ?? 'end'),
-    // A request is short, so it reports an open transaction instead of waiting for it.
-    openTransactions: 'stop',
-    exact: query.exact,
-    isHttp: true
-  })
+  const { spans, deleted, warnings, shortening } = await spansOf(
+    remote,
+    await ledPartitions(remote, topic, query.partitions),
+    {
+      from: parsePlace(from ?? 'start'),
+      to: parsePlace(to ?? 'end'),
+      openTransactions,
+      exact: query.exact,
+      isHttp: true
+    }
+  )
   return {
     order,
     // A filtered search reads larger blocks, because few records are expected to match.
@@ -111,7 +120,8 @@ export async function firstRanges(remote: Remote, topic: string, query: RecordQu
     ranges: spans
       .filter(each => each.from < each.to)
       .map(({ partition, from, to, times }): Range => ({ partition, from, to, times })),
-    warnings: shortening === null ? [...warnings] : [...warnings, shortening]
+    deleted,
+    warnings: [...deletionWarnings(deleted), ...warnings, ...(shortening === null ? [] : [shortening])]
   }
 }
 
@@ -129,9 +139,10 @@ export const isNarrowed = ({ filters = [], key }: Selection): boolean => filters
 export async function boundsFor(
   remote: Remote,
   topic: string,
-  partitions: readonly number[] | undefined
+  partitions: readonly number[] | undefined,
+  isolation: Isolation = ISOLATION
 ): Promise<readonly Bounds[]> {
-  return await boundsOf(remote, await ledPartitions(remote, topic, partitions), ISOLATION)
+  return await boundsOf(remote, await ledPartitions(remote, topic, partitions), isolation)
 }
 
 /** Partitions without a leader are left out, so that the remaining partitions can still be read. */

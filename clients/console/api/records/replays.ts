@@ -3,7 +3,6 @@ import { randomUUID } from 'node:crypto'
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { Copy } from '../../../admin/replay-copy.ts'
 import { type Part, timeFilters } from '../../../admin/replay-plan.ts'
-import { deletionWarnings } from '../../../remote/spans.ts'
 import type { Replay } from '../../contract/contract.ts'
 
 export interface RunningReplay {
@@ -98,7 +97,7 @@ export class Replays {
       done: copy.done,
       copied: copy.written,
       notes: state === 'running' ? [] : copy.filter.notes().map(each => each.text),
-      warnings: [...job.warnings, ...deletionWarnings(copy.deleted)],
+      warnings: [...job.warnings],
       rest: rest.map(({ partition, from, to, times }) => ({
         partition,
         from,

@@ -77,6 +77,7 @@ export const recordRoutes: readonly Route[] = [
       ...span,
       ...selection,
       format: Type.Optional(Type.Enum(['jsonl', 'csv'])),
+      allowMissing: Type.Optional(Type.Boolean({ description: 'List what cannot be exported, instead of failing' })),
       range: Type.Optional(
         Type.Array(Type.String(), {
           description:

@@ -5,9 +5,11 @@ import { expiryCheck, targetSettings } from '../../../admin/expiry-check.ts'
 import { Copy } from '../../../admin/replay-copy.ts'
 import { type OnTimestamp, preview, rangesOf } from '../../../admin/replay-plan.ts'
 import { createLike, whenKnown } from '../../../admin/topics.ts'
+import type { DeletedRange } from '../../../ranges.ts'
 import { parseRate } from '../../../records/rate.ts'
 import { parsePlace } from '../../../remote/places.ts'
 import type { Remote } from '../../../remote/remote.ts'
+import { deletionWarnings, refuseDeleted } from '../../../remote/spans.ts'
 import { type TopicInfo, topicsOf } from '../../../remote/topics.ts'
 import { Replay, ReplayRequest, RunningReplays } from '../../contract/contract.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
@@ -123,7 +125,11 @@ async function start(
     if (known === undefined && !request.create && !request.dryRun) {
       throw new MoldauError('ERR_UNKNOWN_NAME', `there is no topic '${into}'; create it, or let the replay create it`)
     }
-    const { spans: ranges, warnings: ofRange } = await rangesOf(remote, topic, {
+    const {
+      spans: ranges,
+      deleted,
+      warnings: ofRange
+    } = await rangesOf(remote, topic, {
       isHttp: true,
       exact: request.exact,
       openTransactions: request.openTransactions,
@@ -131,9 +137,14 @@ async function start(
       ...(to !== undefined && { to: parsePlace(to) }),
       ...(partitions !== undefined && { partition: partitions })
     })
+    const warnings = [...ofRange]
+    const onDeleted = (lost: readonly DeletedRange[]): void => {
+      if (request.allowMissing) warnings.push(...deletionWarnings(lost))
+      else refuseDeleted(lost, 'allowMissing')
+    }
+    onDeleted(deleted)
     const search = { filter, decoder: cluster.schemas.decoder }
     const { parts, compression } = await preview(remote, ranges)
-    const warnings = [...ofRange]
     const onKeptTimestamp = expiryWarning(remote, request, known !== undefined, warnings)
     for (const each of parts) await onKeptTimestamp?.(each.first)
     if (request.dryRun) {
@@ -153,6 +164,7 @@ async function start(
       keepPartition: target.partitions.length === topic.partitions.length,
       onKeptTimestamp,
       ...search,
+      onDeleted,
       rate: limit,
       signal: stop.signal,
       compression

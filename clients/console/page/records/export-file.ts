@@ -47,6 +47,8 @@ export class ExportFile {
     const query = queryText({
       ...apiQuery(this.#question),
       format: this.#format,
+      // The dialog and the name of the file say what it lacks.
+      allowMissing: 'true',
       range: this.#rest?.slice(0, RANGES_AT_ONCE)
     })
     const part = await get<ExportPart>(`topics/${encodeURIComponent(this.#topic)}/records/export${query}`, signal)
