@@ -77,6 +77,15 @@ export class Cluster extends BaseCluster implements HookedCluster {
     return new Requests(this, attempt => patience.repeat(this.untilDisconnect(attempt)))
   }
 
+  async withOwnConnections<T>(use: (requests: Requests) => Promise<T>): Promise<T> {
+    const cluster = this.duplicate()
+    try {
+      return await use(cluster.requests(cluster.options.retry))
+    } finally {
+      await cluster.disconnect(false)
+    }
+  }
+
   async connect(): Promise<void> {
     if (!this.isConnected()) await this.#retry(() => this.brokers.askAny(async () => {}))
   }

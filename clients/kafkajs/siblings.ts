@@ -1,9 +1,8 @@
 // What the consumers and producers of one `Kafka` object know of each other. kafkajs's `sendOffsets()`
 // names only a group, so the member whose offsets it sends is found here (KIP-447).
 
+import type { Requests } from '../cluster/requests.ts'
 import { keyOf, type Place } from './by-topic.ts'
-import type { Cluster } from './cluster.ts'
-import type { Identity } from './producer/identity.ts'
 
 export interface MemberIdentity {
   readonly groupId: string
@@ -11,14 +10,18 @@ export interface MemberIdentity {
   readonly groupGenerationId: number
 }
 
+/** The cluster of a producer. */
+interface Sender {
+  withOwnConnections<T>(use: (requests: Requests) => Promise<T>): Promise<T>
+}
+
 export interface Claim {
   /** With KIP-848, its epoch changes while the member keeps the partition. */
   readonly member: MemberIdentity
   /** True if the member has given the partition up. With KIP-848, its epoch need not show that. */
   readonly isReleased: boolean
-  /** Sends the offsets. Repeats a request that has failed only because the epoch has changed meanwhile. `cluster`
-   *  is the producer's. */
-  withCurrentEpoch(request: () => Promise<void>, cluster: Cluster): Promise<void>
+  /** Sends the offsets. Repeats a request that has failed only because the epoch has changed meanwhile. */
+  withCurrentEpoch(request: () => Promise<void>, sender: Sender): Promise<void>
   /** True if a handler of that generation is running for the partition. */
   readonly isHandling: boolean
   /** The leader epoch of the record before an offset, or -1. */
@@ -52,7 +55,7 @@ export class Siblings {
   /** The connected transactional producers. */
   readonly producers = new Set<{ replacePredecessor(): Promise<void> }>()
   /** The producer ids that disconnected producers have left. */
-  readonly idleIdentities: Identity[] = []
+  readonly idleIdentities: { readonly producerId: bigint; readonly producerEpoch: number }[] = []
   /** Counts the partitions that consumers have given up. */
   releases = 0
   /** In the order of their last releases. */

@@ -3,8 +3,8 @@
 // These claims outlast their consumer, so they must not refer to its settings or its cluster, which hold its handlers.
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
+import type { Requests } from '../../../cluster/requests.ts'
 import { describeGroups } from '../../admin/groups.ts'
-import type { Cluster } from '../../cluster.ts'
 import { errorOf } from '../../errors.ts'
 import type { Claim, MemberIdentity, Offsets, Siblings } from '../../siblings.ts'
 
@@ -35,35 +35,30 @@ export function stoppedClaim(siblings: Siblings, stopped: MemberIdentity): Claim
     get isReleased() {
       return siblings.consumersOf(groupId).length > 0
     },
-    async withCurrentEpoch(request, cluster) {
+    async withCurrentEpoch(request, sender) {
       await request()
-      if (await hasSuccessor(cluster, stopped, known())) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
+      if (await sender.withOwnConnections(requests => hasSuccessor(requests, stopped, known())))
+        throw errorOf(ErrorCode.ILLEGAL_GENERATION)
     }
   }
 }
 
 /** True if the group has another member, or one has committed beyond the offsets that this client knows. */
 async function hasSuccessor(
-  ofProducer: Cluster,
+  requests: Requests,
   { groupId, memberId }: MemberIdentity,
   known: Offsets
 ): Promise<boolean> {
-  const cluster = ofProducer.duplicate()
-  try {
-    const requests = cluster.requests(cluster.options.retry)
-    const { groups } = await describeGroups(requests, [groupId])
-    if (groups[0]!.members.some(each => each.memberId !== memberId)) return true
-    const topics = Object.entries(known).map(([name, offsets]) => ({
-      name,
-      partitionIndexes: Object.keys(offsets).map(Number)
-    }))
-    const request = { groupId, topics }
-    const stored = await requests.toCoordinator(groupId, offsetFetch, request, each => each.errorCode, { upTo: 7 })
-    if (stored.errorCode !== ErrorCode.NONE) throw errorOf(stored.errorCode)
-    return stored.topics.some(({ name, partitions }) =>
-      partitions.some(each => each.committedOffset > Number(known[name]?.[each.partitionIndex]))
-    )
-  } finally {
-    await cluster.disconnect(false)
-  }
+  const { groups } = await describeGroups(requests, [groupId])
+  if (groups[0]!.members.some(each => each.memberId !== memberId)) return true
+  const topics = Object.entries(known).map(([name, offsets]) => ({
+    name,
+    partitionIndexes: Object.keys(offsets).map(Number)
+  }))
+  const request = { groupId, topics }
+  const stored = await requests.toCoordinator(groupId, offsetFetch, request, each => each.errorCode, { upTo: 7 })
+  if (stored.errorCode !== ErrorCode.NONE) throw errorOf(stored.errorCode)
+  return stored.topics.some(({ name, partitions }) =>
+    partitions.some(each => each.committedOffset > Number(known[name]?.[each.partitionIndex]))
+  )
 }
