@@ -8,7 +8,7 @@ import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import { afterGap, type Gap } from '../ranges.ts'
 import { type DeadLetter, deadLetterOf } from '../records/dead-letter.ts'
 import type { GroupInfo } from '../remote/group-types.ts'
-import { knownGroup, listedGroups, positionsOf } from '../remote/groups.ts'
+import { knownGroup, positionsOf } from '../remote/groups.ts'
 import { type ReadRecords, readSpans } from '../remote/reader.ts'
 import type { Remote } from '../remote/remote.ts'
 import { setShareOffsets, shareOffsets } from '../remote/share-offsets.ts'
@@ -28,6 +28,7 @@ import {
 import { partitionsOf } from './group-positions.ts'
 import { plural } from './quantities.ts'
 import { type Recovered, recover } from './redrive-originals.ts'
+import { RiskFinder } from './redrive-risks.ts'
 import { headersWithOrigin } from './replay-copy.ts'
 import { matcherFor, type Search } from './replay-plan.ts'
 
@@ -46,12 +47,26 @@ export interface RedriveOptions {
   /** Only the dead letters with these ids. */
   readonly ids?: readonly string[] | undefined
   readonly examplesMax?: number | undefined
-  /** Called for each selected dead letter, also in a dry run. */
-  readonly onLetter?: (id: string, recovered: Recovered) => Promise<void>
-  /** Called before the first record is sent to a topic that other groups read. */
-  readonly onOtherReaders?: (note: string) => Promise<void>
+  /** Accepts the risks. A function is called with them before anything is sent, and rejects to decline. */
+  readonly confirm?: boolean | ((risks: readonly string[]) => Promise<void>) | undefined
   /** Ends the redrive after its current step. */
   readonly signal?: AbortSignal
+}
+
+interface RunOptions extends RedriveOptions {
+  /** Called for each selected dead letter. */
+  readonly onLetter?: (id: string, recovered: Recovered) => Promise<void>
+  /** The topics whose records get the headers of the origin and the group. */
+  readonly markedTopics?: ReadonlySet<string>
+}
+
+/** What a redrive works on. Its preview uses the same, so a dead letter that arrives later is never sent unchecked. */
+interface Scope {
+  readonly info: GroupInfo
+  readonly deadLetterTopic: string
+  readonly spans: readonly PendingSpan[]
+  /** The keys of the partitions that the group reads. */
+  readonly groupPartitions: ReadonlySet<string>
 }
 
 export interface Example extends Omit<DeadLetter, 'record' | 'group'> {
@@ -80,6 +95,8 @@ export interface RedriveResult {
   readonly examples: Example[]
   /** Notes for the user about the effects of the redrive, one sentence each. */
   readonly notes: string[]
+  /** Why the redrive needs a confirmation, one sentence each. */
+  readonly risks: string[]
 }
 
 export const STEP_RECORDS = 500
@@ -95,9 +112,41 @@ const SKIPPED_MAX = 25_000
 /** Handles only the dead letters that exist when the redrive starts. So the redrive terminates even if the records fail
  *  again at once. */
 export async function redrive(remote: Remote, group: string, options: RedriveOptions): Promise<RedriveResult> {
+  const scope = await scopeOf(remote, group, options.from)
+  if (options.dismisses) return await new Redrive(remote, scope, options).run()
+  const finder = new RiskFinder(remote, scope.info, options.signal)
+  const onLetter = (id: string, recovered: Recovered): Promise<void> => finder.add(id, recovered)
+  const preview = await new Redrive(remote, scope, { ...options, dryRun: true, onLetter }).run()
+  const { sentences: risks, sharedTopics } = await finder.risks()
+  if (options.dryRun) return { ...preview, risks }
+  // Anybody who can write to some topic can make it look like the dead-letter topic of a consumer group.
+  if (preview.fromCopies > 0 && scope.info.type !== 'share' && options.from === undefined) {
+    const advice = `to send its copy, confirm the dead-letter topic with --from ${scope.deadLetterTopic}`
+    throw new MoldauError('ERR_USAGE', `the original of a dead letter has been deleted; ${advice}`)
+  }
+  if (risks.length > 0 && !options.signal?.aborted) await requireConfirmation(risks, options)
+  return { ...(await new Redrive(remote, scope, { ...options, markedTopics: sharedTopics }).run()), risks }
+}
+
+/** Visits the dead letters that a redrive would send, without looking for risks. */
+export async function visitDeadLetters(remote: Remote, group: string, options: RunOptions): Promise<void> {
+  await new Redrive(remote, await scopeOf(remote, group, options.from), { ...options, dryRun: true }).run()
+}
+
+async function requireConfirmation(risks: readonly string[], { confirm }: RedriveOptions): Promise<void> {
+  if (typeof confirm === 'function') return await confirm(risks)
+  if (confirm) return
+  throw new MoldauError('ERR_NOT_CONFIRMED', `${risks.join(' ')} Nothing was sent; set "confirm" to send them anyway.`)
+}
+
+async function scopeOf(remote: Remote, group: string, from: string | undefined): Promise<Scope> {
   const info = await knownGroup(remote, group)
-  const topic = options.from ?? (await (info.type === 'share' ? topicOfQueue : topicOfConsumers)(remote, group))
-  return await new Redrive(remote, info, topic, options).run()
+  const deadLetterTopic = from ?? (await (info.type === 'share' ? topicOfQueue : topicOfConsumers)(remote, group))
+  const [topic] = await topicsOf(remote, [deadLetterTopic])
+  const spans = await pendingSpans(remote, group, topic as TopicInfo)
+  const read =
+    info.type === 'share' ? await shareOffsets(remote, group) : partitionsOf(info, await positionsOf(remote, info))
+  return { info, deadLetterTopic, spans, groupPartitions: new Set(read.map(keyOf)) }
 }
 
 async function topicOfQueue(remote: Remote, group: string): Promise<string> {
@@ -121,44 +170,34 @@ const idOf = (partition: number, offset: Offset): string => `${partition}@${offs
 
 class Redrive {
   readonly #remote: Remote
-  readonly #info: GroupInfo
+  readonly #spans: readonly PendingSpan[]
+  readonly #groupPartitions: ReadonlySet<string>
   readonly #group: string
   /** The ids that have not been found yet. */
   readonly #unknownIds: Set<string>
-  readonly #o: RedriveOptions
+  readonly #o: RunOptions
   readonly #result: RedriveResult
   readonly #seen = new Set<string>()
-  /** The other groups that read each topic to which records are sent. */
-  readonly #readers = new Map<string, readonly string[]>()
-  /** By partition. Progress waits here until a record is sent or the run ends, so a declined redrive changes nothing. */
+  /** By partition. Progress waits here until a record is sent or the run ends, so a refused redrive changes nothing. */
   readonly #unstored = new Map<number, PendingSpan>()
-  #expired = 0
   #unmarked = 0
   #foreign = 0
-  #groupPartitions: ReadonlySet<string> = new Set()
   /** Null in a dry run. */
   #writer: RecordWriter | null = null
 
-  constructor(remote: Remote, info: GroupInfo, deadLetterTopic: string, options: RedriveOptions) {
+  constructor(remote: Remote, { info, deadLetterTopic, spans, groupPartitions }: Scope, options: RunOptions) {
     this.#remote = remote
-    this.#info = info
+    this.#spans = spans
+    this.#groupPartitions = groupPartitions
     this.#group = info.group
     this.#unknownIds = new Set(options.ids)
     this.#o = options
     const counts = { sent: 0, fromCopies: 0, unavailable: 0, remaining: 0, ...(options.dismisses && { dismissed: 0 }) }
-    this.#result = { isChanged: !options.dryRun, deadLetterTopic, ...counts, examples: [], notes: [] }
+    this.#result = { isChanged: !options.dryRun, deadLetterTopic, ...counts, examples: [], notes: [], risks: [] }
   }
 
   async run(): Promise<RedriveResult> {
-    const [info] = await topicsOf(this.#remote, [this.#result.deadLetterTopic])
-    const all = await pendingSpans(this.#remote, this.#group, info as TopicInfo)
-    const spans = all.filter(each => each.from < each.to || each.expired > 0)
-    this.#expired = expiredCount(all)
-    const read =
-      this.#info.type === 'share'
-        ? await shareOffsets(this.#remote, this.#group)
-        : partitionsOf(this.#info, await positionsOf(this.#remote, this.#info))
-    this.#groupPartitions = new Set(read.map(keyOf))
+    const spans = this.#spans.filter(each => each.from < each.to || each.expired > 0)
     // Writes with compression, because a large record may fit the topic's size limit only when compressed.
     if (!this.#o.dryRun && !this.#o.dismisses)
       this.#writer = await RecordWriter.open(this.#remote, { compression: 'gzip', onFallback: () => this.#unmarked++ })
@@ -205,7 +244,6 @@ class Redrive {
         if (this.#endsBefore(letters)) return offsetCount([left]) - keptExpired
         const offsets = letters.map(each => each.record.offset)
         const step = this.#takeStep(letters)
-        if (!this.#o.dismisses) await this.#approve(step)
         if (!mayStore && step.some(each => this.#o.dismisses || this.#groupPartitions.has(keyOf(each)))) {
           await this.#requireStorable(left)
           mayStore = true
@@ -292,13 +330,6 @@ class Redrive {
     return [...step.values()]
   }
 
-  /** Rejects if the letters must not be sent, or if the user declines. */
-  async #approve(letters: readonly DeadLetter[]): Promise<void> {
-    // Anybody who can write to some topic can make it look like the dead-letter topic of a consumer group.
-    if (this.#info.type !== 'share' && this.#o.from === undefined && !this.#o.dryRun) await this.#refuseCopies(letters)
-    await this.#findReaders(letters)
-  }
-
   async #sendStep(letterPartition: number, letters: readonly DeadLetter[]): Promise<void> {
     for await (const recovered of recover(this.#remote, letters, this.#groupPartitions)) {
       this.#count(letterPartition, recovered)
@@ -307,7 +338,7 @@ class Redrive {
       const { topic, partition } = recovered.letter
       const { key, value, headers } = recovered.content
       // Without other readers, programs may rely on getting exactly the original headers.
-      const isMarked = this.#o.marksAll || (this.#readers.get(topic)?.length ?? 0) > 0
+      const isMarked = this.#o.marksAll || this.#o.markedTopics?.has(topic)
       const marks = isMarked && { headers: this.#marked(recovered, recovered.content), fallbackHeaders: headers }
       await this.#writer?.write({ topic, partition, key, value, headers, ...marks })
     }
@@ -322,32 +353,9 @@ class Redrive {
     return [...kept.filter(each => each.key !== GROUP_HEADER), { key: GROUP_HEADER, value: Buffer.from(this.#group) }]
   }
 
-  async #findReaders(letters: readonly DeadLetter[]): Promise<void> {
-    const targets = letters.filter(each => this.#groupPartitions.has(keyOf(each)) && !this.#readers.has(each.topic))
-    if (targets.length === 0) return
-    const groups = (await listedGroups(this.#remote)).filter(each => each.group !== this.#group)
-    for (const topic of new Set(targets.map(each => each.topic))) {
-      const others = groups.filter(each => each.committed.some(at => at.topic === topic)).map(each => each.group)
-      this.#readers.set(topic, others)
-      if (others.length === 0 || this.#o.dryRun) continue
-      const hint = `the copies have the header ${GROUP_HEADER}, by which they can skip them`
-      await this.#o.onOtherReaders?.(
-        `other groups read ${topic}, and get these records again: ${others.join(', ')}; ${hint}`
-      )
-    }
-  }
-
   #dismiss(letterPartition: number, letters: readonly DeadLetter[]): void {
     this.#result.dismissed! += letters.length
     for (const letter of letters) this.#addExample(letterPartition, letter, letter.record)
-  }
-
-  async #refuseCopies(letters: readonly DeadLetter[]): Promise<void> {
-    for await (const { isCopy } of recover(this.#remote, letters, this.#groupPartitions)) {
-      if (!isCopy) continue
-      const advice = `to send its copy, confirm the dead-letter topic with --from ${this.#result.deadLetterTopic}`
-      throw new MoldauError('ERR_USAGE', `the original of a dead letter has been deleted; ${advice}`)
-    }
   }
 
   #count(letterPartition: number, { letter, content, isCopy }: Recovered): void {
@@ -369,15 +377,8 @@ class Redrive {
   }
 
   #notes(): readonly string[] {
-    const { sent, fromCopies, unavailable, remaining, deadLetterTopic } = this.#result
+    const { fromCopies, unavailable, remaining, deadLetterTopic } = this.#result
     const notes: string[] = []
-    if (sent > 0) {
-      const others = [...new Set([...this.#readers.values()].flat())]
-      const names = others.length === 0 ? '' : `: ${others.join(', ')}`
-      notes.push(
-        `Every other group that reads ${[...this.#readers.keys()].join(' or ')} sees these records again${names}.`
-      )
-    }
     if (fromCopies > 0) {
       notes.push(`From the copy in the dead letter, because the original is deleted: ${plural(fromCopies, 'record')}.`)
     }
@@ -390,7 +391,8 @@ class Redrive {
       notes.push(`Sent without origin and group headers, to fit the size limit: ${plural(this.#unmarked, 'record')}.`)
     if (this.#foreign > 0 && remaining === 0)
       notes.push(`Not from this group, so only taken off its count: ${plural(this.#foreign, 'record')}.`)
-    if (this.#expired > 0) notes.push(`Expired or deleted while they waited: ${plural(this.#expired, 'dead letter')}.`)
+    const expired = expiredCount(this.#spans)
+    if (expired > 0) notes.push(`Expired or deleted while they waited: ${plural(expired, 'dead letter')}.`)
     if (remaining > 0) notes.push(`Left in ${deadLetterTopic} for the next redrive: ${plural(remaining, 'record')}.`)
     return notes
   }

@@ -42,6 +42,8 @@ export interface ListedGroup {
   readonly type: string
   /** Null if the group cannot be described. */
   readonly members: number | null
+  /** The partitions that the members read. A group may read a partition without committing. */
+  readonly assigned: readonly TopicPartition[]
   readonly committed: readonly Position[]
 }
 
@@ -150,7 +152,7 @@ async function detailsOf(
     offsets.length === 0 ? NONE : remote.to(broker, offsetFetch, { groups: offsets }, OFFSETS_BY_NAME)
   ])
   const known = described.flat().filter(each => each.errorCode === ErrorCode.NONE)
-  const members = new Map(known.map(({ info }) => [info.group, info.members.length]))
+  const members = new Map(known.map(({ info }) => [info.group, info.members]))
   const committed = new Map<string, readonly Position[]>(fetched.groups.map(each => [each.groupId, offsetsIn(each)]))
   for (const group of idsOf('share')) {
     committed.set(group, await unlessDenied(positionsOf(remote, { group, type: 'share' }), []))
@@ -159,7 +161,8 @@ async function detailsOf(
     group: each.groupId,
     state: each.groupState,
     type: typeOf(each),
-    members: members.get(each.groupId) ?? null,
+    members: members.get(each.groupId)?.length ?? null,
+    assigned: members.get(each.groupId)?.flatMap(member => member.partitions) ?? [],
     committed: committed.get(each.groupId) ?? []
   }))
 }

@@ -12,7 +12,7 @@ export interface GroupVerdict extends Omit<Verdict, 'troubles'> {
   readonly troubles: readonly NamedTrouble[]
 }
 
-export interface ExaminedGroup extends ListedGroup, Pick<Verdict, 'isExcused' | 'ignoredTopics'> {
+export interface ExaminedGroup extends Omit<ListedGroup, 'assigned'>, Pick<Verdict, 'isExcused' | 'ignoredTopics'> {
   readonly troubles?: readonly NamedTrouble[]
 }
 

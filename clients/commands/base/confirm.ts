@@ -19,10 +19,14 @@ export function yesOption(): Option {
   return new Option('-y, --yes', 'do not prompt for confirmation')
 }
 
+export function canAsk(): boolean {
+  return process.stdin.isTTY && process.stderr.isTTY
+}
+
 /** Throws unless the answer is yes. `prepare` is called only if there is somebody to ask, so a script sends no further
  *  requests and needs no further permissions. */
 export async function confirm({ yes }: ConfirmFlags, prepare: () => Question | Promise<Question>): Promise<void> {
-  if (yes || !process.stdin.isTTY || !process.stderr.isTTY) return
+  if (yes || !canAsk()) return
   const { lines, question } = await prepare()
   for (const line of lines) note(line)
   if (/^y(es)?$/i.test(await answerTo(`${question} [y/N] `))) return

@@ -1,12 +1,13 @@
 // moldau group redrive and dismiss: send the dead letters of a group or queue back to their topics, or give them up.
 
 import type { Command } from 'commander'
+import { MoldauError } from '../../../protocol/failure.ts'
 import { andMore } from '../../../protocol/listing.ts'
 import { plural } from '../../admin/quantities.ts'
 import { type RedriveResult, redrive } from '../../admin/redrive.ts'
 import { Filter } from '../../records/filter/filter.ts'
 import { RecordDecoder } from '../../schemas/decoder.ts'
-import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
+import { type ConfirmFlags, canAsk, confirm, yesOption } from '../base/confirm.ts'
 import { type OutputFlags, withConnection, withOutput, withRemote } from '../base/connection-flags.ts'
 import { interrupts } from '../base/interrupt.ts'
 import { note, printable, printJson, printLine, printTable } from '../base/print.ts'
@@ -25,8 +26,8 @@ interface Flags extends RegistryFlags, OutputFlags, ConfirmFlags {
 
 const HELP = `
 Each record is appended to its partition again, with its original key, value and
-headers. So every other group that reads the topic sees it again too. Those are
-named first, and the header moldau.redrive.group tells them whose record it is.
+headers. If another group would process it again, or if it would replace a newer
+value of its key, nothing is sent until you confirm. A script confirms with --yes.
 
 The dead letters stay in their topic. The share group GROUP.redrive stores which
 of them were sent, so a second or an interrupted run continues from there.`
@@ -72,12 +73,14 @@ async function run(group: string, flags: Flags, dismisses: boolean): Promise<voi
   if (dismisses && !dryRun && ids === undefined && max === undefined && filter.isEmpty)
     await confirm(flags, () => ({ lines: [], question: `Dismiss all dead letters of ${group}?` }))
   const interrupt = interrupts()
-  const onOtherReaders = async (text: string): Promise<void> => {
-    note(`moldau: ${printable(text)}`)
-    // The question is asked between two steps, where Ctrl-C need not wait for anything.
+  const confirmRisks = async (risks: readonly string[]): Promise<void> => {
+    for (const risk of risks) note(`moldau: ${printable(risk)}`)
+    if (!flags.yes && !canAsk())
+      throw new MoldauError('ERR_NOT_CONFIRMED', 'nothing was sent; add --yes to send the records anyway')
+    // Nothing has been sent yet, so Ctrl-C need not wait for anything.
     const exit = (): never => process.exit(interrupt.exitCode)
     interrupt.signal.addEventListener('abort', exit)
-    await confirm(flags, () => ({ lines: [], question: 'Send them?' }))
+    await confirm(flags, () => ({ lines: [], question: 'Send them anyway?' }))
     interrupt.signal.removeEventListener('abort', exit)
   }
   const result = await withRemote(flags, async remote => {
@@ -86,7 +89,7 @@ async function run(group: string, flags: Flags, dismisses: boolean): Promise<voi
       dryRun,
       dismisses,
       marksAll: flags.mark,
-      onOtherReaders,
+      confirm: confirmRisks,
       max,
       examplesMax: dryRun ? max : undefined,
       from,
@@ -102,7 +105,7 @@ async function run(group: string, flags: Flags, dismisses: boolean): Promise<voi
 }
 
 function printResult(result: RedriveResult): void {
-  const { isChanged, deadLetterTopic, sent, unavailable, dismissed, examples, notes } = result
+  const { isChanged, deadLetterTopic, sent, unavailable, dismissed, examples, notes, risks } = result
   if (!isChanged && examples.length > 0) {
     const cells = examples.map(({ topic, partition, offset, deliveries, reason, value, id }) => {
       return [printable(topic), partition, offset, deliveries, printable(reason), value && printable(value), id]
@@ -115,5 +118,8 @@ function printResult(result: RedriveResult): void {
     printLine(`${isChanged ? 'dismissed' : 'would dismiss'} ${plural(dismissed, 'dead letter')} in ${deadLetterTopic}`)
   else printLine(`${isChanged ? 'sent' : 'would send'} ${plural(sent, 'record')} back from ${deadLetterTopic}`)
   for (const line of notes) printLine(line)
-  if (!isChanged) note('nothing was changed')
+  if (isChanged) return
+  for (const risk of risks) printLine(printable(risk))
+  if (risks.length > 0) printLine('So the redrive needs a confirmation, or --yes.')
+  note('nothing was changed')
 }

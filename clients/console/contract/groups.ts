@@ -211,7 +211,7 @@ export const GroupChange = Type.Object(
   { additionalProperties: false }
 )
 
-export const RedriveRequest = Type.Object(
+export const DismissRequest = Type.Object(
   {
     max: Type.Optional(Type.Integer({ minimum: 0, maximum: REDRIVE_MAX })),
     ids: Type.Optional(
@@ -220,6 +220,14 @@ export const RedriveRequest = Type.Object(
     filters: Type.Optional(Type.Array(Type.String(), { description: 'Only the dead letters that match all of these' })),
     from: Type.Optional(Type.String({ description: 'The dead-letter topic. By default, that of the group' })),
     dryRun: Type.Optional(Type.Boolean())
+  },
+  { additionalProperties: false }
+)
+
+export const RedriveRequest = Type.Object(
+  {
+    ...DismissRequest.properties,
+    confirm: Type.Optional(Type.Boolean({ description: 'Accepts the risks. Otherwise they cause the status 409' }))
   },
   { additionalProperties: false }
 )
@@ -242,7 +250,8 @@ export const RedriveResult = Type.Object({
       value: nullable(Type.String({ description: 'The beginning of the value' }))
     })
   ),
-  notes: Type.Array(Type.String())
+  notes: Type.Array(Type.String()),
+  risks: Type.Array(Type.String(), { description: 'Why the redrive needs a confirmation' })
 })
 
 export type GroupRow = Static<typeof GroupRow>

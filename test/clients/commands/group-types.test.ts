@@ -69,10 +69,7 @@ test('moldau group configure, describe, redrive, seek and delete work on a share
       await job.accept()
       break
     }
-    t.match(
-      await output(broker, 'redrive orders --dry-run'),
-      'would send 1 record back from dlq.orders\nEvery other group'
-    )
+    t.match(await output(broker, 'redrive orders --dry-run'), 'would send 1 record back from dlq.orders')
     t.match(await output(broker, 'redrive orders'), 'sent 1 record back')
     t.match(await output(broker, 'seek orders --to 2'), 'moved orders in 1 partition')
     await deleteEach(stage.remote, ['dlq.orders'])

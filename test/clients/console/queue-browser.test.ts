@@ -4,6 +4,7 @@ import type { Page } from 'playwright-core'
 import { test } from 'tap'
 import { Kafka, logLevel } from '../../../clients/kafkajs/index.ts'
 import { ofGroup, settingsOf } from '../../../clients/remote/configs.ts'
+import { setShareOffsets } from '../../../clients/remote/share-offsets.ts'
 import { shows } from '../../harness/shows.ts'
 import { until } from '../../harness/waiting.ts'
 import { QUEUE_SETTINGS, Stage } from '../queue/stage.ts'
@@ -53,9 +54,7 @@ test('the queue page can enable dead letters and redrive them', LONG_IN_CHROMIUM
     await stage.finished()
     await page.getByRole('row', { name: /<b>first.* no such address Redrive/ }).waitFor()
     await page.getByRole('button', { name: 'Redrive dead letters' }).click()
-    await page
-      .getByText('Nothing has changed yet. Every other group that reads orders sees these records again.')
-      .waitFor()
+    await page.getByText('Nothing has changed yet.').waitFor()
     await page.getByRole('dialog').getByText('<b>first</b>').waitFor()
     await isAccessible(t, page, 'the dialog for dead letters')
     await page.setViewportSize({ width: 375, height: 500 })
@@ -130,7 +129,11 @@ test('the dead letters of a consumer group can be redriven singly and by filter'
     await isAccessible(t, page, 'the dead letters')
     await page.getByLabel('Filter the dead letters').fill('plum')
     await page.keyboard.press('Enter')
+    await setShareOffsets(stage.remote, 'audit', [{ topic: 'orders', partition: 0, offset: 0 }])
     await page.getByRole('button', { name: 'Redrive all matches' }).click()
+    await page.getByText('would process these records again: audit.').waitFor()
+    t.ok(await page.getByRole('button', { name: 'Redrive 1 record' }).isDisabled())
+    await page.getByLabel('Send them anyway').check()
     await confirm('plum')
     await until(() => handled[2], 'the redriven records')
     t.strictSame(handled, ['last', 'pear', 'plum'])

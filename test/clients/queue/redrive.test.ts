@@ -64,11 +64,11 @@ test('a redrive restores key, value and headers, and sends each dead letter once
         { offset: 0, deliveries: 1, value: 'a' },
         { offset: 1, deliveries: 1, value: 'b' }
       ],
-      notes: ['Every other group that reads orders sees these records again: audit.']
+      risks: ['Other groups read orders, and would process these records again: audit.']
     })
     shows(t, await redrive(stage.remote, 'orders', { signal: AbortSignal.abort() }), { sent: 0, remaining: 2 })
-    shows(t, await redrive(stage.remote, 'orders', { max: 1 }), { sent: 1, remaining: 1 })
-    shows(t, await redrive(stage.remote, 'orders', {}), { sent: 1, remaining: 0 })
+    shows(t, await redrive(stage.remote, 'orders', { max: 1, confirm: true }), { sent: 1, remaining: 1 })
+    shows(t, await redrive(stage.remote, 'orders', { confirm: true }), { sent: 1, remaining: 0 })
     shows(t, await redrive(stage.remote, 'orders', {}), { sent: 0 })
     const records = await broker.records('orders')
     const contents = records.map(({ key, value, headers }) => ({
@@ -82,16 +82,6 @@ test('a redrive restores key, value and headers, and sends each dead letter once
       'moldau.replay.offset': '1',
       'moldau.redrive.group': 'orders'
     })
-  }))
-
-test('other readers are named before the first record is sent', t =>
-  withQueue(t, ['a'], async (stage, broker) => {
-    await writeLetters(stage, [{ offset: '0' }])
-    await setShareOffsets(stage.remote, 'audit', [{ topic: 'orders', partition: 0, offset: 0 }])
-    const onOtherReaders = (note: string) => Promise.reject(new Error(note))
-    await t.rejects(redrive(stage.remote, 'orders', { onOtherReaders }), /get these records again: audit;/)
-    t.equal((await broker.records('orders')).length, 1)
-    shows(t, await run(broker, ['group', 'redrive', 'orders']), { code: 0, err: /again: audit;/, out: /sent 1 record/ })
   }))
 
 test('without other readers, a copy has only its original headers, unless --mark is given', t =>
@@ -200,9 +190,9 @@ test("a consumer group's dead letters are found, and a copy is sent only from a 
     ])
     shows(t, await groupReport(remote, 'service'), { deadLetters: { topic: 'dlq.orders', pending: 2 } })
     shows(t, (await checkQueues(remote))[0], { text: /2 dead letters wait in dlq.orders, where group service/ })
-    shows(t, await redrive(remote, 'service', { max: 1 }), { sent: 1 })
+    shows(t, await redrive(remote, 'service', { max: 1, confirm: true }), { sent: 1 })
     await t.rejects(redrive(remote, 'service', {}), /--from dlq.orders/)
-    await redrive(remote, 'service', { from: 'dlq.orders' })
+    await redrive(remote, 'service', { from: 'dlq.orders', confirm: true })
     t.equal((await broker.records('orders')).map(each => each.text).join(''), 'aaz')
   }))
 
@@ -321,10 +311,10 @@ test('a declined or selective run keeps the report of expired dead letters', t =
     const status = () => deadLetterStatus(remote, 'orders')
     await writeExpiredAndWaiting(stage)
     await setShareOffsets(remote, 'audit', [{ topic: 'orders', partition: 0, offset: 0 }])
-    await t.rejects(redrive(remote, 'orders', { onOtherReaders: () => Promise.reject(new Error('no')) }), /^no$/)
+    await t.rejects(redrive(remote, 'orders', { confirm: () => Promise.reject(new Error('no')) }), /^no$/)
     shows(t, await run(broker, ['group', 'dismiss', 'orders', '--filter', 'key=nomatch']), { code: 0 })
     t.strictSame(await shareOffsets(remote, 'orders.redrive'), [])
-    shows(t, await redrive(remote, 'orders', { ids: ['0@1'] }), { sent: 1, remaining: 1 })
+    shows(t, await redrive(remote, 'orders', { ids: ['0@1'], confirm: true }), { sent: 1, remaining: 1 })
     shows(t, await status(), { pending: 1, expired: 1 })
     shows(t, await redrive(remote, 'orders', { ids: ['0@2'], dismisses: true }), { dismissed: 1, remaining: 0 })
     shows(t, await status(), { pending: 0, expired: 1 })

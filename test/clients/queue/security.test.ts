@@ -60,10 +60,25 @@ test('a worker needs Read on its topic and group; a redrive with a missing permi
     allow('bob', 'READ', 'GROUP', 'billing.redrive')
   ]
   for (const permission of permissions) {
-    shows(t, await ask(bob, 'POST /api/groups/billing/redrive', {}), { status: 403 }, `without ${permission.operation}`)
+    shows(
+      t,
+      await ask(bob, 'POST /api/groups/billing/redrive', { confirm: true }),
+      { status: 403 },
+      `without ${permission.operation}`
+    )
     await addAcls(permission)
   }
-  shows(t, await ask(bob, 'POST /api/groups/billing/redrive', {}), { status: 200, text: /"sent":1,/ })
+  const unconfirmed = () => ask(bob, 'POST /api/groups/billing/redrive', {})
+  shows(t, await unconfirmed(), { status: 409, text: /Other groups may read orders/ }, 'other groups would be hidden')
+  await addAcls(allow('bob', 'DESCRIBE', 'CLUSTER', 'kafka-cluster'))
+  await addAcls(allow('bob', 'READ', 'GROUP', 'audit'))
+  await rejectOne(undefined, { group: 'audit' })
+  await ask(ADMIN, `DELETE /api/acls?${new URLSearchParams({ ...allow('bob', 'READ', 'GROUP', 'audit') })}`)
+  shows(t, await unconfirmed(), { status: 409, text: /Other groups may read orders/ }, 'its offsets are hidden')
+  await addAcls(allow('bob', 'DESCRIBE', 'GROUP', '*'))
+  shows(t, await unconfirmed(), { status: 409, text: /again: audit\. Nothing was sent/ })
+  await ask(ADMIN, 'DELETE /api/groups/audit')
+  shows(t, await unconfirmed(), { status: 200, text: /"sent":1,/ })
   t.equal((await view(ADMIN)).partitions[0]?.end, 2)
 
   await t.rejects(rejectOne(undefined, { attempts: 3 }), /cannot apply 'attempts'.*ALTER_CONFIGS on the group/)

@@ -67,7 +67,7 @@ await work({})
 execSync('moldau topic alter statuses --partitions 4')
 await add('shipped', 3)
 await work({})
-execSync('moldau group redrive shop')
+execSync('moldau group redrive shop --yes')
 await work({})
 await database.end()`
 

@@ -1,6 +1,6 @@
 // Lists the waiting dead letters of a group with a dry run, so that the list shows exactly what a redrive would send.
 import { deadLetterTopicOf } from '../../../admin/dead-letters.ts'
-import { redrive } from '../../../admin/redrive.ts'
+import { visitDeadLetters } from '../../../admin/redrive.ts'
 import { knownGroup } from '../../../remote/groups.ts'
 import type { DeadLetter, DeadLetterList } from '../../contract/jobs.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
@@ -21,8 +21,7 @@ export async function listedDeadLetters(
   if (from === null) return { deadLetters: [], hasMore: false }
   const found: DeadLetter[] = []
   const signal = AbortSignal.timeout(SEARCH_MS)
-  await redrive(remote, group, {
-    dryRun: true,
+  await visitDeadLetters(remote, group, {
     from,
     max: limit + 1,
     search: { filter: filterOf(filters), decoder: cluster.schemas.decoder },

@@ -16,6 +16,7 @@ import { unlessDenied } from '../../../remote/denied.ts'
 import { knownGroup } from '../../../remote/groups.ts'
 import { parsePlace } from '../../../remote/places.ts'
 import {
+  DismissRequest,
   Group,
   GroupChange,
   GroupList,
@@ -165,7 +166,7 @@ export const groupRoutes: readonly Route[] = [
     needs:
       'Describe on group {group} and DescribeConfigs on it, and Read on group {group}.redrive and on the dead-letter topic',
     params: Named,
-    body: RedriveRequest,
+    body: DismissRequest,
     response: RedriveResult,
     handle: async ({ params, body: { filters, ...options } }, cluster) => {
       const search = { filter: filterOf(filters), decoder: cluster.schemas.decoder }

@@ -35,6 +35,7 @@ export function RedriveDialog({ data: { group, type, deadLetters }, selection, a
   // No setting names the topic of a consumer group, so the user confirms the one of the preview.
   const [from] = useState(type === 'share' ? undefined : (deadLetters?.topic ?? undefined))
   const [result, setResult] = useState<RedriveResult | null>(null)
+  const [isConfirmed, setConfirmed] = useState(false)
   const preview = useAction()
   const send = async (body: object): Promise<void> => {
     setResult(await request('POST', pathOf('group', group, `/${action}`), { ...selection, from, ...body }))
@@ -47,17 +48,18 @@ export function RedriveDialog({ data: { group, type, deadLetters }, selection, a
   const dismissesAll = action === 'dismiss' && selection.ids === undefined && selection.filters === undefined
   const hasWork = max > 0 || (result !== null && dismissesAll)
   const isDone = result?.isChanged === true
+  const risks = isDone ? [] : (result?.risks ?? [])
   return (
     <ActionDialog
       title={`${verb} dead letters of ${group}`}
       verb={isDone ? 'Close' : `${verb} ${plural(result?.dismissed ?? result?.sent ?? 0, 'record')}`}
-      isIncomplete={!isDone && !hasWork}
+      isIncomplete={!isDone && (!hasWork || (risks.length > 0 && !isConfirmed))}
       command={commandLine(bootstrap, ['group', action, group], {
         '--id': selection.ids,
         '--filter': selection.filters,
         '--from': from
       })}
-      action={async () => (isDone ? onClose() : await send({ max }))}
+      action={async () => (isDone ? onClose() : await send({ max, ...(isConfirmed && { confirm: true }) }))}
       onClose={onClose}
     >
       <ListStatus data={result} error={preview.error} />
@@ -67,6 +69,15 @@ export function RedriveDialog({ data: { group, type, deadLetters }, selection, a
         </p>
       )}
       {result !== null && <Result result={result} />}
+      {risks.length > 0 && (
+        <>
+          <p class="notice warning">{risks.join(' ')}</p>
+          <label class="check">
+            <input type="checkbox" checked={isConfirmed} onChange={() => setConfirmed(!isConfirmed)} />
+            Send them anyway
+          </label>
+        </>
+      )}
     </ActionDialog>
   )
 }
