@@ -1,9 +1,11 @@
-// Warns when records are written with timestamps that the retention of their topic has already passed.
-import { ignoreFailure } from '../../protocol/failure.ts'
-import { hasExpiredAt, keptMsOf } from '../../protocol/retention-forecast.ts'
+// Refuses records whose timestamps the retention of their topic has already passed.
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { EXPIRY_SETTINGS } from '../../protocol/messages/describe-configs.ts'
+import { keptMsOf } from '../../protocol/retention-forecast.ts'
 import type { TimestampMs } from '../../protocol/types.ts'
 import { timeText } from '../records/record-format.ts'
 import { ofTopic, settingsOf } from '../remote/configs.ts'
+import { isDenied } from '../remote/denied.ts'
 import type { Remote } from '../remote/remote.ts'
 import { requestCreation } from '../remote/topic-changes.ts'
 import { topicsOf } from '../remote/topics.ts'
@@ -11,30 +13,52 @@ import { ageText } from './quantities.ts'
 
 type Settings = readonly { readonly name: string; readonly value: string | null }[]
 
-export type ExpiryCheck = (topic: string, timestamp: TimestampMs | null | undefined) => Promise<void>
-
 export interface ExpiryOptions {
   readonly settingsOf: (topic: string) => Promise<Settings>
-  /** How the user gives the records the current time. */
+  /** How the user gives the records the current time, or accepts their loss. */
   readonly remedy: string
   readonly warn: (text: string) => void
 }
 
-const NAMES = ['retention.ms', 'cleanup.policy', 'message.timestamp.type']
 /** In seconds, these are the years 1973 to 2286. In milliseconds, they are in the first months of 1970. */
 const SECONDS = { min: 1e8, max: 1e10 }
+/** Kafka's default retention. */
+const USUAL_KEPT_MS = 7 * 86_400_000
 
-/** Returns a check that warns once. It stays silent about a topic whose settings cannot be read. */
-export function expiryCheck(options: ExpiryOptions): ExpiryCheck {
-  const keptMs = new Map<string, number>()
-  let hasWarned = false
-  return async (topic, timestamp) => {
-    // A negative timestamp means none, and retention then goes by the time of the file.
-    if (hasWarned || timestamp === null || timestamp === undefined || timestamp < 0) return
-    if (!keptMs.has(topic)) keptMs.set(topic, keptMsWith((await options.settingsOf(topic).catch(ignoreFailure)) ?? []))
-    hasWarned = hasExpiredAt(Date.now(), timestamp, keptMs.get(topic)!)
-    if (hasWarned) options.warn(warningText(topic, keptMs.get(topic)!, timestamp, options.remedy))
+export class ExpiryCheck {
+  readonly #o: ExpiryOptions
+  /** Null if the broker does not tell, as Apache Kafka without DescribeConfigs. The import may be right then. */
+  readonly #keptMs = new Map<string, number | null>()
+  #hasWarned = false
+
+  constructor(options: ExpiryOptions) {
+    this.#o = options
   }
+
+  /** `check` objects to the timestamps before this one. */
+  async oldestKept(topic: string): Promise<TimestampMs> {
+    if (!this.#keptMs.has(topic)) this.#keptMs.set(topic, await this.#o.settingsOf(topic).then(keptMsWith, unknown))
+    return Date.now() - (this.#keptMs.get(topic) ?? USUAL_KEPT_MS)
+  }
+
+  /** Throws ERR_INVALID_RECORD. */
+  async check(topic: string, timestamp: TimestampMs): Promise<void> {
+    // A negative timestamp means none, and retention then goes by the time of the file.
+    if (timestamp < 0 || timestamp >= (await this.oldestKept(topic))) return
+    const keptMs = this.#keptMs.get(topic) ?? null
+    if (keptMs !== null)
+      throw new MoldauError('ERR_INVALID_RECORD', refusalOf(topic, keptMs, timestamp, this.#o.remedy))
+    if (this.#hasWarned) return
+    this.#hasWarned = true
+    this.#o.warn(
+      `the retention of topic ${topic} cannot be read, and may delete a record of ${timeText(timestamp)} at once`
+    )
+  }
+}
+
+function unknown(error: unknown): null {
+  if (isDenied(error) || isFailure(error, 'ERR_UNSUPPORTED_VERSION')) return null
+  throw error
 }
 
 function keptMsWith(settings: Settings): number {
@@ -43,20 +67,20 @@ function keptMsWith(settings: Settings): number {
   return isStampedAnew ? Number.POSITIVE_INFINITY : keptMsOf(name => values.get(name))
 }
 
-function warningText(topic: string, keptMs: number, timestamp: TimestampMs, remedy: string): string {
+function refusalOf(topic: string, keptMs: number, timestamp: TimestampMs, remedy: string): string {
   const fact = `topic ${topic} keeps records for ${ageText(keptMs)} after their timestamp`
-  const loss = `retention can delete older ones at once, such as that of ${timeText(timestamp)}`
+  const loss = `retention would delete the record of ${timeText(timestamp)} at once`
   const advice =
     timestamp >= SECONDS.min && timestamp < SECONDS.max
       ? `${timestamp} looks like seconds: write milliseconds`
-      : "raise the topic's retention.ms"
-  return `${fact}, so ${loss}; ${advice}, or ${remedy}`
+      : `raise the limit with 'moldau config set topic:${topic} retention.ms=-1'`
+  return `${fact}, so ${loss}; ${advice}, ${remedy}`
 }
 
 export async function retentionSettings(remote: Remote, topic: string): Promise<Settings> {
   // Fails at once for an unknown topic, for which DescribeConfigs would be retried.
   await topicsOf(remote, [topic])
-  return (await settingsOf(remote, [ofTopic(topic)], NAMES))[0] ?? []
+  return (await settingsOf(remote, [ofTopic(topic)], EXPIRY_SETTINGS, { isForWriter: true }))[0] ?? []
 }
 
 /** The settings that the target of a replay has, or will get when it is created like `topic`. */
@@ -67,7 +91,7 @@ export async function targetSettings(
   exists: boolean
 ): Promise<Settings> {
   if (exists) return await retentionSettings(target, into)
-  const [ofSource = []] = await settingsOf(source, [ofTopic(topic)], NAMES)
+  const [ofSource = []] = await settingsOf(source, [ofTopic(topic)], EXPIRY_SETTINGS)
   if (source === target) return ofSource
   // The other cluster has its own defaults.
   const configs = ofSource.filter(each => each.isSetHere)

@@ -9,7 +9,7 @@ import { readSpans, type Span } from '../remote/reader.ts'
 import type { Remote } from '../remote/remote.ts'
 import { type OutgoingRecord, RecordWriter, type WriterOptions } from '../remote/writer.ts'
 import type { Translation } from '../schemas/translation.ts'
-import { matcherFor, type OnTimestamp, type Part, type Search } from './replay-plan.ts'
+import { matcherFor, type Part, type Search } from './replay-plan.ts'
 
 export interface CopyOptions extends Search, Pick<WriterOptions, 'compression'> {
   readonly into: string
@@ -18,8 +18,7 @@ export interface CopyOptions extends Search, Pick<WriterOptions, 'compression'> 
   readonly translation?: Translation | null
   /** If true, each record whose key is unchanged keeps its partition. Otherwise the key chooses the partition. */
   readonly keepPartition: boolean
-  /** If given, the copies keep their timestamps, and this is called with each one. */
-  readonly onKeptTimestamp: OnTimestamp | null
+  readonly keepTimestamps: boolean
   readonly rate: Rate | null
   /** Called with the records that the range has lost during the copy, after all others are written. It may throw. */
   readonly onDeleted: (deleted: readonly DeletedRange[]) => void
@@ -86,7 +85,6 @@ export class Copy {
             if (!limit.hasRoom) await writer.until(() => limit.hasRoom)
             await limit.pass(bytes, signal)
             if (signal.aborted) break
-            await this.#o.onKeptTimestamp?.(record.timestamp)
             this.#times.set(partition, {
               first: this.#times.get(partition)?.first ?? record.timestamp,
               last: record.timestamp
@@ -106,7 +104,7 @@ export class Copy {
   }
 
   #copyOf(topic: string, partition: number, record: LogRecord, origin: number): OutgoingRecord {
-    const { into, keepPartition, onKeptTimestamp, translation } = this.#o
+    const { into, keepPartition, keepTimestamps, translation } = this.#o
     const content = { key: record.key, value: record.value, headers: headersWithOrigin(topic, partition, record) }
     const { key, value, headers } = translation?.translate(content) ?? content
     return {
@@ -116,7 +114,7 @@ export class Copy {
       key,
       value,
       headers,
-      timestamp: onKeptTimestamp === null ? null : record.timestamp,
+      timestamp: keepTimestamps ? record.timestamp : null,
       origin
     }
   }

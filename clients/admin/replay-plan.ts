@@ -2,13 +2,15 @@
 import type { Codec } from '../../protocol/records/batch.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { TimestampMs } from '../../protocol/types.ts'
-import { isWithin, type OffsetRange, type Times } from '../ranges.ts'
+import { isWithin, type OffsetRange, type Times, timeFactsOf } from '../ranges.ts'
 import type { Filter } from '../records/filter/filter.ts'
+import { lookupsOf } from '../remote/places.ts'
 import { type ReadRecords, readSpans, type Span } from '../remote/reader.ts'
 import type { Remote } from '../remote/remote.ts'
 import { type BoundedSpan, type RangeOptions, type Spans, spansOf } from '../remote/spans.ts'
 import { partitionOf, type TopicInfo } from '../remote/topics.ts'
 import type { RecordDecoder } from '../schemas/decoder.ts'
+import type { ExpiryCheck } from './expiry-check.ts'
 
 export interface Part extends OffsetRange {
   /** Null if the records were not counted. */
@@ -17,8 +19,6 @@ export interface Part extends OffsetRange {
   readonly first: TimestampMs | null
   readonly last: TimestampMs | null
 }
-
-export type OnTimestamp = (timestamp: TimestampMs | null) => Promise<void>
 
 /** `lastRead` searches backwards for the last record of a range. The last offsets may have no record because of
  *  transaction markers or compaction, so each retry reads a window that is larger by this factor. */
@@ -107,14 +107,35 @@ export async function matcherFor(
   return record => filter.matches(record, read.partition, decode(record))
 }
 
+/** Checks the first matching record whose timestamp the topic `into` does not keep. moldau's brokers tell which parts of
+ *  a log can have one, and only those are read. `search` needs a filter of its own, because a filter counts records. */
+export async function refuseExpired(
+  remote: Remote,
+  ranges: readonly BoundedSpan[],
+  { expiry, into, signal, ...search }: Search & { expiry: ExpiryCheck; into: string; signal?: AbortSignal }
+): Promise<void> {
+  const selected = ranges[0]?.times
+  const times = {
+    since: Math.max(0, selected?.since ?? 0),
+    before: Math.min(await expiry.oldestKept(into), selected?.before ?? Number.POSITIVE_INFINITY)
+  }
+  if (times.since >= times.before) return
+  const filled = ranges.filter(each => each.from < each.to)
+  const facts = await timeFactsOf(filled, times, lookupsOf(remote))
+  const spans = filled.map((each, index) => ({ ...each, times, skipped: facts[index]?.skipped }))
+  for await (const read of readSpans(remote, spans, signal && { signal })) {
+    const expired = read.records.find(await matcherFor(search, read))
+    if (expired !== undefined) return await expiry.check(into, expired.timestamp)
+  }
+}
+
 /** Reads the ranges and counts the records that match. The records cannot be counted by their offsets, because
  *  transaction markers, compacted records and aborted transactions have offsets too. */
 export async function countMatches(
   remote: Remote,
   ranges: readonly BoundedSpan[],
   search: Search,
-  signal: AbortSignal,
-  onMatch: OnTimestamp | null
+  signal: AbortSignal
 ): Promise<readonly Part[]> {
   const parts = new Map<number, Part>()
   for (const { topic, partition, from, to } of ranges)
@@ -122,7 +143,6 @@ export async function countMatches(
   for await (const read of readSpans(remote, ranges, { signal })) {
     const { partition } = read
     const found = read.records.filter(await matcherFor(search, read))
-    if (onMatch !== null) for (const each of found) await onMatch(each.timestamp)
     const part = parts.get(partition) as Part
     parts.set(partition, {
       ...part,

@@ -17,7 +17,8 @@ import {
 } from '../../protocol/schema-formats/base/json-tree.ts'
 import type { Side } from '../../protocol/schema-formats/base/wire.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
-import { type Decodings, SIDES } from '../schemas/decoder.ts'
+import { type Decodings, type Labels, SIDES } from '../schemas/decoder.ts'
+import type { NamedSchema } from '../schemas/imported-ids.ts'
 
 type JsonBytes = string | { readonly base64: string } | null
 
@@ -29,6 +30,8 @@ export interface TypedRecord {
   readonly key: Buffer | null
   readonly value: Buffer | null
   readonly headers: readonly RecordHeader[]
+  /** What the line says about the schemas of the bytes. */
+  readonly schemas?: Readonly<Record<Side, NamedSchema | null>>
 }
 
 const FIELDS = ['topic', 'partition', 'offset', 'timestamp', 'key', 'value', 'headers']
@@ -36,7 +39,13 @@ const HEADER_FORMS = '"headers" must be {"name": "..."}, or a list of {"key": "n
 const DECODED = { key: 'decodedKey', value: 'decodedValue' } as const
 const ADDED_FIELDS = SIDES.flatMap(side => [DECODED[side], `${side}Schema`, `${side}Problem`])
 
-export function jsonLineOf(topic: string, partition: number, record: LogRecord, decodings?: Decodings): string {
+export function jsonLineOf(
+  topic: string,
+  partition: number,
+  record: LogRecord,
+  decodings?: Decodings,
+  labels?: Labels
+): string {
   const { offset, timestamp, key, value, headers } = record
   const line = JSON.stringify({
     topic,
@@ -47,16 +56,16 @@ export function jsonLineOf(topic: string, partition: number, record: LogRecord, 
     value: jsonOf(value),
     headers: headers.map(each => ({ key: each.key, value: jsonOf(each.value) }))
   })
-  return decodings === undefined
+  return decodings === undefined && labels === undefined
     ? line
-    : `${line.slice(0, -1)}${SIDES.map(each => addedFor(each, decodings)).join('')}}`
+    : `${line.slice(0, -1)}${SIDES.map(each => addedFor(each, decodings, labels)).join('')}}`
 }
 
-function addedFor(side: Side, decodings: Decodings): string {
-  const { json, schema, problem } = decodings(side) ?? {}
+function addedFor(side: Side, decodings?: Decodings, labels?: Labels): string {
+  const { json, schema, problem } = decodings?.(side) ?? {}
   const fields = {
     [DECODED[side]]: json,
-    [`${side}Schema`]: JSON.stringify(schema ?? undefined),
+    [`${side}Schema`]: JSON.stringify(labels?.(side) ?? schema ?? undefined),
     [`${side}Problem`]: JSON.stringify(problem)
   }
   return Object.entries(fields)
@@ -100,7 +109,22 @@ export function parseJsonLine(line: Buffer, asJson: readonly Side[] = []): Typed
     timestamp: numberOf(record.timestamp, 'timestamp', Number.MIN_SAFE_INTEGER),
     key: side('key'),
     value: side('value'),
-    headers: Array.isArray(headers) ? listedHeaders(headers) : namedHeaders(exact('headers'))
+    headers: Array.isArray(headers) ? listedHeaders(headers) : namedHeaders(exact('headers')),
+    ...((record.keySchema ?? record.valueSchema) !== undefined && {
+      schemas: { key: namedSchema(record, 'key'), value: namedSchema(record, 'value') }
+    })
+  }
+}
+
+function namedSchema(record: Record<string, unknown>, side: Side): NamedSchema | null {
+  const given = record[`${side}Schema`] as Record<string, unknown> | null | undefined
+  if (given === undefined || given === null) return null
+  const text = (name: string): string | null => (typeof given[name] === 'string' ? given[name] : null)
+  return {
+    subject: text('subject'),
+    fingerprint: text('fingerprint'),
+    cluster: text('cluster'),
+    decoded: record[DECODED[side]]
   }
 }
 

@@ -4,18 +4,19 @@ import type pc from 'picocolors'
 import { escapeControls } from '../../protocol/control-characters.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
-import type { Decodings } from '../schemas/decoder.ts'
+import type { Decodings, Labels } from '../schemas/decoder.ts'
 import { jsonLineOf } from './json-line.ts'
 
 type Colors = ReturnType<typeof pc.createColors>
 
 /** Returns the bytes to print for one record, including the line break or other separator after it. Only JSON lines
- *  have room for `decodings` beside the bytes. */
+ *  have room for `decodings` and `labels` beside the bytes. */
 export type RecordFormat = (
   topic: string,
   partition: number,
   record: LogRecord,
-  decodings?: Decodings
+  decodings?: Decodings,
+  labels?: Labels
 ) => readonly Uint8Array[]
 
 const NEWLINE = Buffer.from('\n')

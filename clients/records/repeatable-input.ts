@@ -15,8 +15,16 @@ const CHUNK_BYTES = 64 * 1024
 /** A small input needs no temporary file. */
 const HELD_BYTES = 4 * 1024 * 1024
 
+/** A source that is slower than this after its first BACKLOG.graceMs is writing its lines as they occur. */
+const BACKLOG = { graceMs: 2000, bytesPerMs: 4000, bytesMax: 256 * 1024 * 1024 }
+
+interface PositionalFile {
+  read(memory: Buffer, offset: number, length: number, position: number): Promise<{ readonly bytesRead: number }>
+  close(): Promise<void>
+}
+
 /** What is appended to the file later is not read, because it would be written without having been checked. */
-export function repeatableFile(file: FileHandle, size: number): RepeatableInput {
+export function repeatableFile(file: PositionalFile, size: number): RepeatableInput {
   return {
     async *chunks() {
       for (let position = 0; position < size; ) {
@@ -57,6 +65,38 @@ export async function spooled(chunks: AsyncIterable<Buffer>): Promise<Repeatable
     },
     close: async () => await rest?.close()
   }
+}
+
+/** Divides a pipe that may never end into what its source has ready, which is all of an ordinary export, and the rest.
+ *  A failure of the pipe belongs to the rest. */
+export async function withBacklog(
+  chunks: AsyncIterable<Buffer>,
+  { graceMs, bytesPerMs, bytesMax } = BACKLOG
+): Promise<{ readonly backlog: RepeatableInput; readonly rest: AsyncIterable<Buffer> }> {
+  const iterator = chunks[Symbol.asyncIterator]()
+  const startMs = performance.now()
+  let next = iterator.next()
+  async function* ready(): AsyncGenerator<Buffer> {
+    for (let bytes = 0; ; next = iterator.next()) {
+      const leftMs = bytes >= bytesMax ? 0 : startMs + graceMs + bytes / bytesPerMs - performance.now()
+      const result = await within(next, leftMs)
+      if (result === null || result.done || leftMs <= 0) return
+      bytes += result.value.length
+      yield result.value
+    }
+  }
+  async function* rest(): AsyncGenerator<Buffer> {
+    for (let result = await next; !result.done; result = await iterator.next()) yield result.value
+  }
+  return { backlog: await spooled(ready()), rest: rest() }
+}
+
+/** Null after that time, or if the promise is rejected. */
+function within<T>(promise: Promise<T>, ms: number): Promise<T | null> {
+  return new Promise(resolve => {
+    const timer = setTimeout(resolve, Math.max(0, ms), null)
+    void promise.then(resolve, () => resolve(null)).finally(() => clearTimeout(timer))
+  })
 }
 
 /** The name is removed at once, so that the system frees the space however the process ends. */

@@ -79,11 +79,12 @@ export function askAboutResources<A extends Api>(
 export async function settingsOf(
   remote: Requests,
   resources: readonly Resource[],
-  names: readonly string[] | null = null
+  names: readonly string[] | null = null,
+  options: { readonly isForWriter?: boolean } = {}
 ): Promise<readonly (readonly RemoteSetting[])[]> {
   if (resources.length > ASKED_MAX) {
-    const first = await settingsOf(remote, resources.slice(0, ASKED_MAX), names)
-    return [...first, ...(await settingsOf(remote, resources.slice(ASKED_MAX), names))]
+    const first = await settingsOf(remote, resources.slice(0, ASKED_MAX), names, options)
+    return [...first, ...(await settingsOf(remote, resources.slice(ASKED_MAX), names, options))]
   }
   if (resources.length === 0) return []
   return await remote.persist(async () => {
@@ -93,7 +94,8 @@ export async function settingsOf(
         resourceName: name,
         configurationKeys: names
       })),
-      includeSynonyms: false
+      includeSynonyms: false,
+      ...options
     }
     const results = (await askAboutResources(remote, describeConfigs, request)).flatMap(each => each.results)
     return resources.map(({ type, name }) => {

@@ -10,7 +10,7 @@ import type { RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { withBigint } from '../cluster/bigints.ts'
 import { ResponseError } from '../cluster/errors.ts'
-import type { Requests } from './remote.ts'
+import type { Remote, Requests } from './remote.ts'
 
 export interface PartitionInfo {
   readonly partition: number
@@ -202,4 +202,9 @@ async function askLeader(
       return { ...entry, topic: name, partition: partitionIndex, timestamp: Number(entry.timestamp) }
     })
   )
+}
+
+/** From the latest metadata. */
+export function clusterIdOf(remote: Remote): string | null {
+  return remote.cluster.latest?.clusterId ?? null
 }

@@ -31,6 +31,14 @@ export type Decodings = (side: Side) => Decoding | null
 /** Decodes a side when it is first asked for. */
 export type Decode = (record: Content) => Decodings
 
+/** What an export says about the schema of a key or value, so that an import can tell whether the id means the same. */
+export interface Label extends SchemaName {
+  readonly fingerprint: string
+  readonly cluster: string | null
+}
+
+export type Labels = (side: Side) => Label | undefined
+
 export type Content = Pick<LogRecord, 'key' | 'value'> & { readonly headers: Readonly<LogRecord['headers']> }
 
 export const SIDES: readonly Side[] = ['key', 'value']
@@ -63,6 +71,33 @@ export class RecordDecoder {
 
   /** Fetches the schemas that these records name. A failure of the registry becomes the `problem` of a record. */
   async prepare(topic: string, records: readonly Content[], sides: readonly Side[] = SIDES): Promise<Decode> {
+    const found = await this.#find(topic, records, sides)
+    if (found.key.size + found.value.size === 0) return DECODE_NOTHING
+    return record => {
+      const done: Partial<Record<Side, Decoding | null>> = {}
+      return side => {
+        done[side] ??= decodingOf(frameOf(record, side), found[side])
+        return done[side]
+      }
+    }
+  }
+
+  /** Decodes nothing. A record whose schema cannot be fetched has no label. */
+  async labels(
+    { topic, cluster }: { readonly topic: string; readonly cluster: string | null },
+    records: readonly Content[],
+    sides: readonly Side[] = SIDES
+  ): Promise<(record: Content) => Labels | undefined> {
+    const found = await this.#find(topic, records, sides)
+    if (found.key.size + found.value.size === 0) return () => undefined
+    return record => side => {
+      const frame = frameOf(record, side)
+      const schema = frame && found[side].get(frame.schemaId)
+      return schema && 'name' in schema ? { ...schema.name, fingerprint: schema.fingerprint(), cluster } : undefined
+    }
+  }
+
+  async #find(topic: string, records: readonly Content[], sides: readonly Side[]) {
     const found = { key: new Map<number | string, Found>(), value: new Map<number | string, Found>() }
     for (const side of sides) {
       for (const record of records) {
@@ -76,14 +111,7 @@ export class RecordDecoder {
         found[side].set(frame.schemaId, await this.#schemas.find(wanted))
       }
     }
-    if (found.key.size + found.value.size === 0) return DECODE_NOTHING
-    return record => {
-      const done: Partial<Record<Side, Decoding | null>> = {}
-      return side => {
-        done[side] ??= decodingOf(frameOf(record, side), found[side])
-        return done[side]
-      }
-    }
+    return found
   }
 }
 

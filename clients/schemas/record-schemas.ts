@@ -19,7 +19,7 @@ export interface SchemaName {
 
 /** `isOutage`: there is a registry, but it cannot be asked, so the schema may well exist. */
 export type Found =
-  | { readonly codec: Codec; readonly name: SchemaName }
+  | { readonly codec: Codec; readonly name: SchemaName; readonly fingerprint: () => string }
   | { readonly problem: string; readonly isOutage?: boolean }
 
 export interface Wanted {
@@ -143,14 +143,14 @@ async function load(client: RegistryClient, { schemaId, subject }: Wanted): Prom
   const near = qualify(subject, place?.context ?? DEFAULT_CONTEXT)
   const versions = place ? await listOrNothing(client.versionsWithId(place.id, near, { deleted: true })) : []
   const used = likeliest(versions, subject)
-  const { schema, size } = await parseStored(client, body, used?.subject ?? near)
+  const { schema, size, fingerprint } = await parseStored(client, body, used?.subject ?? near)
   const name = {
     type: body.schemaType,
     id: place?.id ?? null,
     subject: used?.subject ?? null,
     version: used?.version ?? null
   }
-  return { found: { codec: schema.codec(), name }, size, untilMs: Number.POSITIVE_INFINITY }
+  return { found: { codec: schema.codec(), name, fingerprint }, size, untilMs: Number.POSITIVE_INFINITY }
 }
 
 /** Records can be decoded without these lists, which some registries lack. */

@@ -1,5 +1,6 @@
 // Fetches what a schema refers to, and parses the schema with it.
 
+import { createHash } from 'node:crypto'
 import { contextOf, qualify } from '../../broker/features/schemas/registry/subjects.ts'
 import type { Imported, Schema } from '../../protocol/schema-formats/base/format.ts'
 import { SchemaError } from '../../protocol/schema-formats/base/format.ts'
@@ -12,13 +13,27 @@ export interface Parsed {
   readonly schema: Schema
   /** The length of all texts, as a measure of the memory that the schema needs. */
   readonly size: number
+  /** Equal in all registries for one schema. Unlike a guid, it covers the contents of the references. Exports store it. */
+  fingerprint(): string
 }
 
 /** `subject` is one that has the schema; it gives the context of the references. Throws a SchemaError. */
 export async function parseStored(client: RegistryClient, body: SchemaBody, subject: string): Promise<Parsed> {
   const imports = await fetchImports(client, body.references, subject)
   const schema = (await loadFormat(body.schemaType)).parse({ text: body.schema, imports }, false)
-  return { schema, size: imports.reduce((sum, each) => sum + each.text.length, body.schema.length) }
+  let known: string | undefined
+  return {
+    schema,
+    size: imports.reduce((sum, each) => sum + each.text.length, body.schema.length),
+    fingerprint: () => (known ??= fingerprintOf(schema, imports))
+  }
+}
+
+function fingerprintOf(schema: Schema, imports: readonly Imported[]): string {
+  // Avro's meaning includes the referenced types, and Protobuf's well-known files need not be references.
+  const own = schema.type === 'AVRO' ? [] : imports.filter(each => !each.name.startsWith('google/protobuf/'))
+  const parts = [schema.type, schema.meaning(), ...own.map(each => each.text).sort()]
+  return createHash('sha256').update(JSON.stringify(parts)).digest('hex').slice(0, 16)
 }
 
 /** The direct and indirect references, each after those that it refers to. */

@@ -15,6 +15,7 @@ export interface Stored {
   readonly versions: readonly SubjectVersion[]
   readonly recordNames: readonly string[]
   readonly codec: Codec
+  readonly fingerprint: () => string
 }
 
 /** What the records show about one id, in keys or in values. */
@@ -102,7 +103,7 @@ export class UsedSchemas {
     const key = `${side} ${schemaId}`
     let use = this.#uses.get(key)
     if (use === undefined) {
-      const stored = await lookUp(this.#registries, 'source', schemaId, `${this.#topic}-${side}`)
+      const stored = await lookUp(this.#registries.source, 'source', schemaId, `${this.#topic}-${side}`)
       use = { side, schemaId, stored, evidence: 'none', unexplained: 0, isMisread: false }
       this.#uses.set(key, use)
     }
@@ -119,7 +120,7 @@ export class UsedSchemas {
     else if (stored !== null && hasIntegerSize) this.#hasIntegers[side] = true
     else {
       if (use.inTarget === undefined) {
-        use.inTarget = await lookUp(this.#registries, 'target', use.schemaId, `${this.#into}-${side}`)
+        use.inTarget = await lookUp(this.#registries.target, 'target', use.schemaId, `${this.#into}-${side}`)
       }
       const isInteger = hasIntegerSize && !isDeclared
       // A guid is derived from its schema, so it cannot mean another one.
@@ -135,16 +136,16 @@ export class UsedSchemas {
   }
 }
 
-function mayBeInteger(record: Content, side: Side, frame: Framed): boolean {
+export function mayBeInteger(record: Content, side: Side, frame: Framed): boolean {
   return frame.indexes === undefined && record[side]?.length === INTEGER_BYTES
 }
 
-function isOfOtherSide(stored: Stored | null, side: Side): boolean {
+export function isOfOtherSide(stored: Stored | null, side: Side): boolean {
   const versions = stored?.versions ?? []
   return versions.length > 0 && versions.every(each => each.subject.endsWith(side === 'key' ? '-value' : '-key'))
 }
 
-function fits(stored: Stored | null, { payload, indexes }: Framed): boolean {
+export function fits(stored: Stored | null, { payload, indexes }: Framed): boolean {
   try {
     return stored?.codec.decode(payload, indexes) !== undefined
   } catch (error) {
@@ -153,22 +154,30 @@ function fits(stored: Stored | null, { payload, indexes }: Framed): boolean {
   }
 }
 
-/** Null if there is no such schema, or no registry. `usual` is the subject that selects the context of an id. */
+/** Null if there is no such schema. `usual` is the subject that selects the context of an id. */
+export async function storedSchema(
+  client: RegistryClient,
+  schemaId: number | string,
+  usual: string
+): Promise<Stored | null> {
+  const body = await unlessMissing(
+    typeof schemaId === 'number' ? client.schemaWithId(schemaId, usual) : client.schemaWithGuid(schemaId)
+  )
+  if (body === null) return null
+  const versions = (await unlessMissing(versionsOf(client, schemaId, usual))) ?? []
+  const { schema, fingerprint } = await parseStored(client, body, versions[0]?.subject ?? usual)
+  return { body, versions, recordNames: schema.recordNames, codec: schema.codec(), fingerprint }
+}
+
+/** Also null if there is no registry. */
 async function lookUp(
-  registries: Registries,
+  client: RegistryClient,
   which: keyof Registries,
   schemaId: number | string,
   usual: string
 ): Promise<Stored | null> {
-  const client = registries[which]
   try {
-    const body = await unlessMissing(
-      typeof schemaId === 'number' ? client.schemaWithId(schemaId, usual) : client.schemaWithGuid(schemaId)
-    )
-    if (body === null) return null
-    const versions = (await unlessMissing(versionsOf(client, schemaId, usual))) ?? []
-    const { schema } = await parseStored(client, body, versions[0]?.subject ?? usual)
-    return { body, versions, recordNames: schema.recordNames, codec: schema.codec() }
+    return await storedSchema(client, schemaId, usual)
   } catch (error) {
     if (isFailure(error, 'ERR_NO_REGISTRY')) return null
     throw explained(error, `cannot read the ${idText(schemaId)} from the ${which} registry`)

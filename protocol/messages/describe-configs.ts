@@ -2,6 +2,9 @@
 
 import { api, array, bool, i8, i16, i32, text } from '../schema.ts'
 
+/** The settings of a topic that decide whether retention deletes a record as soon as it is written. */
+export const EXPIRY_SETTINGS = ['retention.ms', 'cleanup.policy', 'message.timestamp.type']
+
 /** Lists settings of topics, brokers, groups and client metrics. */
 export const describeConfigs = api({
   key: 32,
@@ -16,7 +19,9 @@ export const describeConfigs = api({
       configurationKeys: array(text).orNull()
     }),
     includeSynonyms: bool,
-    includeDocumentation: bool.since(3)
+    includeDocumentation: bool.since(3),
+    /** moldau's own. Asks only for the EXPIRY_SETTINGS, for which Write on a topic is sufficient. */
+    isForWriter: bool.tag(1000, 4)
   },
   response: {
     throttleTimeMs: i32,

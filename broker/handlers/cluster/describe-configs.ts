@@ -3,7 +3,7 @@
 // (KIP-569).
 import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
-import { describeConfigs } from '../../../protocol/messages/describe-configs.ts'
+import { describeConfigs, EXPIRY_SETTINGS } from '../../../protocol/messages/describe-configs.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import { topicNameRefusal } from '../../../protocol/topic-names.ts'
 import {
@@ -16,7 +16,7 @@ import {
   topicDescriber
 } from '../../config/describe.ts'
 import { ResponseEntries } from '../../limits/response-entries.ts'
-import { divide } from '../base/check.ts'
+import { divide, on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 import { configRefusal, onConfigs, refusedResource } from './config-permissions.ts'
@@ -37,9 +37,15 @@ const LONG_ENTRIES = 4
 
 export const onDescribeConfigs = handler({
   api: describeConfigs,
-  permissions: onConfigs('DESCRIBE_CONFIGS'),
+  permissions: {
+    ...onConfigs('DESCRIBE_CONFIGS'),
+    writer: on('TOPIC', 'WRITE', "instead, for moldau's check of an import")
+  },
   guard: async (request, check) => {
-    const { allowed, merged } = divide(request.resources, each => configRefusal(each, check), refusedResource)
+    const isWriterOf = ({ resourceType, resourceName }: Resource): boolean =>
+      request.isForWriter && resourceType === ResourceType.TOPIC && check.has('writer', resourceName)
+    const refusalOf = (each: Resource): number => (isWriterOf(each) ? ErrorCode.NONE : configRefusal(each, check))
+    const { allowed, merged } = divide(request.resources, refusalOf, refusedResource)
     const { results } = await check.responseTo({ ...request, resources: allowed })
     return { results: merged(results) }
   },
@@ -54,7 +60,8 @@ export const onDescribeConfigs = handler({
     }
     return {
       results: request.resources.map(resource => {
-        const { resourceType, resourceName, configurationKeys } = resource
+        const { resourceType, resourceName } = resource
+        const configurationKeys = request.isForWriter ? EXPIRY_SETTINGS : resource.configurationKeys
         const found = entries.take(0) ?? find(resource)
         if (!Array.isArray(found)) return { ...found, resourceType, resourceName, configs: [] }
         const wanted = configurationKeys === null || configurationKeys.length === 0 ? null : new Set(configurationKeys)

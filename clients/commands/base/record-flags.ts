@@ -86,6 +86,10 @@ export function parseCount(text: string): number {
   throw new MoldauError('ERR_USAGE', `'${text}' is not a number of at least 1`)
 }
 
+export function allowExpiredOption(): Option {
+  return new Option('--allow-expired', "write records although the topic's retention has passed their timestamps")
+}
+
 export function allowMissingOption(): Option {
   return new Option('--allow-missing', 'succeed although records of the range have been deleted')
 }

@@ -20,8 +20,8 @@ import { parsePartitions } from '../../remote/places.ts'
 import { type ReadRecords, readSpans } from '../../remote/reader.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { type RangeOptions, type Spans, spansOf } from '../../remote/spans.ts'
-import { type Isolation, partitionOf, topicsOf } from '../../remote/topics.ts'
-import { DECODE_NOTHING, type Decodings, outageError, RecordDecoder } from '../../schemas/decoder.ts'
+import { clusterIdOf, type Isolation, partitionOf, topicsOf } from '../../remote/topics.ts'
+import { DECODE_NOTHING, type Decodings, type Labels, outageError, RecordDecoder } from '../../schemas/decoder.ts'
 import { withConnection, withRemote } from '../base/connection-flags.ts'
 import type { Output } from '../base/output.ts'
 import { hint, note, printableJson } from '../base/print.ts'
@@ -147,8 +147,9 @@ async function consume(topics: readonly string[], flags: Flags): Promise<void> {
   }
   const printed = await withRemote(flags, async remote => {
     const decoder = new RecordDecoder(await registryFor(remote, flags))
-    const printer = new Printer(output, formatOf(flags, topics), { ...flags, filter, decoder, afterRead }, signal)
     const { spans, deleted } = await chosenSpans(remote, topics, flags, isEndless)
+    const selection = { ...flags, filter, decoder, afterRead, cluster: clusterIdOf(remote) }
+    const printer = new Printer(output, formatOf(flags, topics), selection, signal)
     if (group !== undefined) {
       const member = await GroupMember.open(remote, group, topics)
       await readAsMember(remote, member, { spans, deleted, isEndless, isolation, delivery, signal }, printer)
@@ -204,6 +205,7 @@ async function chosenSpans(
 }
 
 interface Selection extends Forms, Search, Pick<Flags, 'number' | 'output' | 'decode'> {
+  readonly cluster: string | null
   readonly afterRead: () => void
 }
 
@@ -233,13 +235,16 @@ class Printer {
 
   /** Resolves with false when no more records are wanted. */
   async print({ topic, partition, records, nextOffset }: ReadRecords): Promise<boolean> {
-    const { filter, decoder } = this.#selection
+    const { filter, decoder, cluster, output } = this.#selection
+    const sides = sidesWithoutForm(this.#selection)
     const isNeeded = this.#decodes || !filter.isEmpty
-    const decode = isNeeded ? await decoder.prepare(topic, records, sidesWithoutForm(this.#selection)) : DECODE_NOTHING
+    const decode = isNeeded ? await decoder.prepare(topic, records, sides) : DECODE_NOTHING
+    const labelsOf = output === 'json' ? await decoder.labels({ topic, cluster }, records, sides) : undefined
     for (const record of records) {
       const decodings = decode(record)
       if (!filter.matches(inForms(record, this.#selection), partition, decodings)) continue
-      const isFull = this.#output.add(this.#formatted(topic, partition, this.#shown(record, partition), decodings))
+      const shown = this.#shown(record, partition)
+      const isFull = this.#output.add(this.#formatted(topic, partition, shown, decodings, labelsOf?.(record)))
       this.printed++
       const isLast = this.printed >= this.#limit
       if (!isFull && !isLast) continue
@@ -253,8 +258,14 @@ class Printer {
     return true
   }
 
-  #formatted(topic: string, partition: number, record: LogRecord, decodings: Decodings): readonly Uint8Array[] {
-    if (!this.#decodes) return this.#format(topic, partition, record)
+  #formatted(
+    topic: string,
+    partition: number,
+    record: LogRecord,
+    decodings: Decodings,
+    labels?: Labels
+  ): readonly Uint8Array[] {
+    if (!this.#decodes) return this.#format(topic, partition, record, undefined, labels)
     const [key, value] = (['key', 'value'] as const).map(side => {
       const { json, problem, isOutage } = decodings(side) ?? {}
       if (isOutage && this.#selection.decode) throw outageError(problem)
@@ -264,7 +275,7 @@ class Printer {
       }
       return json === undefined ? record[side] : Buffer.from(json)
     })
-    if (this.#selection.output === 'json') return this.#format(topic, partition, record, decodings)
+    if (this.#selection.output === 'json') return this.#format(topic, partition, record, decodings, labels)
     const { offset, timestamp, headers } = record
     return this.#format(topic, partition, { offset, timestamp, headers, key: key ?? null, value: value ?? null })
   }

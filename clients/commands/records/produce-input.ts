@@ -1,6 +1,8 @@
 // The input of `produce`: lines, which are written as they arrive, or a document in CSV or JSON.
+import { fstatSync, read } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { addAbortSignal, type Readable } from 'node:stream'
+import { promisify } from 'node:util'
 import { type Command, Option } from 'commander'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { unreadableFile } from '../../input-file.ts'
@@ -8,7 +10,7 @@ import type { CsvOptions } from '../../records/csv-document.ts'
 import { type Document, textIn } from '../../records/document.ts'
 import { beginsDocument, type JsonOptions, jsonDocument } from '../../records/json-document.ts'
 import { linesOf, MAX_LINE_BYTES } from '../../records/lines.ts'
-import { type RepeatableInput, repeatableFile, spooled } from '../../records/repeatable-input.ts'
+import { type RepeatableInput, repeatableFile, spooled, withBacklog } from '../../records/repeatable-input.ts'
 import { withoutByteOrderMark } from '../../records/text-input.ts'
 import { note } from '../base/print.ts'
 import { parsed } from '../base/record-flags.ts'
@@ -20,7 +22,14 @@ export interface InputFlags extends SchemaFlags, CsvOptions, JsonOptions {
   readonly file?: string
 }
 
-export type Lines = AsyncIterable<readonly Buffer[]>
+type Lines = AsyncIterable<readonly Buffer[]>
+
+export interface OpenLines {
+  readonly lines: Lines
+  /** The first of the same lines, or all, to be checked before any is written. The last one may be incomplete. */
+  readonly ahead?: Lines
+  close?(): Promise<void>
+}
 
 export type Source = Readable | RepeatableInput
 type OpenDocument = Document & Pick<RepeatableInput, 'close'>
@@ -75,14 +84,61 @@ export async function openDocumentFile(path: string): Promise<Source> {
   }
 }
 
-export async function openInput(source: Source, flags: InputFlags, signal: AbortSignal): Promise<Lines | OpenDocument> {
+export async function openInput(
+  source: Source,
+  flags: InputFlags,
+  signal: AbortSignal
+): Promise<OpenLines | OpenDocument> {
   if ('chunks' in source) return await documentIn(source, flags, signal)
   if (flags.csv || flags.values || flags.keyField !== undefined || flags.file !== undefined)
     return await documentIn(await spooled(addAbortSignal(signal, source)), flags, signal)
-  if (!flags.json) return linesOf(source, signal)
+  if (!flags.json) return { lines: linesOf(source, signal) }
   const { head, chunks } = await peek(addAbortSignal(signal, source))
   if (beginsDocument(head)) return await documentIn(await spooled(chunks), flags, signal)
-  return linesOf(source, signal, chunks)
+  if (process.stdin.isTTY) return { lines: linesOf(source, signal, chunks) }
+  return await linesWithAhead(source, chunks, signal)
+}
+
+async function linesWithAhead(
+  source: Readable,
+  chunks: AsyncIterable<Buffer>,
+  signal: AbortSignal
+): Promise<OpenLines> {
+  const size = sizeOfInput()
+  if (size !== null) {
+    // A read at a position does not move the file's own position.
+    const file = repeatableFile({ read: (...where) => promisify(read)(0, ...where), close: async () => {} }, size)
+    return {
+      lines: linesOf(source, signal, chunks),
+      ahead: linesOf(source, signal, withoutByteOrderMark(file.chunks()))
+    }
+  }
+  const { backlog, rest } = await withBacklog(chunks).catch(error => {
+    source.destroy()
+    throw error
+  })
+  async function* all(): AsyncGenerator<Buffer> {
+    yield* backlog.chunks()
+    yield* rest
+  }
+  return {
+    lines: linesOf(source, signal, all()),
+    ahead: linesOf(source, signal, backlog.chunks()),
+    close: async () => {
+      source.destroy()
+      await backlog.close()
+    }
+  }
+}
+
+/** Returns null if standard input is not a file. */
+export function sizeOfInput(): number | null {
+  try {
+    const stats = fstatSync(0)
+    return stats.isFile() && stats.size > 0 ? stats.size : null
+  } catch {
+    return null
+  }
 }
 
 async function documentIn(input: RepeatableInput, flags: InputFlags, signal: AbortSignal): Promise<OpenDocument> {

@@ -1,15 +1,12 @@
-// --schema and --key-schema of `produce`: finds the schemas, and encodes the JSON of each record. Warns of records
-// that bring a schema id of their own.
+// --schema and --key-schema of `produce`: finds the schemas, and encodes the JSON of each record.
 import { type Command, Option } from 'commander'
 import type { Side } from '../../../protocol/schema-formats/base/wire.ts'
 import type { Remote } from '../../remote/remote.ts'
 import type { OutgoingRecord } from '../../remote/writer.ts'
 import type { RegistryClient, Version, VersionName } from '../../schemas/client.ts'
-import { type Content, frameOf, SIDES } from '../../schemas/decoder.ts'
 import { type Encode, encoded, encoderFor } from '../../schemas/encoder.ts'
 import { isFile, readSchemaFile } from '../../schemas/files.ts'
 import { parseVersion, versionNamed } from '../../schemas/names.ts'
-import { idText } from '../../schemas/record-schemas.ts'
 import { registerAll } from '../../schemas/registration.ts'
 import { note } from '../base/print.ts'
 import { parsed } from '../base/record-flags.ts'
@@ -58,27 +55,6 @@ export async function recordEncoder(remote: Remote, topic: string, flags: Schema
     encoders.push([side, await encoderFor(client, found, message)])
   }
   return record => encoders.reduce((each, [side, encode]) => encoded(each, side, encode), record)
-}
-
-/** Larger numbers are far more often the beginning of other binary data. */
-const PLAUSIBLE_ID_MAX = 2 ** 24
-
-/** Returns a check that warns once. A line does not say which registry its id belongs to, so no look-up could tell
- *  whether the id means the same schema here. */
-export function copiedIdWarning(flags: SchemaFlags): (record: Content) => void {
-  let sides = SIDES.filter(each => !encodedSides(flags).includes(each))
-  return record => {
-    for (const side of sides) {
-      const id = frameOf(record, side)?.schemaId
-      // A guid is derived from its schema, so it cannot mean another one.
-      if (typeof id !== 'number' || id > PLAUSIBLE_ID_MAX) continue
-      note(`moldau: warning: a ${side} seems to have the ${idText(id)}, which is written unchanged`)
-      note('records from a cluster with another registry may decode with the wrong schema; to translate their ids:')
-      note('  moldau replay TOPIC --from start --into TOPIC --into-profile PROFILE')
-      sides = []
-      return
-    }
-  }
 }
 
 /** A file is registered under the usual subject, as a serializer would do it. */

@@ -1,6 +1,5 @@
 // moldau produce: writes records from standard input or a file, and prints how many the cluster has acknowledged.
 
-import { fstatSync } from 'node:fs'
 import { setImmediate } from 'node:timers/promises'
 import type { ReadStream } from 'node:tty'
 import { type Command, Option } from 'commander'
@@ -8,7 +7,6 @@ import { decodeText } from '../../../broker/config/sources/file-text.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { CODECS, type Codec } from '../../../protocol/records/batch.ts'
 import type { RecordHeader } from '../../../protocol/records/records.ts'
-import { type ExpiryCheck, expiryCheck, retentionSettings } from '../../admin/expiry-check.ts'
 import { readInputFile } from '../../input-file.ts'
 import type { Document } from '../../records/document.ts'
 import { parseJsonLine, type TypedRecord } from '../../records/json-line.ts'
@@ -23,18 +21,19 @@ import { interrupts } from '../base/interrupt.ts'
 import { hint, note } from '../base/print.ts'
 import { Progress, progressText, recordsText } from '../base/progress.ts'
 import { parsed, parsedList } from '../base/record-flags.ts'
+import { type CheckFlags, type CheckRecord, recordCheck, withCheckFlags } from './produce-checks.ts'
 import {
   checkDocumentFlags,
-  type InputFlags,
-  type Lines,
+  type OpenLines,
   openDocumentFile,
   openInput,
   type Source,
+  sizeOfInput,
   withDocumentFlags
 } from './produce-input.ts'
-import { copiedIdWarning, type EncodeRecord, encodedSides, recordEncoder, withSchemaFlags } from './produce-schemas.ts'
+import { type EncodeRecord, encodedSides, recordEncoder, withSchemaFlags } from './produce-schemas.ts'
 
-interface Flags extends InputFlags {
+interface Flags extends CheckFlags {
   readonly key?: string
   readonly keySeparator?: string
   readonly header?: readonly RecordHeader[]
@@ -44,13 +43,14 @@ interface Flags extends InputFlags {
 }
 
 /** Returns null for a line that is skipped. */
-type LineParser = (line: Buffer) => OutgoingRecord | null
+type LineParser = (line: Buffer) => TypedRecord | null
 type Complete = (record: TypedRecord) => OutgoingRecord
 
 interface Target {
   readonly writer: RecordWriter
   readonly encode: EncodeRecord
-  readonly checkExpiry: ExpiryCheck
+  readonly complete: Complete
+  readonly check: CheckRecord
 }
 
 /** In a Windows console, Node.js knows no key that ends the input. */
@@ -106,10 +106,11 @@ export function define(command: Command): void {
     .addOption(
       new Option('--compression <CODEC>', 'the compression codec for record batches').choices(CODECS).default('none')
     )
-  withSchemaFlags(withDocumentFlags(command))
+  withCheckFlags(withSchemaFlags(withDocumentFlags(command)))
     .addHelpText('after', HELP)
     .action((topic: string | undefined, flags: Flags) => {
       checkDocumentFlags(flags)
+      if (flags.newTimestamps && !flags.json) command.error('error: --new-timestamps needs --json')
       if (flags.samePartitions && !flags.json) command.error('error: --same-partitions needs --json')
       if (topic === undefined && (!flags.samePartitions || encodedSides(flags).length > 0))
         command.error("error: missing required argument 'TOPIC'; write moldau produce TOPIC")
@@ -140,16 +141,13 @@ async function produce(topic: string | null, flags: Flags): Promise<void> {
     writer.learnTopics(described)
     const hasSchema = topic !== null && encodedSides(flags).length > 0
     const encode: EncodeRecord = hasSchema ? await recordEncoder(remote, topic, flags) : record => record
-    if (!Buffer.isBuffer(source)) {
-      const checkExpiry = expiryCheck({
-        settingsOf: name => retentionSettings(remote, name),
-        remedy: 'omit the field "timestamp"',
-        warn: text => note(`moldau: warning: ${text}`)
-      })
-      await writeInput({ writer, encode, checkExpiry }, source, topic, flags, interrupt.signal)
-    } else {
+    const target = { writer, encode, complete: completer(topic, flags), check: await recordCheck(remote, flags) }
+    if (!Buffer.isBuffer(source)) await writeInput(target, source, flags, interrupt.signal)
+    else {
       const value = flags.schema === undefined ? source : Buffer.from(decodeText(source, `--file ${flags.file}`).text)
-      await writer.write(encode({ topic: topic as string, ...sameForAll(flags), value }))
+      const record = bareRecord(null, value)
+      await target.check(topic as string, record)
+      await writer.write(encode(target.complete(record)))
       await writer.flush()
     }
     return writer.acknowledged
@@ -176,13 +174,7 @@ async function checkedTopics(remote: Remote, name: string | null, partition?: nu
   return topics
 }
 
-async function writeInput(
-  target: Target,
-  source: Source,
-  topic: string | null,
-  flags: Flags,
-  signal: AbortSignal
-): Promise<void> {
+async function writeInput(target: Target, source: Source, flags: Flags, signal: AbortSignal): Promise<void> {
   if (flags.file === undefined && process.stdin.isTTY && process.stderr.isTTY)
     note(`type one record per line; press ${FINISH_KEY} to finish`)
   if (flags.keySeparator === ',' || flags.keySeparator === ';')
@@ -192,15 +184,14 @@ async function writeInput(
     throw located(error, null, target.writer)
   })
   if (input === null) return
-  if (!('entries' in input)) return await writeLines(target, input, parserFor(topic, flags), flags)
-  await writeDocument(target, input, completer(topic, flags), signal).finally(input.close)
+  const writing = 'entries' in input ? writeDocument(target, input, signal) : writeLines(target, input, flags)
+  await writing.finally(input.close)
 }
 
 /** Reads and converts every entry twice, so that memory does not grow with the input. */
 async function writeDocument(
-  { writer, encode, checkExpiry }: Target,
+  { writer, encode, complete, check }: Target,
   document: Document,
-  complete: Complete,
   signal: AbortSignal
 ): Promise<void> {
   const progress = new Progress(seconds => progressText(writer.acknowledged, null, seconds))
@@ -211,9 +202,10 @@ async function writeDocument(
         if (number % ENTRIES_PER_TURN === 0) await setImmediate()
         if (signal.aborted) break
         current = number
-        const record = encode(complete(parse()))
+        const typed = parse()
+        const record = encode(complete(typed))
         if (pass === 'write') await writer.write({ ...record, origin: number })
-        else await checkExpiry(record.topic, record.timestamp)
+        else await check(record.topic, typed)
         current = null
       }
       if (signal.aborted) break
@@ -236,14 +228,38 @@ function located(error: unknown, place: string | null, { acknowledged }: RecordW
   return new MoldauError(error.code, place === null ? message : `${place}: ${message}`, { cause: error })
 }
 
-async function writeLines(
-  { writer, encode, checkExpiry }: Target,
-  chunks: Lines,
-  parse: LineParser,
-  flags: Flags
-): Promise<void> {
+/** Returns the number of lines that have passed. It ends at an invalid line, as the writing will. */
+async function checkAhead(
+  { writer, complete, check }: Target,
+  { ahead }: OpenLines,
+  parse: LineParser
+): Promise<number> {
+  let passed = 0
+  let isChecking = false
+  try {
+    for await (const lines of ahead ?? []) {
+      for (const line of lines) {
+        const typed = parse(line)
+        if (typed !== null) {
+          const { topic } = complete(typed)
+          isChecking = true
+          await check(topic, typed)
+          isChecking = false
+        }
+        passed++
+      }
+    }
+  } catch (error) {
+    if (isChecking || !isFailure(error)) throw located(error, `line ${passed + 1}`, writer)
+  }
+  return passed
+}
+
+async function writeLines(target: Target, opened: OpenLines, flags: Flags): Promise<void> {
+  const { writer, encode, complete, check } = target
+  const parse = parserFor(flags)
+  const checked = await checkAhead(target, opened, parse)
   const input = process.stdin as ReadStream & { readonly bytesRead: number }
-  const isJson = flags.json === true || flags.schema !== undefined
   const size = sizeOfInput()
   let number = 0
   const text = (seconds: number): string => {
@@ -256,14 +272,16 @@ async function writeLines(
     input.isTTY || (size === null && number < TYPED_LINES) ? null : text(seconds)
   )
   try {
-    for await (const lines of chunks) {
+    for await (const lines of opened.lines) {
       for (const line of lines) {
         number++
         if (number === 1 && line.length === 1 && line.toString() === '[')
           note('moldau: warning: each line is a record; for a JSON array, use --json')
-        const record = isJson && isBlank(line) ? null : parse(line)
-        if (record === null) continue
-        if (flags.json) await checkExpiry(record.topic, record.timestamp)
+        const typed = parse(line)
+        if (typed === null) continue
+        const record = complete(typed)
+        const checking = number > checked ? check(record.topic, typed) : undefined
+        if (checking !== undefined) await checking
         await writer.write({ ...encode(record), origin: number })
       }
     }
@@ -279,50 +297,38 @@ async function writeLines(
   }
 }
 
-/** Returns null if standard input is not a file. */
-function sizeOfInput(): number | null {
-  try {
-    const stats = fstatSync(0)
-    return stats.isFile() && stats.size > 0 ? stats.size : null
-  } catch {
-    return null
-  }
+function bareRecord(key: Buffer | null, value: Buffer): TypedRecord {
+  return { topic: null, partition: null, timestamp: null, key, value, headers: [] }
 }
 
-function sameForAll({ key, header = [], partition }: Flags): Omit<OutgoingRecord, 'topic' | 'value'> {
-  return { key: key === undefined ? null : Buffer.from(key), headers: header, partition: partition ?? null }
-}
-
-function parserFor(topic: string | null, flags: Flags): LineParser {
-  if (flags.json) {
-    const asJson = encodedSides(flags)
-    const complete = completer(topic, flags)
-    return line => complete(parseJsonLine(line, asJson))
-  }
-  const same = { topic: topic as string, ...sameForAll(flags) }
-  if (flags.keySeparator === undefined) return value => ({ ...same, value })
+function parserFor(flags: Flags): LineParser {
+  const asJson = encodedSides(flags)
+  if (flags.json) return line => (isBlank(line) ? null : parseJsonLine(line, asJson))
+  const hasJsonValues = flags.schema !== undefined
+  if (flags.keySeparator === undefined) return line => (hasJsonValues && isBlank(line) ? null : bareRecord(null, line))
   const separator = Buffer.from(flags.keySeparator.replaceAll('\\t', '\t'))
   return line => {
     const at = line.indexOf(separator)
-    if (at < 0 && isBlank(line)) return null
+    if ((at < 0 || hasJsonValues) && isBlank(line)) return null
     if (at < 0) throw new MoldauError('ERR_INVALID_RECORD', `it has no '${flags.keySeparator}' after the key`)
-    return { ...same, key: line.subarray(0, at), value: line.subarray(at + separator.length) }
+    return bareRecord(line.subarray(0, at), line.subarray(at + separator.length))
   }
 }
 
 /** Returns a function that adds what the command line says to a record of the input. */
 function completer(topic: string | null, flags: Flags): Complete {
-  if (flags.csv) {
-    const same = { topic: topic as string, ...sameForAll(flags) }
-    return ({ key, value }) => ({ ...same, key: key ?? same.key, value })
-  }
-  const { samePartitions, partition: fixed } = flags
-  const warnOfId = copiedIdWarning(flags)
-  return ({ topic: named, partition, ...record }) => {
+  const commonKey = flags.key === undefined ? null : Buffer.from(flags.key)
+  return ({ topic: named, partition, timestamp, key, value, headers }) => {
     const target = topic ?? named
     if (target === null)
       throw new MoldauError('ERR_INVALID_RECORD', 'the line names no topic, and the command was called without TOPIC')
-    warnOfId(record)
-    return { ...record, topic: target, partition: fixed ?? (samePartitions ? partition : null) }
+    return {
+      topic: target,
+      partition: flags.partition ?? (flags.samePartitions ? partition : null),
+      timestamp: flags.newTimestamps ? null : timestamp,
+      key: key ?? commonKey,
+      value,
+      headers: flags.header ?? headers
+    }
   }
 }

@@ -3,9 +3,9 @@ import { createInterface } from 'node:readline/promises'
 import type { Command } from 'commander'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
-import { expiryCheck, targetSettings } from '../../admin/expiry-check.ts'
+import { ExpiryCheck, targetSettings } from '../../admin/expiry-check.ts'
 import { Copy } from '../../admin/replay-copy.ts'
-import { countMatches, type OnTimestamp, type Part, preview, rangesOf, timeFilters } from '../../admin/replay-plan.ts'
+import { countMatches, type Part, preview, rangesOf, refuseExpired, timeFilters } from '../../admin/replay-plan.ts'
 import { createInOtherCluster, createLike, whenKnown } from '../../admin/topics.ts'
 import type { DeletedRange } from '../../ranges.ts'
 import { FILTERS_HELP, Filter } from '../../records/filter/filter.ts'
@@ -23,6 +23,7 @@ import { type Interrupt, interrupts } from '../base/interrupt.ts'
 import { note, printJson, shellWord, tableText } from '../base/print.ts'
 import { Progress, progressText, recordsText } from '../base/progress.ts'
 import {
+  allowExpiredOption,
   allowMissingOption,
   checkRangeFlags,
   exactOption,
@@ -51,6 +52,7 @@ interface Flags extends TargetFlags, OutputFlags, RangeOptions {
   readonly partition?: readonly number[]
   readonly rate?: Rate
   readonly keepTimestamps?: boolean
+  readonly allowExpired?: boolean
   readonly allowMissing?: boolean
   readonly create?: boolean
   readonly dryRun?: boolean
@@ -95,6 +97,7 @@ export function define(command: Command): void {
     .option('--filter <FILTER>', 'only records that match; may be repeated', addFilter)
     .option('--rate <RATE>', 'a rate limit, such as 1000/s (records) or 5MB/s', parsed('--rate', parseRate))
     .option('--keep-timestamps', 'keep the original timestamps')
+    .addOption(allowExpiredOption())
     .option('--create', 'create the target with the partitions and settings of TOPIC, if it is missing')
     .option('--dry-run', 'read the range and show what would be copied')
     .option('-y, --yes', 'do not prompt for confirmation')
@@ -124,11 +127,15 @@ async function replay(name: string, flags: Flags): Promise<void> {
     const filter = new Filter(flags.filter ?? [])
     const report = new FilterReport(filter)
     const search = { filter, decoder: new RecordDecoder(await registryFor(remote, flags)) }
+    if (flags.keepTimestamps && !flags.allowExpired) {
+      const expiry = expiryCheck(clusters, name, target !== null)
+      const check = { ...search, filter: new Filter(flags.filter ?? []), expiry, into: flags.into }
+      await refuseExpired(remote, ranges, { ...check, signal: interrupt.signal })
+    }
     const translation = await planTranslation(clusters, name, ranges, flags, interrupt.signal)
     if (interrupt.signal.aborted) return
-    const onKeptTimestamp = expiryWarning(clusters, name, target !== null, flags)
     if (flags.dryRun) {
-      const parts = await countMatches(remote, ranges, search, interrupt.signal, onKeptTimestamp)
+      const parts = await countMatches(remote, ranges, search, interrupt.signal)
       report.printNotes()
       if (interrupt.exitCode === null) printPlan({ name, parts, translation }, flags, target, where)
       translation?.refuseIncompatible()
@@ -136,7 +143,6 @@ async function replay(name: string, flags: Flags): Promise<void> {
     }
     const { parts, compression } = await preview(remote, ranges)
     process.stderr.write(planText(parts) + schemasText(translation))
-    for (const each of parts) await onKeptTimestamp?.(each.first)
     if (!(await isConfirmed(flags, where, interrupt.signal))) {
       process.exitCode = 1
       return note('nothing was copied')
@@ -147,7 +153,7 @@ async function replay(name: string, flags: Flags): Promise<void> {
       target: clusters.target,
       translation,
       keepPartition: partitions === topic.partitions.length,
-      onKeptTimestamp,
+      keepTimestamps: flags.keepTimestamps === true,
       ...search,
       onDeleted,
       rate: flags.rate ?? null,
@@ -167,14 +173,12 @@ async function replay(name: string, flags: Flags): Promise<void> {
   if (interrupt.exitCode !== null) process.exit(interrupt.exitCode)
 }
 
-function expiryWarning(clusters: Clusters, name: string, exists: boolean, flags: Flags): OnTimestamp | null {
-  if (!flags.keepTimestamps) return null
-  const check = expiryCheck({
+function expiryCheck(clusters: Clusters, name: string, exists: boolean): ExpiryCheck {
+  return new ExpiryCheck({
     settingsOf: into => targetSettings(clusters, name, into, exists),
-    remedy: 'omit --keep-timestamps',
-    warn: text => note(`moldau: warning: ${text}`)
+    remedy: 'omit --keep-timestamps, or accept the loss with --allow-expired',
+    warn: text => noteWarnings([text])
   })
-  return timestamp => check(flags.into, timestamp)
 }
 
 async function runCopy(

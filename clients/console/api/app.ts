@@ -218,6 +218,7 @@ function failureOf(error: FastifyError | MoldauError): { status: number; body: F
       ERR_NOT_CONFIRMED: 409,
       ERR_UNKNOWN_NAME: 404,
       ERR_NO_REGISTRY: 404,
+      ERR_INVALID_RECORD: 422,
       ERR_OUT_OF_RANGE: 422,
       ERR_REQUEST_FAILED: 422
     }

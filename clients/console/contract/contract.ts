@@ -345,6 +345,7 @@ export const ReplayRequest = Type.Object(
     ),
     allowMissing: Type.Optional(Type.Boolean({ description: 'As --allow-missing' })),
     keepTimestamps: Type.Optional(Type.Boolean()),
+    allowExpired: Type.Optional(Type.Boolean()),
     create: Type.Optional(Type.Boolean({ description: 'Creates a missing target with the settings of the source' })),
     dryRun: Type.Optional(Type.Boolean())
   },

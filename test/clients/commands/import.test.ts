@@ -1,13 +1,16 @@
 // Imports of old records, and of more input than fits in memory.
-import { readdirSync, writeFileSync } from 'node:fs'
+import { closeSync, openSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { test } from 'tap'
+import { withBacklog } from '../../../clients/records/repeatable-input.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
-import { startMoldau } from '../../harness/processes.ts'
+import { CLI, startMoldau, TestProgram, UNHOOKED } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
+import { until } from '../../harness/waiting.ts'
 import { startConsole } from '../console/console-process.ts'
 import { send } from '../console/secured-console.ts'
-import { brokerWith, run } from './command-process.ts'
+import { brokerWith, run, start } from './command-process.ts'
 
 const DAY_MS = 86_400_000
 const recordsAt = (...timestamps: number[]) => timestamps.map(timestamp => ({ timestamp, value: 'x' }))
@@ -15,43 +18,104 @@ const linesAt = (...timestamps: number[]): string =>
   recordsAt(...timestamps)
     .map(each => JSON.stringify(each))
     .join('\n')
-const warningsIn = (text: string): string[] => text.split('\n').filter(each => each.includes('retention'))
-
-test('produce warns once if retention has passed the timestamps', async t => {
-  const { broker } = await brokerWith(t, { week: 1 })
-  const produce = async (topic: string, input: string) => {
-    const { code, err } = await run(broker, ['produce', topic, '--json'], input)
-    t.equal(code, 0, err)
-    return warningsIn(err)
-  }
-  const old = Date.now() - 8 * DAY_MS
-  shows(t, await produce('week', linesAt(Date.now(), old, old)), [/week keeps records for 7d.*raise/])
-  shows(t, await produce('week', JSON.stringify(recordsAt(1_797_000_000, old))), [/1797000000 looks like seconds/])
-  t.strictSame(await produce('week', linesAt(old + 2 * DAY_MS, -1)), [])
-  for (const [index, setting] of ['retention.ms=-1', 'message.timestamp.type=LogAppendTime'].entries()) {
-    await run(broker, ['topic', 'create', `keeps-${index}`, '-s', setting])
-    t.strictSame(await produce(`keeps-${index}`, linesAt(old)), [], setting)
-  }
-  broker.faults.fail('DescribeConfigs', 'TOPIC_AUTHORIZATION_FAILED')
-  t.strictSame(await produce('week', linesAt(old)), [], 'without the permission to read the settings')
+const OLD = Date.now() - 8 * DAY_MS
+const refused = (place: string) => ({
+  code: 1,
+  err: new RegExp(`^moldau: ${place}: topic week keeps records for 7d.*retention.ms=-1.*; 0 records acknowledged\n$`)
 })
 
-test('a replay warns once if retention has passed the timestamps that it keeps', async t => {
+test('produce writes nothing if retention has passed a timestamp', async t => {
+  const { broker } = await brokerWith(t, { week: 1 })
+  const produce = (input: string, ...flags: string[]) => run(broker, ['produce', 'week', '--json', ...flags], input)
+  const lines = `${linesAt(Date.now())}\n`.repeat(150_000) + linesAt(OLD)
+  shows(t, await produce(lines), refused('line 150001'))
+  shows(t, await produce(JSON.stringify(recordsAt(Date.now(), OLD))), refused('item 2'))
+  shows(t, await produce(linesAt(1_797_000_000)), { code: 1, err: /1797000000 looks like seconds/ })
+  t.strictSame(await broker.records('week'), [])
+  t.strictSame(await produce(linesAt(OLD + 2 * DAY_MS, -1)), { code: 0, out: '', err: '2 records acknowledged\n' })
+  for (const [flag, isOld] of [
+    ['--new-timestamps', false],
+    ['--allow-expired', true]
+  ] as const) {
+    shows(t, await produce(linesAt(OLD), flag), { code: 0, err: '1 record acknowledged\n' })
+    t.equal((await broker.records('week')).at(-1)?.timestamp.getTime() === OLD, isOld, flag)
+  }
+  for (const [index, setting] of [
+    'retention.ms=-1',
+    'message.timestamp.type=LogAppendTime',
+    'cleanup.policy=compact'
+  ].entries()) {
+    await run(broker, ['topic', 'create', `keeps-${index}`, '-s', setting])
+    const line = JSON.stringify({ timestamp: OLD, key: 'k', value: 'x' })
+    shows(t, await run(broker, ['produce', `keeps-${index}`, '--json'], line), { code: 0 }, setting)
+  }
+  broker.faults.fail('DescribeConfigs', 'TOPIC_AUTHORIZATION_FAILED')
+  shows(t, await produce(linesAt(OLD, OLD)), { code: 0, err: /^.*retention of topic week cannot be read.*\n2 records/ })
+})
+
+test('a file on standard input is checked completely', async t => {
+  const { broker } = await brokerWith(t, { week: 1 })
+  const file = join(temporaryDirectory(), 'records.jsonl')
+  const produce = (lines: string) => {
+    writeFileSync(file, Buffer.from(`\uFEFF${lines}`, 'utf16le'))
+    const input = openSync(file, 'r')
+    t.teardown(() => closeSync(input))
+    const words = [...UNHOOKED, CLI, 'produce', 'week', '--json', '-b', broker.bootstrap]
+    return new TestProgram(words, { stdio: [input, 'pipe', 'pipe'] }).ended
+  }
+  const fresh = Array.from({ length: 5000 }, Date.now)
+  shows(t, await produce(linesAt(...fresh, OLD)), refused('line 5001'))
+  shows(t, await produce(linesAt(...fresh)), { code: 0, err: '5,000 records acknowledged\n' })
+})
+
+test('a pipe that stays open is written as it arrives, up to an expired record', async t => {
+  const { broker } = await brokerWith(t, { week: 1 })
+  const { child, ended } = start(broker, ['produce', 'week', '--json'])
+  child.stdin.write(`${linesAt(Date.now())}\n{"value":`)
+  await until(async () => (await broker.records('week')).length === 1)
+  child.stdin.write(`"split"}\n${linesAt(OLD, Date.now())}\n`)
+  shows(t, await ended, { code: 1, err: /line 3: topic week keeps.*; 2 records acknowledged/ })
+})
+
+test('the backlog of a pipe ends at its size limit, and a failure belongs to the rest', async t => {
+  const pipe = async function* (failure?: Error) {
+    for (const each of ['ab', 'cd', 'ef']) yield Buffer.from(each)
+    if (failure) throw failure
+  }
+  const limits = { graceMs: 60_000, bytesPerMs: 1, bytesMax: 3 }
+  const cut = await withBacklog(pipe(), limits)
+  t.strictSame([await text(cut.backlog.chunks()), await text(cut.rest)], ['abcd', 'ef'])
+  const failed = await withBacklog(pipe(new Error('broken')), { ...limits, bytesMax: 100 })
+  t.equal(await text(failed.backlog.chunks()), 'abcdef')
+  await t.rejects(text(failed.rest), /broken/)
+})
+
+test('a replay copies nothing if retention has passed a timestamp that it keeps', async t => {
   const broker = await startConsole(t)
   await run(broker, ['topic', 'create', 'archive', '-p', '1', '-s', 'retention.ms=-1'])
   await run(broker, ['topic', 'create', 'week', '-p', '1'])
   await run(broker, ['produce', 'archive', '--json'], linesAt(Date.now(), 1000, 2000, Date.now()))
-  const replay = async (...flags: string[]) => warningsIn((await run(broker, ['replay', 'archive', ...flags])).err)
-  const warning = /week keeps records for 7d.*1970-01-01T00:00:01.*omit --keep-timestamps/
-  shows(t, await replay('--from', '0', '--into', 'week', '--keep-timestamps'), [warning])
-  shows(t, await replay('--from', '0', '--into', 'week', '--keep-timestamps', '--dry-run'), [warning])
-  t.strictSame(await replay('--from', '1', '--into', 'week'), [])
-  t.strictSame(await replay('--from', '1', '--into', 'new', '--create', '--keep-timestamps'), [])
+  const replay = (flags: string) => run(broker, ['replay', 'archive', ...flags.split(' ')])
+  const keeping = '--into week --keep-timestamps'
+  const err = /^moldau: topic week keeps records for 7d.*1970-01-01T00:00:01.*omit --keep-timestamps.*\n$/
+  for (const flags of ['--from 0', '--from 0 --dry-run'])
+    shows(t, await replay(`${keeping} ${flags}`), { code: 1, err })
+  const request = { topic: 'archive', from: '0', into: 'week', keepTimestamps: true }
   for (const dryRun of [true, false]) {
-    const request = { topic: 'archive', from: '1', into: 'week', keepTimestamps: true, dryRun }
-    const { text } = await send(broker.address, {}, 'POST /api/replays', request)
-    shows(t, JSON.parse(text).warnings, [/week keeps records for 7d.*omit keepTimestamps/])
+    const response = await send(broker.address, {}, 'POST /api/replays', { ...request, dryRun })
+    shows(t, response, { status: 422, text: /week keeps records for 7d.*omit keepTimestamps/ })
   }
+  t.equal((await run(broker, ['consume', 'week', '--exit'])).out, '')
+  for (const [flags, count] of [
+    [`${keeping} --from 1h`, 2],
+    [`${keeping} --from 2 --filter timestamp>2000`, 1],
+    [`${keeping} --from 0 --allow-expired`, 4],
+    ['--from 0 --into week', 4],
+    ['--from 0 --into new --create --keep-timestamps', 4]
+  ] as const) {
+    shows(t, await replay(flags), { code: 0, err: new RegExp(`${count} records? copied`) }, flags)
+  }
+  shows(t, await send(broker.address, {}, 'POST /api/replays', { ...request, allowExpired: true }), { status: 200 })
 })
 
 test('an import larger than the heap is checked before it is written, and leaves no file', async t => {

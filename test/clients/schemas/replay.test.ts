@@ -19,7 +19,6 @@ import { longOnly } from '../../form.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { startMoldau } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
-import { run } from '../commands/command-process.ts'
 import { ADMIN, allow, startSecured } from '../console/secured-console.ts'
 import { avro, ORDER, ORDER_FILES, record, startRegistry } from './samples.ts'
 
@@ -215,15 +214,6 @@ test("the profile's user needs Write only for the subjects that lack their schem
   shows(t, await replay('--into-profile', 'bob'), { code: 1, err: /nothing was copied\n.*cannot register .* as Sale/s })
   shows(t, await replay('--into-profile', 'ann'), { code: 0, err: /registered Sale/ })
   shows(t, await replay('--into-profile', 'bob'), { code: 0, err: /present\n1 record copied/ })
-})
-
-test('produce --json warns once of schema ids', async t => {
-  const { broker } = await startRegistry(t, { copy: 1 })
-  const line = `${JSON.stringify({ value: { base64: sale(1).toString('base64') } })}\n`
-  shows(t, await run(broker, ['produce', 'copy', '--json'], line + line), {
-    code: 0,
-    err: /^moldau: warning: .*schema id 1.*\n.*\n.*--into-profile PROFILE\n2 records acknowledged\n$/
-  })
 })
 
 test("the topic's own subject decides the naming strategy", async t => {

@@ -9,7 +9,7 @@ import { jsonLineOf } from '../../../records/json-line.ts'
 import { readSpans } from '../../../remote/reader.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import { refuseDeleted } from '../../../remote/spans.ts'
-import { topicsOf } from '../../../remote/topics.ts'
+import { clusterIdOf, topicsOf } from '../../../remote/topics.ts'
 import type { RecordDecoder } from '../../../schemas/decoder.ts'
 import type { ExportPart } from '../../contract/contract.ts'
 import { csvHeading, csvLine } from './csv.ts'
@@ -135,6 +135,7 @@ class Lines {
     const reading = readSpans(remote, [{ topic, ...range }], { ...READING, key: wanted.key, onGap })
     for await (const { partition, records, nextOffset } of reading) {
       const decode = await wanted.decoder.prepare(topic, records, sidesWithoutForm(wanted))
+      const labelsOf = await wanted.decoder.labels({ topic, cluster: clusterIdOf(remote) }, records)
       for (const record of records) {
         if (this.text.length >= PART_LENGTH) return record.offset
         const decodings = decode(record)
@@ -146,7 +147,7 @@ class Lines {
         }
         this.text += this.#isCsv
           ? csvLine(partition, shown, decodings, wanted.fields)
-          : `${jsonLineOf(topic, partition, record, decodings)}\n`
+          : `${jsonLineOf(topic, partition, record, decodings, labelsOf(record))}\n`
         this.records++
       }
       if (this.isFull) return Math.min(nextOffset, range.to)

@@ -1,9 +1,9 @@
 // /api/replays: copies a range of a topic, with a preview and progress.
 import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
-import { expiryCheck, targetSettings } from '../../../admin/expiry-check.ts'
+import { ExpiryCheck, targetSettings } from '../../../admin/expiry-check.ts'
 import { Copy } from '../../../admin/replay-copy.ts'
-import { type OnTimestamp, preview, rangesOf } from '../../../admin/replay-plan.ts'
+import { preview, rangesOf, refuseExpired } from '../../../admin/replay-plan.ts'
 import { createLike, whenKnown } from '../../../admin/topics.ts'
 import type { DeletedRange } from '../../../ranges.ts'
 import { parseRate } from '../../../records/rate.ts'
@@ -92,20 +92,12 @@ function viewOf(replays: Replays, id: string): Replay {
   )
 }
 
-/** The warning is added to `warnings`, also while the copy runs. */
-function expiryWarning(
-  remote: Remote,
-  request: ReplayRequest,
-  exists: boolean,
-  warnings: string[]
-): OnTimestamp | null {
-  if (!request.keepTimestamps) return null
-  const check = expiryCheck({
-    settingsOf: into => targetSettings({ source: remote, target: remote }, request.topic, into, exists),
-    remedy: 'omit keepTimestamps',
+function expiryCheck(remote: Remote, topic: string, exists: boolean, warnings: string[]): ExpiryCheck {
+  return new ExpiryCheck({
+    settingsOf: into => targetSettings({ source: remote, target: remote }, topic, into, exists),
+    remedy: 'omit keepTimestamps, or accept the loss with allowExpired',
     warn: text => warnings.push(text)
   })
-  return timestamp => check(request.into, timestamp)
 }
 
 async function start(
@@ -145,8 +137,10 @@ async function start(
     onDeleted(deleted)
     const search = { filter, decoder: cluster.schemas.decoder }
     const { parts, compression } = await preview(remote, ranges)
-    const onKeptTimestamp = expiryWarning(remote, request, known !== undefined, warnings)
-    for (const each of parts) await onKeptTimestamp?.(each.first)
+    if (request.keepTimestamps && !request.allowExpired) {
+      const expiry = expiryCheck(remote, name, known !== undefined, warnings)
+      await refuseExpired(remote, ranges, { ...search, filter: filterOf(filters), expiry, into })
+    }
     if (request.dryRun) {
       return { ...rangeOf(parts), id: null, state: 'preview', error: null, done: 0, copied: 0, rest: [], warnings }
     }
@@ -162,7 +156,7 @@ async function start(
     const copy = new Copy(remote, ranges, {
       into,
       keepPartition: target.partitions.length === topic.partitions.length,
-      onKeptTimestamp,
+      keepTimestamps: request.keepTimestamps === true,
       ...search,
       onDeleted,
       rate: limit,
