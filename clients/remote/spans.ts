@@ -41,7 +41,7 @@ export interface BoundedSpan extends Span, Partial<Pick<ResolvedRange, 'stableTo
 export interface Spans {
   readonly spans: readonly BoundedSpan[]
   readonly deleted: readonly DeletedRange[]
-  /** Late records that the spans leave out, and what is probably a mistake in the request. */
+  /** About late records that the spans leave out. */
   readonly warnings: readonly string[]
   /** Set if `openTransactions` has shortened a span. */
   readonly shortening: string | null
@@ -67,15 +67,16 @@ export async function spansOf(
   })
   const { bounds, ranges, deleted, shortening, isExact } = result
   const hasTimes = isExact && (from.kind === 'time' || to.kind === 'time')
-  const warnings = beyondEndWarning(from, bounds)
+  // An export would be empty, and a group would skip its backlog.
+  const [beyondEnd] = beyondEndWarning(from, bounds)
+  if (beyondEnd !== undefined) throw new MoldauError('ERR_OUT_OF_RANGE', beyondEnd)
   const mayPassOver = isExact && options.exact === undefined && from.kind === 'time'
   const limitMs = LATE_SEARCH_MS[isHttp ? 'http' : 'command']
   const late = mayPassOver ? await findLateRecord(remote, ranges, { since: times.since, isolation, limitMs }) : null
-  if (late !== null) warnings.push(lateWarning(late, isHttp))
   return {
     spans: ranges.map(each => ({ ...each, log: logs.get(keyOf(each)), ...(hasTimes && { times }) })),
     deleted,
-    warnings,
+    warnings: late === null ? [] : [lateWarning(late, isHttp)],
     shortening
   }
 }

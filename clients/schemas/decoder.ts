@@ -56,10 +56,7 @@ export function frameOf(record: Content, side: Side): Framed | null {
 
 /** For a caller whose result would be wrong without the schema. */
 export function outageError(problem: string | undefined): MoldauError {
-  return new MoldauError(
-    'ERR_REQUEST_FAILED',
-    `a record needs its schema, and the registry cannot be asked: ${problem}`
-  )
+  return new MoldauError('ERR_REQUEST_FAILED', `a record needs a schema that cannot be fetched: ${problem}`)
 }
 
 export class RecordDecoder {

@@ -17,7 +17,7 @@ export interface SchemaName {
   readonly version: number | null
 }
 
-/** `isOutage`: there is a registry, but it cannot be asked, so the schema may well exist. */
+/** `isOutage`: the registry cannot be asked or denies access, so the schema may well exist. */
 export type Found =
   | { readonly codec: Codec; readonly name: SchemaName; readonly fingerprint: () => string }
   | { readonly problem: string; readonly isOutage?: boolean }
@@ -86,7 +86,8 @@ export class RecordSchemas {
       if (!(error instanceof SchemaError) && !isFailure(error)) throw error
       const nowMs = this.#nowMs()
       const problem = problemOf(wanted, error)
-      const isOutage = problem === null && !isFailure(error, 'ERR_NO_REGISTRY') && !isDenied(error)
+      const isForbidden = error instanceof RegistryError && error.status === 403
+      const isOutage = problem === null ? !isFailure(error, 'ERR_NO_REGISTRY') && !isDenied(error) : isForbidden
       const entry = {
         found: { problem: problem ?? error.message, ...(isOutage && { isOutage }) },
         size: 0,

@@ -276,7 +276,7 @@ async function writeLines(target: Target, opened: OpenLines, flags: Flags): Prom
       for (const line of lines) {
         number++
         if (number === 1 && line.length === 1 && line.toString() === '[')
-          note('moldau: warning: each line is a record; for a JSON array, use --json')
+          throw new MoldauError('ERR_INVALID_RECORD', 'it begins a JSON array, which needs --json')
         const typed = parse(line)
         if (typed === null) continue
         const record = complete(typed)

@@ -154,7 +154,7 @@ test('an export that needs a schema fails while the registry is down', longOnly,
   const [port] = await freePorts(1)
   const consume = `consume sales --exit --registry http://127.0.0.1:${port}`
   for (const flags of ['--decode', '--filter value.id=1']) {
-    shows(t, await moldau(`${consume} ${flags}`), { code: 1, out: '', err: /the registry cannot be asked/ }, flags)
+    shows(t, await moldau(`${consume} ${flags}`), { code: 1, out: '', err: /a schema that cannot be fetched/ }, flags)
   }
   shows(t, await moldau(`${consume} -o json`), { code: 0, out: /"offset":0/ })
 })

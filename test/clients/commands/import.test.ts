@@ -118,6 +118,12 @@ test('a replay copies nothing if retention has passed a timestamp that it keeps'
   shows(t, await send(broker.address, {}, 'POST /api/replays', { ...request, allowExpired: true }), { status: 200 })
 })
 
+test('a JSON array is not written line by line', async t => {
+  const { broker } = await brokerWith(t, { week: 1 })
+  const input = JSON.stringify(recordsAt(Date.now()), null, 2)
+  shows(t, await run(broker, ['produce', 'week'], input), { code: 1, err: /needs --json; 0 records acknowledged/ })
+})
+
 test('an import larger than the heap is checked before it is written, and leaves no file', async t => {
   const { broker } = await brokerWith(t, { large: 1 })
   const directory = temporaryDirectory()

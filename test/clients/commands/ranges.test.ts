@@ -74,7 +74,7 @@ test('every reader reports a bad range', async t => {
     { from: at(30), to: at(10), ...reversed },
     { from: '-1', to: '-2', isRefused: true, said: reversed.said },
     { from: 'now', to: '1h', isRefused: true, said: reversed.said },
-    { from: '20270102', isRefused: false, said: /beyond the end/ },
+    { from: '20270102', isRefused: true, said: /beyond the end/ },
     { from: '1700000000', isRefused: true, said: /Unix time/, library: /Unix time/ },
     { from: '2026-02-31', isRefused: true, said: /does not exist/, library: /valid Date/ }
   ]

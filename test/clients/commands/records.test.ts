@@ -64,7 +64,11 @@ test('consume -o json piped to produce --json copies all records; --same-partiti
   await writer.flush()
   const lines = await run(broker, ['consume', 'source', '--exit', '-o', 'json'])
   shows(t, lines, { code: 0, err: '' })
-  const written = await run(broker, ['produce', 'copy', '--json', '--same-partitions'], `${lines.out}\n \t\r\n`)
+  const written = await run(
+    broker,
+    ['produce', 'copy', '--json', '--same-partitions', '--allow-expired'],
+    `${lines.out}\n \t\r\n`
+  )
   // Random bytes can look like a schema id, which adds a warning.
   shows(t, written, { code: 0, err: /(^|\n)3,000 records acknowledged\n$/ })
   const ends = [1000, 1000, 1000]
@@ -165,7 +169,7 @@ test('moldau produce and consume print one line and exit with an error code for 
       1,
       /^moldau: only brokers write to the internal topic .*\n$/
     ],
-    ['consume orders --exit --from 20261218', 0, /^moldau: the offset 20261218 is beyond the end, 0; a time is .*\n$/],
+    ['consume orders --exit --from 20261218', 1, /^moldau: the offset 20261218 is beyond the end, 0; a time is .*\n$/],
     ['produce orders --file nowhere', 2, /^moldau: --file nowhere: there is no such file\n$/],
     ['produce orders --file .', 2, /^moldau: --file \.: it is a directory\n$/],
     ['produce orders --compression \u001bc', 2, /^moldau: .*'\\x1bc' is invalid.*\n$/],

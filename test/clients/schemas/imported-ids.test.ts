@@ -157,4 +157,7 @@ test('Write on the topic is enough for both checks', async t => {
   const foreign = line.replace(/"cluster":"[^"]+"/, '"cluster":"other"')
   shows(t, await ann('produce copy --json', foreign), refused('which belongs to a subject that you may not read'))
   shows(t, await ann('produce copy --json', '{"value":"x","timestamp":5}'), { code: 1, err: /keeps records for 7d/ })
+  await addAcls(allow('ann', 'READ', 'TOPIC', 'copy'))
+  const filtered = await ann('consume copy --exit --filter value.cents=25')
+  shows(t, filtered, { code: 1, err: /a schema that cannot be fetched/ }, 'a filter does not pass over the record')
 })

@@ -135,8 +135,9 @@ export const SCENARIOS: Readonly<Record<string, readonly string[]>> = {
 
   // The records are older than the topic's retention.
   deletions: [
-    'POST /api/topics {"name":"deletions","partitions":1,"settings":{"retention.ms":"3600000"}}',
+    'POST /api/topics {"name":"deletions","partitions":1}',
     `produce deletions --json < ${records('a@1 b@2 c@3')}`,
+    'config set topic:deletions retention.ms=3600000',
     'topic trim deletions --before 1 --dry-run',
     'topic trim deletions --before T+3 --yes -o json',
     'consume deletions --from 0 --exit',
