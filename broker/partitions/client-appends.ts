@@ -109,9 +109,9 @@ export class ClientAppends {
   }
 
   /** For an `AppendValid` that has made the batch wait. */
-  appendAfterWait(partition: Partition, batch: Buffer, sender: Sender): AppendResult {
+  appendAfterWait(partition: Partition, batch: Buffer, sender: Sender, append: AppendValid): ReturnType<AppendValid> {
     if (!sender.mayBeDropped || !sender.isGone)
-      return this.#isEarly(partition, batch, sender) ? EARLY : appendNow(partition, batch)
+      return this.#isEarly(partition, batch, sender) ? EARLY : append(partition, batch)
     this.#order.awaitRetry(partition, batch, this.#clock.monotonicMs())
     return DROPPED
   }

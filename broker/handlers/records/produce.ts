@@ -107,12 +107,13 @@ function append(topic: TopicRequest, sent: PartitionRequest, pending: Pending): 
 
 function appendOf(records: Buffer, sent: PartitionRequest, pending: Pending): AppendValid {
   const { request, context, services } = pending
+  const append = pending.forwarding?.appendOf(sent) ?? appendNow
   if (request.transactionalId !== null && isTransactional(records, 0))
-    return appendInTransaction(request.transactionalId, context.apiVersion, services.verification, (partition, batch) =>
-      services.partitions.appends.appendAfterWait(partition, batch, pending)
-    )
-  if (context.clientId === CONDITIONAL_CLIENT_ID) return appendIfAtEnd(records)
-  return pending.forwarding?.appendOf(sent) ?? appendNow
+    return appendInTransaction(request.transactionalId, context.apiVersion, services.verification, {
+      now: append,
+      afterWait: (partition, batch) => services.partitions.appends.appendAfterWait(partition, batch, pending, append)
+    })
+  return context.clientId === CONDITIONAL_CLIENT_ID ? appendIfAtEnd(records) : append
 }
 
 function refusalOf(

@@ -3,7 +3,7 @@
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { baseSequence, producerEpoch, producerId } from '../../../protocol/records/batch.ts'
 import type { AppendResult } from '../../../storage/log/log.ts'
-import { type AppendValid, appendNow } from '../../partitions/client-appends.ts'
+import type { AppendValid } from '../../partitions/client-appends.ts'
 import type { Verification } from './verification.ts'
 
 /** The first version of Produce that knows TRANSACTION_ABORTABLE. */
@@ -28,7 +28,7 @@ export function appendInTransaction(
   transactionalId: string,
   apiVersion: number,
   verification: Verification,
-  appendAfterWait: typeof appendNow
+  append: { readonly now: AppendValid; readonly afterWait: AppendValid }
 ): AppendValid {
   const verifyOnly = apiVersion < ADDS_SINCE
   return (partition, batch) => {
@@ -39,13 +39,13 @@ export function appendInTransaction(
       verifyOnly
     }
     const known = verification.check(partition, writer)
-    if (known !== null) return known === ErrorCode.NONE ? appendNow(partition, batch) : refusal(known, apiVersion)
+    if (known !== null) return known === ErrorCode.NONE ? append.now(partition, batch) : refusal(known, apiVersion)
     // Copy the batch, because the request's memory is reused after its handler has returned.
     const copy = Buffer.from(batch)
     return new Promise((resolve, reject) => {
       verification.verify(partition, writer, baseSequence(copy, 0), errorCode => {
         try {
-          resolve(errorCode === ErrorCode.NONE ? appendAfterWait(partition, copy) : refusal(errorCode, apiVersion))
+          resolve(errorCode === ErrorCode.NONE ? append.afterWait(partition, copy) : refusal(errorCode, apiVersion))
         } catch (error) {
           reject(error)
         }

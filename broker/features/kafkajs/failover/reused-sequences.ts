@@ -1,10 +1,10 @@
-// Appends the idempotent batches of kafkajs outside transactions, by sequence-rules.ts. Batches are stored unchanged.
+// Appends the idempotent and transactional batches of kafkajs, by sequence-rules.ts. Batches are stored unchanged.
 // Followers, also those of Apache Kafka, check no sequence numbers, and continue from the last batch as the leader does.
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import * as batches from '../../../../protocol/records/batch.ts'
 import { RecordCursor } from '../../../../protocol/records/records.ts'
-import { type AppendResult, hasSequences, type ProducerBatch, type ProducerState } from '../../../../storage/log/log.ts'
+import type { AppendResult, ProducerBatch, ProducerState } from '../../../../storage/log/log.ts'
 import { QUICK_BYTES, refuse } from '../../../../storage/log/write/validate.ts'
 import type { Connection } from '../../../net/connection.ts'
 import { appendNow } from '../../../partitions/client-appends.ts'
@@ -12,7 +12,7 @@ import type { Partition } from '../../../partitions/partition/partition.ts'
 import { withCodecInThread } from '../../../partitions/validation-thread.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import type { Client } from '../clients/client.ts'
-import { actionFor, hasSameRecords, type Route } from './sequence-rules.ts'
+import { actionFor, hasSameRecords, possibleOriginals, type Route } from './sequence-rules.ts'
 
 /** kafkajs retries this error, and a forwarding broker does not. */
 const ASK_AGAIN = refuse(ErrorCode.REQUEST_TIMED_OUT, 'the batch may be older than the last one of its producer')
@@ -30,9 +30,15 @@ export function appendIdempotent(
   const result = appendNow(partition, batch)
   const producer = partition.log.producers.get(batches.producerId(batch, 0))
   if (producer?.producerEpoch !== batches.producerEpoch(batch, 0) || producer.batches.length === 0) return result
-  if (result.kind === 'duplicate') return appendUnlessStored(client, partition, Buffer.from(batch), producer)
+  if (result.kind === 'duplicate') {
+    // A transaction that has only just been verified must get its first batch in this turn, before a marker can come.
+    if (possibleOriginals(batch, producer).length === 0) return appendNew(client, partition, batch, producer)
+    return appendUnlessStored(client, partition, Buffer.from(batch), producer)
+  }
   if (result.kind === 'appended') noteRoute(client, producer)
-  else if (result.errorCode === GAP.errorCode) return appendNew(client, partition, batch, producer)
+  // A gap fails a transaction, which loses nothing.
+  else if (result.errorCode === GAP.errorCode && !batches.isTransactional(batch, 0))
+    return appendNew(client, partition, batch, producer)
   return result
 }
 
@@ -44,6 +50,7 @@ async function appendUnlessStored(
 ): Promise<AppendResult> {
   const { leaderEpoch, log } = partition
   const newest = producer.batches.at(-1)
+  const { currentTxnFirstOffset } = producer
   const original = await findOriginal(partition, batch, producer, client.broker.clock)
   if (!partition.isLeader || partition.leaderEpoch !== leaderEpoch)
     throw new MoldauError('ERR_NOT_LEADER', `the leadership of ${partition} has changed`)
@@ -52,7 +59,9 @@ async function appendUnlessStored(
     const logAppendTimeMs = batches.timestampTypeOf(batch, 0) === 'LogAppendTime' ? timestamp : -1
     return { kind: 'duplicate', baseOffset: lastOffset - offsetDelta, lastOffset, logAppendTimeMs }
   }
-  const isOvertaken = log.producers.get(producer.producerId)?.batches.at(-1) !== newest
+  const present = log.producers.get(producer.producerId)
+  // Behind a marker, the batch would begin a transaction that no coordinator knows.
+  const isOvertaken = present?.batches.at(-1) !== newest || present?.currentTxnFirstOffset !== currentTxnFirstOffset
   return isOvertaken ? ASK_AGAIN : appendNew(client, partition, batch, producer)
 }
 
@@ -63,9 +72,7 @@ async function findOriginal(
   producer: ProducerState,
   clock: Clock
 ): Promise<ProducerBatch | undefined> {
-  const first = batches.baseSequence(batch, 0)
-  const suspects = producer.batches.filter(each => hasSequences(each, first, batches.lastSequence(batch, 0)))
-  for (const suspect of suspects.reverse()) {
+  for (const suspect of possibleOriginals(batch, producer)) {
     const { lastOffset, offsetDelta } = suspect
     try {
       const read = await log.read(lastOffset - offsetDelta, { maxBytes: 1, upto: lastOffset + 1, minOneMessage: true })
@@ -103,7 +110,8 @@ function appendNew(client: Client, partition: Partition, batch: Buffer, producer
     timestamp: batches.maxTimestamp(batch, 0),
     route: routeOf(client),
     lastRoute: lastRoutes.get(producer),
-    refusedForMs: nowMs - refusedMs
+    refusedForMs: nowMs - refusedMs,
+    isOfEndedTransaction: batches.isTransactional(batch, 0) && possibleOriginals(batch, producer).length === 0
   }
   const action = actionFor(facts, producer.batches)
   if (action !== 'append') return action === 'await-gap' ? GAP : ASK_AGAIN

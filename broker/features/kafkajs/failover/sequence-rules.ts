@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import * as batches from '../../../../protocol/records/batch.ts'
 import { RecordCursor } from '../../../../protocol/records/records.ts'
-import type { ProducerBatch } from '../../../../storage/log/log.ts'
+import { hasSequences, type ProducerBatch, type ProducerState } from '../../../../storage/log/log.ts'
 import { RETRY_PAUSE_MS } from '../clients/defaults.ts'
 import { PATIENCE_MS } from '../clients/order-rules.ts'
 
@@ -31,6 +31,8 @@ export interface NewBatch {
   readonly lastRoute: Route | undefined
   /** For how long batches on this route have been refused, without any append of the producer. */
   readonly refusedForMs: number
+  /** Its sequence numbers are those of a batch in a transaction that has ended, so it may be a late copy of that. */
+  readonly isOfEndedTransaction: boolean
 }
 
 /** After 'ask-again', a producer that still waits repeats the batch, whereas nobody repeats a delayed request. */
@@ -47,7 +49,24 @@ export function actionFor(batch: NewBatch, known: readonly ProducerBatch[]): Act
   // Only the requests of one connection are sure to arrive in their order.
   const isOlderRoute = route.isForwarded ? route.id !== lastRoute.id : !lastRoute.isForwarded && route.id < lastRoute.id
   const isOlderBatch = batch.timestamp < newest.timestamp || isAfter(oldest.lastSequence - oldest.offsetDelta, sequence)
-  return (isOlderRoute || isOlderBatch) && refusedForMs < RETRY_PAUSE_MS ? 'ask-again' : 'append'
+  const mayBeDelayed = isOlderRoute || isOlderBatch || batch.isOfEndedTransaction
+  return mayBeDelayed && refusedForMs < RETRY_PAUSE_MS ? 'ask-again' : 'append'
+}
+
+/** The stored batches that `batch` may repeat, newest first. Only those of its own transaction count. For example, A is
+ *  stored with number 5, its send fails, and the transaction is aborted. The next one sends A with number 5 again, and
+ *  needs its own copy. */
+export function possibleOriginals(
+  batch: Buffer,
+  producer: Pick<ProducerState, 'batches' | 'currentTxnFirstOffset'>
+): ProducerBatch[] {
+  const first = batches.baseSequence(batch, 0)
+  const sameNumbers = producer.batches
+    .filter(each => hasSequences(each, first, batches.lastSequence(batch, 0)))
+    .reverse()
+  if (!batches.isTransactional(batch, 0)) return sameNumbers
+  const start = producer.currentTxnFirstOffset
+  return start < 0 ? [] : sameNumbers.filter(each => each.lastOffset >= start)
 }
 
 /** Sequence numbers wrap around. */
@@ -57,7 +76,8 @@ function isAfter(sequence: number, other: number): boolean {
 }
 
 /** Whether `batch` can be another attempt to send `stored`. In each attempt, kafkajs gives the current time to all
- *  records that have no timestamp. So timestamps may differ in that way, and in no other. */
+ *  records that have no timestamp. So timestamps may differ in that way, and in no other. Clients that resemble
+ *  kafkajs may read the clock for each record. In a transaction that is a retry too, because they rely on exactly once. */
 export function hasSameRecords(stored: Buffer, batch: Buffer, nowMs: number): boolean {
   if (batches.recordCount(stored, 0) !== batches.recordCount(batch, 0)) return false
   const hasCreateTime = batches.timestampTypeOf(stored, 0) === 'CreateTime'
@@ -69,8 +89,10 @@ export function hasSameRecords(stored: Buffer, batch: Buffer, nowMs: number): bo
     const firstMs = batches.baseTimestamp(stored, 0) + first.timestampDelta
     const secondMs = batches.baseTimestamp(batch, 0) + second.timestampDelta
     if (firstMs === secondMs || !hasCreateTime) continue
+    if (firstMs > secondMs || Math.abs(nowMs - secondMs) >= SEND_TIME_MS) return false
+    if (batches.isTransactional(batch, 0)) continue
     attempts ??= [firstMs, secondMs]
     if (firstMs !== attempts[0] || secondMs !== attempts[1]) return false
   }
-  return attempts === undefined || (attempts[0] < attempts[1] && Math.abs(nowMs - attempts[1]) < SEND_TIME_MS)
+  return true
 }

@@ -31,20 +31,32 @@ test('a retry has the same keys, values and headers, and may have a later time o
   t.notOk(isRetry([now], [{}]), 'an earlier time')
   t.notOk(isRetry([{ timestamp: 5 }], [{ timestamp: 6 }]), 'times of events')
   t.notOk(isRetry([{}, {}], [now, { timestamp: NOW_MS + 1 }]), 'two times in one attempt')
+  const inTransaction = (...times: number[]) =>
+    buildBatch({ ...numbered(0), transactional: true, records: times.map(timestamp => ({ ...record, timestamp })) })
+  t.ok(hasSameRecords(inTransaction(NOW_MS - 9, NOW_MS - 8), inTransaction(NOW_MS - 1, NOW_MS), NOW_MS))
+  t.notOk(hasSameRecords(inTransaction(5, 6), inTransaction(7, 8), NOW_MS), 'times of events in a transaction')
 })
 
 test('a new batch is appended unless it may be delayed or early', async t => {
   const actionOf = (batch: Partial<NewBatch>, sequences = [4, 5]) => {
     const known = sequences.map(lastSequence => ({ lastSequence, lastOffset: 0, offsetDelta: 0, timestamp: NOW_MS }))
     const route = { id: 2, isForwarded: false }
-    return actionFor({ sequence: 5, timestamp: NOW_MS, route, lastRoute: route, refusedForMs: 0, ...batch }, known)
+    const usual = {
+      sequence: 5,
+      timestamp: NOW_MS,
+      route,
+      lastRoute: route,
+      refusedForMs: 0,
+      isOfEndedTransaction: false
+    }
+    return actionFor({ ...usual, ...batch }, known)
   }
   t.equal(actionOf({}), 'append')
   t.equal(actionOf({ lastRoute: undefined }), 'append')
   t.equal(actionOf({ lastRoute: { id: 1, isForwarded: false } }), 'append')
   t.equal(actionOf({ lastRoute: { id: 3, isForwarded: true } }), 'append')
   const routes = [{ route: { id: 1, isForwarded: false } }, { route: { id: 3, isForwarded: true } }]
-  for (const delayed of [...routes, { timestamp: NOW_MS - 1 }, { sequence: 3 }])
+  for (const delayed of [...routes, { timestamp: NOW_MS - 1 }, { sequence: 3 }, { isOfEndedTransaction: true }])
     t.strictSame([actionOf(delayed), actionOf({ ...delayed, refusedForMs: 240 })], ['ask-again', 'append'])
   t.equal(actionOf({ sequence: 7, refusedForMs: GAP_MS - 1 }), 'await-gap')
   t.equal(actionOf({ sequence: 7, refusedForMs: GAP_MS }), 'append')

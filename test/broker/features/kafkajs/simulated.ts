@@ -130,6 +130,22 @@ export class Scene {
     this.#loops.push(...Array.from({ length: lanes }, loop))
   }
 
+  /** Starts a producer that commits transactions of `size` concurrent sends, until its first error. */
+  async transact(transactionalId: string, size: number): Promise<void> {
+    const producer = this.kafka().producer({ transactionalId, idempotent: true, maxInFlightRequests: 1 })
+    await this.until(producer.connect())
+    const loop = async (): Promise<void> => {
+      while (this.#isSending) {
+        const values = Array.from({ length: size }, () => `order-${this.#count++}`)
+        const transaction = await producer.transaction()
+        await Promise.all(values.map(value => transaction.send({ topic: TOPIC, messages: [{ key: value, value }] })))
+        await transaction.commit()
+        for (const value of values) this.acknowledged.set(value, this.world.nowMs)
+      }
+    }
+    this.#loops.push(loop().catch(error => void this.rejections.push(String(error))))
+  }
+
   /** Kills the node at a random point of kafkajs's sleep. */
   async kill(nodeId: number, downMs: number): Promise<void> {
     await this.world.run(4000 + this.#room.random.below(5000))
