@@ -1,8 +1,7 @@
 // Converts MessagePack to JSON text. The bytes come from any producer, and msgpackr has no limits: it allocates what a
 // length announces, and its extensions can build cycles. So the bytes are checked first.
 import { isUtf8 } from 'node:buffer'
-import { createRequire } from 'node:module'
-import type { Unpackr } from 'msgpackr'
+import { Unpackr } from 'msgpackr/unpack'
 
 const BYTES_MAX = 4 * 1024 * 1024
 const ITEMS_MAX = 200_000
@@ -33,10 +32,7 @@ let unpacker: Unpackr | undefined
 export function messagePackText(bytes: Buffer): { readonly text: string } | { readonly misfit: string } {
   const misfit = bytes.length > BYTES_MAX ? 'too large to show as MessagePack: more than 4 MiB' : misfitOf(bytes)
   if (misfit !== null) return { misfit }
-  if (unpacker === undefined) {
-    const { Unpackr } = createRequire(import.meta.url)('msgpackr') as typeof import('msgpackr')
-    unpacker = new Unpackr({ useRecords: false, mapsAsObjects: false, int64AsType: 'bigint' })
-  }
+  unpacker ??= new Unpackr({ useRecords: false, mapsAsObjects: false, int64AsType: 'bigint' })
   return { text: jsonOf(unpacker.unpack(bytes)) }
 }
 
