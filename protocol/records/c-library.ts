@@ -1,5 +1,6 @@
 // Calls functions of the system's C libraries through ffi-rs, which is loaded on first use. Only for 64-bit Linux.
 import { createRequire } from 'node:module'
+import { isMainThread } from 'node:worker_threads'
 
 /** Calls a function whose arguments are integers or pointers. A Buffer is passed as the address of its bytes. `returns`
  *  is 'I32' for an int, and 'I64' for a size or a pointer. Throws if the library has no such function. */
@@ -13,8 +14,11 @@ interface Binding {
 }
 
 /** Opens the library with this file name. The empty name stands for the libraries that the process has already loaded.
- *  Returns null on other systems, and if the library or the native part of ffi-rs is not installed. */
+ *  Returns null on other systems, in worker threads, and if the library or the native part of ffi-rs is not installed. */
 export function openCLibrary(path: string): CallC | null {
+  // Node.js unloads ffi-rs when a worker ends, and the thread then crashes the process in a destructor that is no longer
+  // mapped. Threads would also share its table of functions, which has no lock.
+  if (!isMainThread) return null
   if (process.platform !== 'linux' || !['x64', 'arm64'].includes(process.arch)) return null
   return openWith('gnu', path) ?? openWith('musl', path)
 }

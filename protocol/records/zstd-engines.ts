@@ -1,6 +1,5 @@
 // The three implementations of Zstandard: node:zlib on Node.js 22.15 and later, the system's libzstd on Linux, and a
 // WebAssembly package, which works everywhere and takes twice as long. Each is loaded on first use.
-import { isMainThread } from 'node:worker_threads'
 import zlib from 'node:zlib'
 import { openCLibrary } from './c-library.ts'
 import { zstdPackage } from './zstd-package.ts'
@@ -36,11 +35,10 @@ export function engineOfNode(): Engine | undefined {
   }
 }
 
-/** Undefined if the system has no suitable libzstd. Also in worker threads, because all threads share the table of
- *  functions in ffi-rs, which has no lock. And if Node.js has its own zstd: the dynamic loader would bind the library's
- *  internal calls to that copy, whose structures differ. */
+/** Undefined if the system has no suitable libzstd that can be called. Also if Node.js has its own zstd: the dynamic
+ *  loader would bind the library's internal calls to that copy, whose structures differ. */
 export function decompressOfSystem(): Decompress | undefined {
-  const call = isMainThread && engineOfNode() === undefined ? openCLibrary('libzstd.so.1') : null
+  const call = engineOfNode() === undefined ? openCLibrary('libzstd.so.1') : null
   if (call === null || call('I32', 'ZSTD_versionNumber') < LIBRARY_VERSION_MIN) return undefined
   const context = call('I64', 'ZSTD_createDCtx')
   if (context === 0 || !Number.isSafeInteger(context)) return undefined

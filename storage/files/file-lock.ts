@@ -1,4 +1,4 @@
-// Locks a file where LevelDB, which otherwise does it, has no binary. Node.js has no call for that, so each system has
+// Locks a file where LevelDB, which otherwise does it, is not used. Node.js has no call for that, so each system has
 // its own way. Each lock ends with its process, and excludes LevelDB's lock on the same file.
 import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
@@ -24,6 +24,8 @@ export function lockFile(file: string): Unlock | null {
   const flags = LOCKING_FLAGS[process.platform]
   if (flags !== undefined) return keepOpenIf(file, flags, () => true)
   const call = openCLibrary('')
+  // The holder may be another thread of this process, which would lose its lock when this one closes the file.
+  if (call === null && fs.existsSync(file) && listedLocks(file).includes('POSIX')) return null
   return keepOpenIf(file, 0, descriptor => {
     if (call !== null) return call('I32', 'lockf', descriptor, F_TLOCK, 0) === 0 && !isHeldByFlock(file)
     fs.writeFileSync(markOf(file), '')

@@ -482,7 +482,8 @@ function isMissing(error: unknown): boolean {
  *  unchanged if the file system does not support hard links, or if the paths are on different file systems. */
 export function hardLink(existing: string, name: string): boolean {
   try {
-    fs.closeSync(fs.openSync(existing, 'a'))
+    // Closing a file drops the POSIX locks that any thread of this process has on it.
+    if (!fs.existsSync(existing)) fs.closeSync(fs.openSync(existing, 'a'))
     // The file ids of Windows have 64 bits. As numbers, the ids of two files can be equal.
     const inode = fs.statSync(existing, { bigint: true }).ino
     if (fs.statSync(name, { bigint: true, throwIfNoEntry: false })?.ino === inode) return true

@@ -2,7 +2,8 @@
 // remain authoritative: lost, torn or outdated entries cost time but never correctness. Each value has a checksum, and
 // a value with a wrong checksum is ignored. LevelDB's lock also serves as the lock of the log directory. Where
 // LevelDB has no binary, the directory is locked without it, and nothing is cached.
-import { Packr } from 'msgpackr'
+import { isMainThread } from 'node:worker_threads'
+import { Packr } from 'msgpackr/pack'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { crc32c } from '../../../protocol/records/crc32c.ts'
 import { isHeldByFlock, lockFile as takeLock } from '../../files/file-lock.ts'
@@ -123,8 +124,12 @@ const held = new Set<string>()
 const DIRECTORY_LENGTH_MAX = process.platform === 'win32' ? 235 : Number.POSITIVE_INFINITY
 
 /** The store on disk. Its LOCK file is a hard link to `lockFile`. Kafka locks `lockFile` too, so moldau and Kafka
- *  cannot use the directory at the same time. */
+ *  cannot use the directory at the same time. A worker thread caches nothing: Node.js unloads LevelDB when the worker
+ *  ends, and LevelDB's thread for compactions, which never ends, would then crash the process. */
 export const openLevelStore: OpenKeyStore = (directory, lockFile) =>
+  isMainThread ? openWithLevel(directory, lockFile) : openUnsyncedStore(directory, lockFile)
+
+const openWithLevel: OpenKeyStore = (directory, lockFile) =>
   openOnce(directory, lockFile, async (path, release) => {
     const Level = await loadLevel()
     if (Level instanceof Error) return openWithoutLevel(Level, path, lockFile, release)
@@ -137,7 +142,7 @@ export const openUnsyncedStore: OpenKeyStore = (directory, lockFile) =>
   openOnce(directory, lockFile, async (path, release) => openWithoutLevel(null, path, lockFile, release)).catch(
     error => {
       if (!isFailure(error, 'ERR_STORAGE')) throw error
-      return openLevelStore(directory, lockFile)
+      return openWithLevel(directory, lockFile)
     }
   )
 
