@@ -24,6 +24,8 @@ import { storageFor } from './launch/in-process/storage.ts'
 import { announceClock } from './queue/broker-clocks.ts'
 import { removeTemporaryDirectory } from './temporary-directory.ts'
 
+// Without a name for what kafka() returns, TypeScript cannot write the declarations of a module that exports it.
+export type * from './kafkajs/types.ts'
 export type { ApiName } from './launch/in-process/api-names.ts'
 export { type RunningCluster, type StartClusterOptions, startCluster } from './launch/in-process/cluster.ts'
 export type { DecodedRecord } from './launch/in-process/decoding-thread.ts'

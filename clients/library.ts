@@ -16,7 +16,8 @@ type Run = (
   kafkajs: () => unknown,
   time: RealTime
 ) => void
-type RunKafkajs = (load: NodeJS.Require, file: string, module: { exports: unknown }, time: RealTime) => void
+type Load = (name: string) => unknown
+type RunKafkajs = (load: Load, file: string, module: { exports: unknown }, time: RealTime) => void
 
 /** Null if the directory `bin` has no script. */
 export function loadLibrary(bin: string): Library | null {
@@ -28,7 +29,7 @@ export function loadLibrary(bin: string): Library | null {
   const kafkajs: { exports: unknown } = { exports: null }
   const loadKafkajs = (): unknown => {
     if (kafkajs.exports === null)
-      evaluated<RunKafkajs>(bin, 'whole-kafkajs.cjs')(createRequire(file), file, kafkajs, time)
+      evaluated<RunKafkajs>(bin, 'whole-kafkajs.cjs')(requireOfTests(file), file, kafkajs, time)
     return kafkajs.exports
   }
   let loaded: Library | null = null
@@ -38,6 +39,12 @@ export function loadLibrary(bin: string): Library | null {
   const run = compiled(bin) ?? evaluated<Run>(bin, 'whole.cjs')
   run(load, file, keep, loadKafkajs, time)
   return loaded
+}
+
+/** Gives the copy of kafkajs that a test imports, so that its error classes match. The vm pools of Vitest have a copy of
+ *  their own, which only the `require` of a CommonJS module reaches. The package's entry is such a module. */
+function requireOfTests(file: string): Load {
+  return import.meta.url.endsWith('.cjs') ? module.require.bind(module) : createRequire(file)
 }
 
 /** Returns null if there is no compiled code for this version of Node and its flags. */

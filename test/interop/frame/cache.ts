@@ -20,6 +20,7 @@ export const nodeRdkafkaFolder = join(cache, 'nrd/node_modules/node-rdkafka')
 
 /** The tools with which users run their tests. */
 export const TEST_RUNNERS = {
+  ava: '6.4.1',
   jest: '30.5.2',
   '@jest/globals': '30.5.2',
   'ts-jest': '29.4.15',
@@ -29,7 +30,7 @@ export const TEST_RUNNERS = {
   '@types/jest': '30.0.0',
   '@types/node': '20.19.43'
 }
-export const testRunners = join(cache, `test-runners-${TEST_RUNNERS.jest}-${TEST_RUNNERS.vitest}`)
+export const testRunners = join(cache, `test-runners-${TEST_RUNNERS.ava}-${TEST_RUNNERS.jest}-${TEST_RUNNERS.vitest}`)
 
 /** The commit of each release. */
 export const RELEASES = {

@@ -69,6 +69,18 @@ test('a cluster', async () => {
 }, 100000)
 `
 
+const AVA = `
+import test from 'ava'
+import { startBroker } from 'moldau'
+
+test('a broker', async t => {
+  const broker = await startBroker({ topics: ['orders:1'] })
+  t.teardown(() => broker.stop())
+  await broker.produce('orders', ['tea'])
+  t.deepEqual((await broker.records('orders')).map(each => each.text), ['tea'])
+})
+`
+
 const TYPED = `
 import { type RunningBroker, startBroker } from 'moldau'
 
@@ -83,6 +95,12 @@ export async function texts(): Promise<string[]> {
   return records.map(each => each.text)
 }
 
+export function inferred(broker: RunningBroker) {
+  const kafka = broker.kafka()
+  const consumer = kafka.consumer({ groupId: 'billing' })
+  return { kafka, consumer, status: consumer.status?.(), admin: kafka.admin(), producer: kafka.producer(), replay: kafka.replay }
+}
+
 export function mistakes(broker: RunningBroker): void {
   // @ts-expect-error
   broker.faults.fail('produce', 'MESSAGE_TOO_LARGE')
@@ -93,22 +111,28 @@ export function mistakes(broker: RunningBroker): void {
 }
 `
 
-const tsconfig = (options: object, file = 'main.ts'): string =>
+const tsconfig = (options: object, files = ['main.ts']): string =>
   JSON.stringify({
     compilerOptions: { strict: true, target: 'es2020', types: ['node'], esModuleInterop: true, ...options },
-    files: [file]
+    files
   })
 
 export const PROJECT: Readonly<Record<string, string>> = {
-  'package.json': '{ "name": "shop", "private": true }',
+  'package.json': '{ "name": "shop", "private": true, "ava": { "files": ["*.ava.mjs"] } }',
   'common.test.js': tests('jest', 'require'),
   'module.test.mjs': `import { jest } from '@jest/globals'\n${tests('jest', 'await import')}`,
   'vitest.test.mjs': `import { afterEach, expect, test, vi } from 'vitest'\n${tests('vi', 'await import')}`,
+  'first.ava.mjs': AVA,
+  'second.ava.mjs': AVA,
   'typed.ts': TYPED,
+  'typed.mts': TYPED,
   'main.ts': "import { texts } from './typed'\n\ntexts().then(all => console.log(all.join()))\n",
   'typed.test.ts':
     "import { texts } from './typed'\n\ntest('types', async () => expect(await texts()).toEqual(['one', 'two']), 100000)\n",
   'tsconfig.json': tsconfig({ module: 'commonjs', types: ['node', 'jest'], skipLibCheck: true }),
-  'tsconfig.commonjs.json': tsconfig({ module: 'commonjs', outDir: 'commonjs' }),
-  'tsconfig.node16.json': tsconfig({ module: 'node16', outDir: 'node16', skipLibCheck: true })
+  'tsconfig.commonjs.json': tsconfig({ module: 'commonjs', outDir: 'commonjs', declaration: true }),
+  'tsconfig.node16.json': tsconfig({ module: 'node16', outDir: 'node16', skipLibCheck: true, declaration: true }, [
+    'main.ts',
+    'typed.mts'
+  ])
 }

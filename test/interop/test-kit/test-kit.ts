@@ -1,4 +1,4 @@
-// The packed package in a project of its own, under the real jest, ts-jest, vitest and TypeScript, with fake timers.
+// The packed package in a project of its own, under the real jest, ts-jest, vitest, AVA and TypeScript, with fake timers.
 import assert from 'node:assert/strict'
 import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -11,6 +11,7 @@ import { PROJECT } from './project.ts'
 
 const LIMIT = { limitMs: 240_000 }
 const JEST = 'node_modules/jest/bin/jest.js'
+const VITEST = ['node_modules/vitest/vitest.mjs', 'run', 'vitest.test.mjs']
 const ONE_BROKER = ['-t', 'a broker']
 
 async function succeed(
@@ -55,12 +56,12 @@ export const testKit: Suite = {
       ['after the start', ONE_BROKER]
     ] as const) {
       await passes(`jest in CommonJS, fake timers ${FAKE}`, [...jest, 'common.test.js', ...only], { FAKE })
-      await passes(
-        `vitest, fake timers ${FAKE}`,
-        ['node_modules/vitest/vitest.mjs', 'run', 'vitest.test.mjs', ...only],
-        { FAKE }
-      )
+      await passes(`vitest, fake timers ${FAKE}`, [...VITEST, ...only], { FAKE })
     }
+    for (const pool of ['threads', 'vmThreads'])
+      await passes(`vitest with the pool ${pool}`, [...VITEST, `--pool=${pool}`], { FAKE: 'after the start' })
+    const ava = ['node_modules/ava/entrypoints/cli.mjs', '--timeout=100s']
+    await checks.check('AVA, in its threads', async () => assert.match(await node(ava), /2 tests passed/), LIMIT)
     const asModules = [
       '--experimental-vm-modules',
       ...jest,
