@@ -152,6 +152,8 @@ async function compile() {
     format: 'esm',
     platform: 'node',
     packages: 'external',
+    // As a dependency, msgpackr would bring a package with an install script, for which pnpm fails an installation.
+    alias: { 'msgpackr/unpack': fileURLToPath(import.meta.resolve('msgpackr/unpack')) },
     sourcemap: true,
     logLevel: 'warning'
   })

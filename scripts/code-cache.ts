@@ -36,7 +36,6 @@ const EXTERNAL = [
   '@fastify/swagger',
   'kafkajs',
   'lz4-napi',
-  'msgpackr-extract',
   'node-forge',
   'snappy'
 ]

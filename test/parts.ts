@@ -168,7 +168,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     release: ['manual']
   },
   { name: 'kafkajs-tests', about: "kafkajs's own tests", tools: ['clients'], release: ['kafkajs-own-tests'] },
-  { name: 'installers', about: 'pnpm, yarn, Bun and Deno', tools: [], release: ['installers'] },
+  { name: 'installers', about: 'npm, pnpm, yarn, Bun and Deno', tools: [], release: ['installers'] },
   { name: 'power-cuts', about: 'a broker on a file system that loses power', tools: [], release: ['power-cuts'] },
   {
     name: 'container',

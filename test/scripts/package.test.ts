@@ -18,6 +18,8 @@ interface Package {
   readonly os?: readonly string[]
   readonly dev?: boolean
   readonly inBundle?: boolean
+  readonly hasInstallScript?: boolean
+  readonly overrides?: object
 }
 
 const root: Package = JSON.parse(readFileSync('package.json', 'utf8'))
@@ -26,16 +28,8 @@ const installed = Object.entries(locked).filter(([path, each]) => path !== '' &&
 const needsOf = (each: Package): Versions => ({ ...each.dependencies, ...each.optionalDependencies })
 const nameOf = (path: string): string => path.replace(/.*node_modules\//, '')
 
-/** The package with all that it needs. */
-const treeOf = (name: string): string[] => [
-  name,
-  ...Object.keys(needsOf(locked[`node_modules/${name}`]!)).flatMap(treeOf)
-]
-
 test('each dependency is bundled, or is named with the version of the lock file', async t => {
-  // The build copies the JavaScript of level into the program. Only its binary comes from the installed package.
-  const copied = treeOf('level').filter(name => name !== 'classic-level')
-  const fetched = installed.filter(([path, each]) => !each.inBundle && !copied.includes(nameOf(path)))
+  const fetched = installed.filter(([, each]) => !each.inBundle)
   const askers = [root, ...fetched.map(([, each]) => each)]
   const open = fetched.filter(([path, { version }]) => !askers.some(each => needsOf(each)[nameOf(path)] === version))
   t.strictSame(
@@ -46,14 +40,20 @@ test('each dependency is bundled, or is named with the version of the lock file'
   t.strictSame(forOneSystem, [], 'a bundle would have only the native code for the system on which it was packed')
 })
 
+test('the newest package managers accept the package on their defaults', async t => {
+  const withScripts = installed.filter(([, each]) => each.hasInstallScript && !each.inBundle)
+  t.strictSame(withScripts, [], 'pnpm fails for an install script that the user has not approved')
+  t.equal(root.overrides, undefined, 'npm does not pack a bundled package that is overridden')
+})
+
 test(
   'the package has all bundled dependencies, and all dependencies support the oldest supported Node.js',
   longOnly,
   async t => {
-    const [{ files }] = JSON.parse(
-      execSync('npm pack --dry-run --ignore-scripts --json', { encoding: 'utf8', maxBuffer: 2 ** 26 })
-    )
-    const packed = new Set(files.map((each: { path: string }) => each.path))
+    const output = execSync('npm pack --dry-run --ignore-scripts --json', { encoding: 'utf8', maxBuffer: 2 ** 26 })
+    // npm 12 prints an object by package name, and older versions a list.
+    const { files } = Object.values<{ files: { path: string }[] }>(JSON.parse(output))[0]!
+    const packed = new Set(files.map(each => each.path))
     const missing = installed.filter(([path, each]) => each.inBundle && !packed.has(`${path}/package.json`))
     t.strictSame(missing, [])
     const { minVersion, satisfies } = createRequire(import.meta.url)('semver')

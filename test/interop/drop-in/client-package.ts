@@ -9,9 +9,9 @@ import { notBuilt } from '../../missing-tools.ts'
 import { FOR_DOWNLOADS, repository, testRunners } from '../frame/cache.ts'
 import { packedFile } from '../frame/packed.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
-import { PNPM, variablesOf, type Way, YARN_1, YARN_4 } from '../installers/installers.ts'
+import { NPM_12, PNPM_10, PNPM_12, programOf, variablesOf, type Way, YARN_1, YARN_4 } from '../installers/installers.ts'
 import { blocksOf } from '../manual/blocks.ts'
-import { installed, succeed } from '../mended/tools.ts'
+import { succeed } from '../mended/tools.ts'
 import { PROGRAMS } from './aliased-programs.ts'
 import { LIMIT, Project } from './project.ts'
 import { runService, serviceFiles } from './traced-service.ts'
@@ -44,7 +44,9 @@ const ENV = {
 const MUTABLE = { YARN_ENABLE_IMMUTABLE_INSTALLS: 'false' }
 const MANAGERS: Readonly<Record<string, Way>> = {
   npm: {},
-  pnpm: { tool: PNPM },
+  'npm 12': { tool: NPM_12 },
+  'pnpm 10': { tool: PNPM_10 },
+  'pnpm 12': { tool: PNPM_12 },
   'yarn 1': { tool: YARN_1, env: { YARN_IGNORE_ENGINES: 'true' } },
   'yarn 4 with node_modules': { tool: YARN_4, env: { ...MUTABLE, YARN_NODE_LINKER: 'node-modules' } },
   "yarn 4 with Plug'n'Play": { tool: YARN_4, env: MUTABLE }
@@ -86,7 +88,7 @@ async function install({ tool, env }: Way, manifest: object, { scratch, tarball 
     vendor: { [tarball]: readFileSync(join(scratch, tarball)) }
   }
   const project = new Project(files, { ...ENV, ...(await variablesOf(tool, scratch)), ...env })
-  const manager = tool === undefined ? 'npm' : join(await installed(tool[1], tool[0]), '.bin', tool[1])
+  const manager = await programOf(tool)
   await project.run(manager, ['install'])
   if (tool === YARN_4) project.launcher = [manager, 'node']
   return project

@@ -2,7 +2,7 @@
 // The test kit also runs under Bun and Deno.
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
-import { join } from 'node:path'
+import { delimiter, dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { VERSION } from '../../../broker/version.ts'
 import { run } from '../../../scripts/kafka/process.ts'
@@ -18,14 +18,19 @@ import { PROGRAMS } from './programs.ts'
 const LIMIT = { limitMs: 600_000 }
 
 export interface Way {
-  /** The package manager as NAME@VERSION and its command. By default, this machine's npm. */
+  /** The packages of a package manager as NAME@VERSION, and its command. By default, this machine's npm. */
   readonly tool?: readonly [string, string]
   readonly fromGit?: boolean
+  /** The tool makes the tarball too. */
+  readonly packs?: boolean
   readonly env?: Readonly<Record<string, string>>
 }
 
-/** The last line of pnpm that runs on Node.js 20. */
-export const PNPM = ['pnpm@10.34.9', 'pnpm'] as const
+const NPM_10 = ['npm@10.9.11', 'npm'] as const
+/** It does not run on Node.js 20. */
+export const NPM_12 = [`npm@12.2.3 node-linux-${process.arch}@24.24.0`, 'npm'] as const
+export const PNPM_10 = ['pnpm@10.34.9', 'pnpm'] as const
+export const PNPM_12 = ['pnpm@12.31.0', 'pnpm'] as const
 export const YARN_1 = ['yarn@1.22.22', 'yarn'] as const
 export const YARN_4 = ['@yarnpkg/cli-dist@4.18.1', 'yarn'] as const
 /** The loader of level takes the system from these variables. It finds no binary, and its build fails at once. */
@@ -38,7 +43,10 @@ const WINDOWS_ON_ARM = {
 
 const WAYS: Readonly<Record<string, Way>> = {
   'file, npm with checked engines': { env: { npm_config_engine_strict: 'true' } },
-  'file, pnpm': { tool: PNPM },
+  'file, npm 10': { tool: NPM_10 },
+  'file, packed and installed by npm 12': { tool: NPM_12, packs: true },
+  'file, pnpm 10': { tool: PNPM_10 },
+  'file, pnpm 12': { tool: PNPM_12 },
   // yarn resolves bundled packages anew, and finds one for fastify's own tests that asks for Node.js 22.
   'file, yarn 1': { tool: YARN_1, env: { YARN_IGNORE_ENGINES: String(process.version.startsWith('v20.')) } },
   'file, yarn 4 with node_modules': { tool: YARN_4, env: { YARN_NODE_LINKER: 'node-modules' } },
@@ -46,7 +54,10 @@ const WAYS: Readonly<Record<string, Way>> = {
   'no optional packages': { env: { npm_config_omit: 'optional', WITHOUT_BINARIES: 'true' } },
   'no binary of level and no compiler': { env: WINDOWS_ON_ARM },
   'git, npm': { fromGit: true },
-  'git, pnpm': { fromGit: true, tool: PNPM },
+  'git, npm 10': { fromGit: true, tool: NPM_10 },
+  'git, npm 12': { fromGit: true, tool: NPM_12 },
+  'git, pnpm 10': { fromGit: true, tool: PNPM_10 },
+  'git, pnpm 12': { fromGit: true, tool: PNPM_12 },
   'git, without a binary of level': { fromGit: true, env: WINDOWS_ON_ARM }
 }
 
@@ -77,8 +88,13 @@ function newProject(variables: Way['env'] = {}): InProject {
   }
 }
 
+export async function programOf(tool: Way['tool']): Promise<string> {
+  return tool === undefined ? 'npm' : join(await installed(tool[1], tool[0]), '.bin', tool[1])
+}
+
 /** Yarn asks the registry that npm asks. Its cache is new, because it may hold another packed file of this version. */
 export async function variablesOf(tool: Way['tool'], scratch: string): Promise<Record<string, string>> {
+  if (tool?.[1] === 'npm') return { PATH: dirname(await programOf(tool)) + delimiter + process.env.PATH }
   if (tool !== YARN_1 && tool !== YARN_4) return {}
   const registry = (await succeed(scratch, 'npm', ['config', 'get', 'registry', '--silent'])).trim()
   const cache = join(scratch, 'yarn')
@@ -92,14 +108,18 @@ async function gitUrl(): Promise<string> {
   return `git+${pathToFileURL(repository)}#${commit.trim()}`
 }
 
-async function installAndUse({ tool, fromGit, env }: Way, scratch: string): Promise<void> {
+async function installAndUse({ tool, fromGit, packs, env }: Way, scratch: string): Promise<void> {
   const inProject = newProject({ ...(await variablesOf(tool, scratch)), ...env })
-  const manager = tool === undefined ? 'npm' : join(await installed(tool[1], tool[0]), '.bin', tool[1])
-  const source = fromGit ? await gitUrl() : await packedFile()
-  // pnpm builds a package from git only if the project allows it.
-  const flags = fromGit && tool === PNPM ? [`--allow-build=moldau@${source}`] : []
-  await inProject(manager, 'add', ...flags, source)
-  const exec = tool === undefined ? ['exec', '--no', '--'] : []
+  const manager = await programOf(tool)
+  const isNpm = tool === undefined || tool[1] === 'npm'
+  if (fromGit) {
+    const url = await gitUrl()
+    await inProject(manager, 'add', isNpm ? '--allow-git=all' : `--allow-build=moldau@${url}`, url)
+  } else {
+    const file = packs ? `./${await inProject(manager, 'pack', '--silent', repository)}` : await packedFile()
+    await inProject(manager, 'add', file)
+  }
+  const exec = isNpm ? ['exec', '--no', '--'] : []
   assert.ok((await inProject(manager, ...exec, 'moldau', '--version')).includes(VERSION))
   const node = (...args: string[]) =>
     tool === YARN_4 ? inProject(manager, 'node', ...args) : inProject('node', ...args)
@@ -115,6 +135,7 @@ export const installers: Suite = {
     for (const [name, way] of Object.entries(WAYS)) {
       if (way.fromGit && !existsSync(join(repository, '.git')))
         checks.skip(name, missingTool('git', 'this is not a clone'))
+      else if (way.tool === NPM_12 && process.platform !== 'linux') checks.skip(name, missingTool('linux-x64'))
       else await checks.check(name, () => installAndUse(way, scratch), LIMIT)
     }
     if (process.platform !== 'linux' || process.arch !== 'x64')

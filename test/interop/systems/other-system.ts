@@ -28,6 +28,8 @@ export async function packagesFor(system: string, flags: string): Promise<string
   mkdirSync(folder, { recursive: true })
   for (const name of ['package.json', 'package-lock.json']) copyFileSync(join(repository, name), join(folder, name))
   await prepare(folder, `npm ci --prefix . ${flags} --omit=dev --ignore-scripts --no-audit --no-fund`)
+  // The package has this in its bundles, but the checks also import the compiled sources.
+  await cp(join(repository, 'node_modules/msgpackr'), join(folder, 'node_modules/msgpackr'), { recursive: true })
   return join(folder, 'node_modules')
 }
 
