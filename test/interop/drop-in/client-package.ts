@@ -78,11 +78,17 @@ function manifestOfGuide(): { dependencies: object } {
   return JSON.parse(block.lines.join('\n'))
 }
 
+function workspaceOfGuide(): Record<string, string> {
+  const block = blocksOf('docs/building/client-package.md').find(each => each.language === 'yaml')!
+  return { 'pnpm-workspace.yaml': block.lines.join('\n') }
+}
+
 async function install({ tool, env }: Way, manifest: object, { scratch, tarball }: Setting): Promise<Project> {
   const files = {
     ...PROGRAMS,
     ...serviceFiles(TRACERS.OpenTelemetry, 'kafkajs'),
     'package.json': JSON.stringify({ name: 'shop', private: true, ...manifest }),
+    ...(tool?.[1] === 'pnpm' && 'overrides' in manifest && workspaceOfGuide()),
     plugin: { 'package.json': JSON.stringify(PLUGIN) },
     library: { 'package.json': JSON.stringify(LIBRARY), 'index.js': PROGRAMS['required.cjs'] },
     vendor: { [tarball]: readFileSync(join(scratch, tarball)) }

@@ -14,7 +14,8 @@ import { INSTALL, succeed } from './tools.ts'
 const LIMIT = { limitMs: 240_000 }
 const FOR_FULL_RUN = [...['common', 'core', 'microservices'].map(each => `@nestjs/${each}@11.1.6`), 'webpack@5.101.3']
 const TSC = join(testRunners, 'node_modules/typescript/bin/tsc')
-const PACKED_BYTES_MAX = 6_000_000
+/** LevelDB, with its binaries for all systems, takes 2.6 MB of this. */
+const PACKED_BYTES_MAX = 9_000_000
 const CODECS = 'None,GZIP,Snappy,LZ4,ZSTD\n'
 const RESOLUTIONS = { node10: 'commonjs', node16: 'node16', bundler: 'esnext' }
 
@@ -80,7 +81,7 @@ export const installedPackage: Suite = {
 }
 
 async function checkContent(folder: string, checks: Checks): Promise<void> {
-  await checks.check('the packed file is below 6 MB', async () => {
+  await checks.check('the packed file is below 9 MB', async () => {
     const { size } = statSync(await packedFile())
     assert.ok(size < PACKED_BYTES_MAX, `${size} bytes`)
   })
