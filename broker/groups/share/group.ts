@@ -6,7 +6,7 @@ import { ShareGroupState } from './state.ts'
 
 export class ShareGroup extends ShareGroupState {
   override topicsMayBeGone({ topics }: Context): void {
-    this.unlist([...this.listedTopicIds].filter(topicId => !topics.byId.has(topicId) && !topics.isSoftDeleted(topicId)))
+    this.unlistGone(topics)
   }
 
   override beforeDeletion(job: Job): Promise<number> {

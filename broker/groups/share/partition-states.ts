@@ -61,15 +61,13 @@ function missingStarts(group: ShareGroupState, { topics }: Context): TopicStart[
   })
 }
 
-/** Whether a new topic has the name of a soft-deleted one that the group has read. All its records are then newer than
+/** Whether a new topic has the name of a deleted one that the group has read. All its records are then newer than
  *  the subscription, and a replacement would take skipped ones for acknowledged. */
 function isRecreated(group: ShareGroupState, { name, topicId }: Topic, topics: Context['topics']): boolean {
   if (topics.hasTakenOverName(topicId)) return false
   // The list has the name that a topic had at its initialization.
   const names = [name, stagedName(name)]
-  return group.lists.initializedTopics.some(
-    each => names.includes(each.topicName) && topics.isSoftDeleted(each.topicId)
-  )
+  return group.lists.initializedTopics.some(each => names.includes(each.topicName) && !topics.byId.has(each.topicId))
 }
 
 /**
@@ -130,6 +128,7 @@ export async function initialize(
   return job.run(({ topics }) => {
     const done = remaining().filter(({ topicId }) => topics.byId.has(topicId))
     group.listAs('initializedTopics', done)
+    group.unlistGone(topics)
     if (done.length > 0 && group.size > 0) raiseEpoch(group, 'partitions were initialized')
     return failures
   })

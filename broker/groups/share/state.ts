@@ -94,6 +94,18 @@ export abstract class ShareGroupState extends AssignedGroup {
     })
   }
 
+  /** Removes permanently deleted topics. One to which members subscribe stays until a new topic of its name is
+   *  initialized, because it shows that the new one has to be read from its start. */
+  unlistGone(topics: Topics): void {
+    const subscribed = this.subscribedTopics()
+    const awaitsSuccessor = ({ topicName }: ListedTopic): boolean =>
+      subscribed.has(topicName) && !this.initialized.has(topics.byName.get(topicName)?.topicId ?? '')
+    const kept = new Set(this.lists.initializedTopics.filter(awaitsSuccessor).map(each => each.topicId))
+    this.unlist(
+      [...this.listedTopicIds].filter(id => !topics.byId.has(id) && !topics.isSoftDeleted(id) && !kept.has(id))
+    )
+  }
+
   /** Runs `work` when the work of all earlier calls has ended. Initializations and deletions must not overlap. */
   inTurn<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#lastWork.then(work, work)

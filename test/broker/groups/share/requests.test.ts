@@ -82,7 +82,7 @@ test('a share assignment is resent if the heartbeat response was lost; invalid h
     t.equal(await response, 'UNSUPPORTED_VERSION')
 })
 
-test('a share group reads an added partition from offset 0, and has no offsets for a recreated topic', async t => {
+test('a share group reads an added partition and a recreated topic from offset 0', async t => {
   const { world, group, persister } = await shareGroupOn(t, 'group.share.assignment.interval.ms=0')
   failOnce(persister, 'initialize')
   await group.join('a')
@@ -104,7 +104,7 @@ test('a share group reads an added partition from offset 0, and has no offsets f
   t.equal(await group.offsets(), '')
   await world.create('jobs')
   await group.untilAssigned('a', '0')
-  t.equal(await group.offsets(), 'jobs -1')
+  t.equal(await group.offsets(), 'jobs 0+0')
 })
 
 test('share group offsets can be set, described with their lag, and deleted', async t => {
