@@ -3,13 +3,15 @@
 
 import { STEPS } from '../../protocol/calls/calls.ts'
 import { jsonBytes, parseObject } from '../../protocol/calls/json.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { alterPartition } from '../../protocol/messages/alter-partition.ts'
 import type { RequestDraft, RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
-import { brokerEpochRefusal, type Decision, type Rules } from '../../replication/controller/decision.ts'
+import { brokerEpochRefusal, type Decision, type Rules, refused } from '../../replication/controller/decision.ts'
 import { decideMirrorStep, type MirrorStep } from '../../replication/controller/mirrors/mirrors.ts'
 import { decideStoreChanges } from '../../replication/controller/object-store/store-state.ts'
+import { decideQueueDefaults, type QueueDefaultsStep } from '../../replication/controller/queue-defaults.ts'
 import { decideRestoreStep, type RestoreStep } from '../../replication/controller/restore.ts'
 import {
   decideUndeleteStep,
@@ -29,6 +31,7 @@ interface JsonSteps {
   readonly mirrorStep: MirrorStep
   readonly undeleteStep: UndeleteStep
   readonly queueStep: QueueStep
+  readonly queueDefaultsStep: QueueDefaultsStep
 }
 
 export function stepRequest<Key extends keyof JsonSteps>(
@@ -51,6 +54,8 @@ const HANDLERS: Record<keyof typeof STEPS, (controller: Controller, request: Req
   undeleteStep: (controller, request) =>
     request.undeleteStep && takeUndeleteStep(controller, request, request.undeleteStep),
   queueStep: (controller, request) => request.queueStep && takeQueueStep(controller, request, request.queueStep),
+  queueDefaultsStep: (controller, request) =>
+    request.queueDefaultsStep && takeQueueDefaultsStep(controller, request, request.queueDefaultsStep),
   storeChanges: (controller, request) =>
     request.storeChanges.length > 0 ? changeStoreState(controller, request) : null
 }
@@ -103,6 +108,22 @@ async function takeQueueStep(controller: Controller, request: Request, step: Buf
       : { records: entries.map(([groupId, ids]) => queueTopicsTable.entry(groupId).record(image, ids)), response: true }
   )
   return { queueOutcome: isTaken ? [{ metadataEnd: controller.metadataLog.highWatermark }] : [] }
+}
+
+async function takeQueueDefaultsStep(controller: Controller, request: Request, json: Buffer): Promise<Response> {
+  const step = parseObject<QueueDefaultsStep>(json, 'the step of the queue is not JSON')
+  const notRegistered = refused(ErrorCode.REQUEST_TIMED_OUT, `broker ${request.brokerId} is not registered yet`)
+  const outcome = await controller
+    .decideAndShow((image, rules) =>
+      brokerEpochRefusal(image, request.brokerId, request.brokerEpoch)
+        ? { records: [], response: notRegistered }
+        : decideQueueDefaults(image, step, rules)
+    )
+    .catch(error => {
+      if (!isFailure(error, 'ERR_LIMIT')) throw error
+      return refused(ErrorCode.POLICY_VIOLATION, error.message)
+    })
+  return { queueDefaultsOutcome: [{ ...outcome, metadataEnd: controller.metadataLog.highWatermark }] }
 }
 
 /** Returns the refusals. */

@@ -1,5 +1,7 @@
 // Reads how far a group has consumed each of its partitions, for the metrics of groups.
+
 import { REDRIVE_SUFFIX, ResourceType } from '../../protocol/constants.ts'
+import { DEAD_LETTER_TOPIC } from '../../protocol/dead-letters.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { Refusal } from '../groups/assigned/context.ts'
 import { ShareGroup } from '../groups/share/group.ts'
@@ -14,7 +16,6 @@ type Sources = Pick<Services, 'groups' | 'shareState' | 'metadata'>
  * /metrics responds even while a share coordinator is unavailable.
  */
 const START_OFFSETS_MS = 2000
-const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
 
 export interface Position {
   readonly topic: string

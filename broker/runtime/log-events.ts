@@ -461,7 +461,7 @@ export type LogEvent =
   // the retention. At most one line a minute for each group.
   | 'share-records-deleted'
   // The dead letters of a share group cannot be written. `reason` says what to change. The records are kept and tried
-  // again after 1 to 30 s. To discard them, remove `errors.deadletterqueue.topic.name` from the group.
+  // again after 1 to 30 s. `moldau group configure --no-dead-letters` discards them.
   | 'dead-letters-not-written'
   // A partition leader cannot read or write the state of a share group. Acknowledgements fail, and new sessions get no
   // records. Check the leaders and in-sync replicas of `__share_group_state`.

@@ -278,7 +278,7 @@ function coordinatorsOf(
   const persister = queueTopics.listingBefore(shareState.persister)
   const groups = coordinateGroups({ ...coordination, persister, clock: o.dataClock })
   const transactions = setUpTransactions({ ...coordination, groups })
-  const shares = setUpShares({ ...coordination, persister: shareState.persister }, queueTopics)
+  const shares = setUpShares({ ...coordination, brokerEpoch, persister: shareState.persister }, queueTopics)
   return { groups, transactions, shareState, shares }
 }
 

@@ -1,6 +1,14 @@
 // Deletes a group or its offsets, or changes its settings. Enabling dead letters changes settings of both the group and
 // the dead-letter topic.
 
+import {
+  ACCEPTS_DEAD_LETTERS,
+  COPIES_RECORDS,
+  DEAD_LETTER_REPLICAS,
+  DEAD_LETTER_TOPIC,
+  deadLetterLimits,
+  deadLetterTopicNames
+} from '../../protocol/dead-letters.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ignoreFailure, MoldauError } from '../../protocol/failure.ts'
 import { deleteShareGroupOffsets } from '../../protocol/messages/delete-share-group-offsets.ts'
@@ -15,10 +23,11 @@ import { type Remote, ResponseError } from '../remote/remote.ts'
 import { setShareOffsets, shareOffsets } from '../remote/share-offsets.ts'
 import { requestCreation } from '../remote/topic-changes.ts'
 import { type TopicInfo, topicsOf } from '../remote/topics.ts'
-import { DEAD_LETTER_TOPIC, deadLetterTopicOf, progressGroupOf } from './dead-letters.ts'
+import { deadLetterTopicOf, progressGroupOf } from './dead-letters.ts'
 import type { TopicChoice } from './partitions/choice.ts'
 import { plural } from './quantities.ts'
-import { checkSettingNames, runningBroker, type SettingChanges, splitChanges } from './settings.ts'
+import { deadLetterPrefix } from './queue-settings.ts'
+import { checkSettingNames, type SettingChanges, splitChanges } from './settings.ts'
 import { createEach, whenKnown } from './topics.ts'
 
 export interface GroupChange {
@@ -31,17 +40,8 @@ export interface GroupChange {
   readonly topics?: readonly string[]
 }
 
-const PREFIX = 'errors.deadletterqueue.topic.name.prefix'
-const DEFAULT_PREFIX = 'dlq.'
-const COPY = 'errors.deadletterqueue.copy.record.enable'
-const ENABLE = 'errors.deadletterqueue.group.enable'
-const TOPIC_SETTINGS = [{ name: ENABLE, value: 'true' }]
-/** The replication factor of a new dead-letter topic, capped at the number of brokers. The cluster's default is not
- *  used, because a dead letter may be the last copy of a record. */
-const REPLICAS = 3
+const TOPIC_SETTINGS = [{ name: ACCEPTS_DEAD_LETTERS, value: 'true' }]
 const MAX_BYTES = 'max.message.bytes'
-/** Room for the headers that a dead letter adds to its record. */
-const ADDED_BYTES = 8192
 
 export async function deleteGroup(remote: Remote, { group, members }: GroupInfo): Promise<void> {
   const { errorCode, errorMessage } = await requestGroupDeletion(remote, group)
@@ -115,7 +115,7 @@ export async function configureGroup(remote: Remote, group: string, change: Grou
   const topic = deadLetterTopic === undefined ? null : await checkedTopicName(remote, group, deadLetterTopic)
   const lines = topic === null ? [] : await prepareTopic(remote, topic, group, change.topics)
   const { set, unset } =
-    topic === null ? given : splitChanges({ [COPY]: 'true', ...settings, [DEAD_LETTER_TOPIC]: topic })
+    topic === null ? given : splitChanges({ [COPIES_RECORDS]: 'true', ...settings, [DEAD_LETTER_TOPIC]: topic })
   await alterSettings(remote, ofGroup(group), set, unset)
   return [
     ...lines,
@@ -125,9 +125,8 @@ export async function configureGroup(remote: Remote, group: string, change: Grou
 }
 
 async function checkedTopicName(remote: Remote, group: string, name: string): Promise<string> {
-  const [settings = []] = await unlessDenied(settingsOf(remote, [await runningBroker(remote)], [PREFIX]), [])
-  const prefix = settings[0]?.value
-  if (name === '') return (prefix ?? DEFAULT_PREFIX) + group.replace(/[^\w.-]/g, '_')
+  const prefix = await deadLetterPrefix(remote)
+  if (name === '') return deadLetterTopicNames(prefix, group)[0]
   if (name.startsWith(prefix ?? '')) return name
   throw new MoldauError(
     'ERR_USAGE',
@@ -145,18 +144,18 @@ async function limitsFor(
 ): Promise<{ name: string; value: string }[]> {
   const isGuess = read.length === 0
   const sources = isGuess ? all.map(each => each.name).filter(each => !each.startsWith('_')) : [...new Set(read)]
-  const names = [isGuess ? ENABLE : MAX_BYTES, 'cleanup.policy', ...RETENTION_LIMITS]
+  const names = [isGuess ? ACCEPTS_DEAD_LETTERS : MAX_BYTES, 'cleanup.policy', ...RETENTION_LIMITS]
   const found = ((await settingsOf(remote, sources.map(ofTopic), names).catch(ignoreFailure)) ?? [])
-    .filter(settings => !settings.some(each => each.name === ENABLE && each.value === 'true'))
+    .filter(settings => !settings.some(each => each.name === ACCEPTS_DEAD_LETTERS && each.value === 'true'))
     .flat()
   const largest = Math.max(...found.map(each => (each.name === MAX_BYTES ? Number(each.value) : 0)))
-  const size = largest > 0 ? [{ name: MAX_BYTES, value: String(Math.min(largest + ADDED_BYTES, 2 ** 31 - 1)) }] : []
+  const limits = deadLetterLimits(largest > 0 ? largest : null)
   const own = found.filter(each => each.isSetHere)
-  if (!own.some(each => each.name !== MAX_BYTES)) return size
+  if (!own.some(each => each.name !== MAX_BYTES)) return limits
   // Only the response to a creation has the defaults without a permission for the brokers' settings.
   const topics = [{ name, numPartitions: 1, replicationFactor: 1 }]
   const [trial] = await requestCreation(remote, { topics, validateOnly: true })
-  return [...size, ...raisedRetention(own, key => trial?.configs?.find(each => each.name === key)?.value)]
+  return [...limits, ...raisedRetention(own, key => trial?.configs?.find(each => each.name === key)?.value)]
 }
 
 async function prepareTopic(remote: Remote, name: string, group: string, given?: readonly string[]): Promise<string[]> {
@@ -168,7 +167,7 @@ async function prepareTopic(remote: Remote, name: string, group: string, given?:
     await skipEarlierDeletions(remote, group, existing).catch(ignoreFailure)
     return [`allowed dead letters in topic ${name}`]
   }
-  const replicas = Math.min(REPLICAS, (await remote.metadata([])).brokers.length)
+  const replicas = Math.min(DEAD_LETTER_REPLICAS, (await remote.metadata([])).brokers.length)
   const read = given ?? (await shareOffsets(remote, group).catch(ignoreFailure))?.map(each => each.topic) ?? []
   const settings = [...TOPIC_SETTINGS, ...(await limitsFor(remote, name, read, topics))]
   const [created] = await createEach(remote, [{ name, partitions: 1, replicas, settings }])

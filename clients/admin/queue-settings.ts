@@ -1,4 +1,5 @@
 // The settings of a queue's share group: its order and its pause, and what each broker knows of them.
+import { DEAD_LETTER_PREFIX } from '../../protocol/dead-letters.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
 import { alterSettings, ofGroup, ofTopic, type RemoteSetting, settingsOf } from '../remote/configs.ts'
@@ -6,6 +7,7 @@ import { unlessDenied } from '../remote/denied.ts'
 import { knownGroup } from '../remote/groups.ts'
 import type { Remote, Requests } from '../remote/remote.ts'
 import { type QueueStatus, queueStatus } from './queue-status.ts'
+import { runningBroker } from './settings.ts'
 
 export const ORDER = 'moldau.share.order'
 export const PAUSED = 'moldau.share.paused'
@@ -91,6 +93,12 @@ async function viewOf(remote: Remote, nodeId: number, group: string, names: read
   }
   const [settings = []] = await settingsOf(broker, [ofGroup(group)], names)
   return { nodeId, settings: new Map(settings.map(each => [each.name, each])) }
+}
+
+/** Undefined if the caller may not read the brokers' settings. */
+export async function deadLetterPrefix(remote: Remote): Promise<string | undefined> {
+  const [settings] = await unlessDenied(settingsOf(remote, [await runningBroker(remote)], [DEAD_LETTER_PREFIX]), [])
+  return settings?.[0]?.value ?? undefined
 }
 
 /** Whether the group obeys the times in the headers of its jobs. True if the caller may not read the setting. */

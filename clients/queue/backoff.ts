@@ -1,4 +1,4 @@
-// How long a job waits for its next delivery after its handler has failed.
+// How long a job waits for its next delivery after a failed attempt.
 import type { Backoff } from './options.ts'
 
 export interface Delay {

@@ -1,7 +1,6 @@
 // Runs the application's handler for a job, and settles the job when the handler returns, throws or times out.
 import type { Clock } from '../../broker/runtime/clock.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import { retryDelay } from './backoff.ts'
 import type { Job } from './job.ts'
 import { type Delivery, errorText } from './lock.ts'
 import type { QueueOptions } from './options.ts'
@@ -62,15 +61,11 @@ export class JobRunner {
       await runTraced(handler, job, this.#o.group)
       lock.settle('accept')
     } catch (cause) {
-      this.#retry(delivery, cause)
+      lock.retry(cause)
       const message = `${lock.title}: the handler failed in delivery ${job.deliveryCount}: ${errorText(cause)}`
       // A lost lock or a timeout has its own warning, and is usually why the handler has failed.
       if (!job.signal.aborted) this.#worker.warn(new Error(message, { cause }))
     }
-  }
-
-  #retry({ job, lock }: Delivery, cause: unknown): void {
-    lock.settle('release', cause, retryDelay(this.#o.backoff, job.deliveryCount, Math.random()))
   }
 
   /** Resolves when `work` has ended or the job has timed out. */
@@ -82,7 +77,7 @@ export class JobRunner {
         const { job, lock } = delivery
         const reason = `the job timed out after ${jobTimeoutMs} ms`
         const error = new MoldauError('ERR_TIMEOUT', `${lock.title}: ${reason} in delivery ${job.deliveryCount}`)
-        this.#retry(delivery, reason)
+        lock.retry(reason)
         lock.abort(error)
         this.#worker.warn(error)
         resolve()

@@ -12,12 +12,12 @@ export interface Job extends TopicRecord {
   /** Marks the record as done. Like `release` and `reject`, it resolves when the broker has stored the change, and
    *  fails with ERR_LOCK_LOST if the lock was lost before the broker confirmed the change. */
   accept(): Promise<void>
-  /** Returns the record to the queue for another delivery, unless the record has reached the group's delivery limit.
-   *  In that case its dead letter has `error`, as for `reject`. Without an error, the options can come first:
+  /** Returns the record to the queue for another delivery after the backoff, unless it has reached the group's delivery
+   *  limit. In that case its dead letter has `error`, as for `reject`. Without an error, the options can come first:
    *  `release({ delayMs: 5000 })`. With further properties, such as `reason`, that object is also the error. */
   release(error?: unknown, options?: ReleaseOptions): Promise<void>
-  /** Prevents further deliveries of the record. The record becomes a dead letter if the group has a dead-letter
-   *  topic. On moldau, the dead letter has the beginning of `error`, a string or an Error with its causes. */
+  /** Prevents further deliveries of the record. The record becomes a dead letter, unless they are turned
+   *  off. On moldau, the dead letter has the beginning of `error`, a string or an Error with its causes. */
   reject(error?: unknown): Promise<void>
 }
 

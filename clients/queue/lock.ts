@@ -6,9 +6,9 @@ import { WORKER_ERROR_CHARACTERS } from '../../protocol/messages/share-acknowled
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import { topicRecord } from '../records/topic-record.ts'
-import type { Delay } from './backoff.ts'
+import { type Delay, retryDelay } from './backoff.ts'
 import type { Job, ReleaseOptions } from './job.ts'
-import { checkOptions, DURATION, isObject, usageError } from './options.ts'
+import { type Backoff, checkOptions, DURATION, isObject, usageError } from './options.ts'
 import type { Rules } from './rules.ts'
 
 export interface SharePartition extends TopicPartition {
@@ -32,6 +32,7 @@ export interface Delivery {
 
 export interface LockContext {
   readonly rules: Rules
+  readonly backoff: Backoff | undefined
   readonly nowMs: () => number
   readonly onSettled: () => void
 }
@@ -147,10 +148,19 @@ export class Lock {
     this.#context.onSettled()
   }
 
+  /** Releases a job that has failed, with the backoff for its attempt. */
+  retry(error?: unknown): void {
+    this.settle('release', error, this.#backoff())
+  }
+
+  #backoff(): Delay {
+    return retryDelay(this.#context.backoff, this.#deliveryCount, Math.random())
+  }
+
   #mustPostpone({ ms, isDefault }: Delay): boolean {
     const { derived, deliveryLimit } = this.rules
     if (derived === undefined || ms === 0 || (isDefault && derived.hasOwnBackoff)) return false
-    // No delivery follows the last one. A later delivery proves that the limit was guessed too low.
+    // No delivery follows the last one. A later delivery proves that the limit has been raised.
     return this.#deliveryCount !== deliveryLimit
   }
 
@@ -203,7 +213,7 @@ export class Lock {
     await this.#acknowledge(
       'release',
       cause,
-      delayMs === undefined ? null : { ms: Math.ceil(delayMs), isDefault: false }
+      delayMs === undefined ? this.#backoff() : { ms: Math.ceil(delayMs), isDefault: false }
     )
   }
 

@@ -4,7 +4,6 @@
 import type { Address } from '../../broker/net/network.ts'
 import type { Clock, Timer } from '../../broker/runtime/clock.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
-import { MoldauError } from '../../protocol/failure.ts'
 import { shareGroupHeartbeat } from '../../protocol/messages/share-group-heartbeat.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import { meaningOf } from '../cluster/errors.ts'
@@ -29,7 +28,8 @@ export interface MembershipOptions {
   readonly onRoutes: (routes: Routes) => void
   /** Called when a request fails. The request is retried later. */
   readonly onFailure: (error: Error) => void
-  readonly onWarning: (warning: Error) => void
+  /** The worker fetches from a new topic of a known name only when this has resolved. */
+  readonly onRecreated: (topic: string) => Promise<void>
 }
 
 type Heartbeat = ResponseOf<typeof shareGroupHeartbeat>
@@ -126,6 +126,7 @@ export class Membership {
     this.#isFindingRoutes = true
     try {
       const metadata = await this.#o.remote.metadata(this.#o.topics)
+      await this.#prepareRecreated(metadata)
       if (!this.#hasLeft) this.#o.onRoutes(this.#routesIn(metadata))
     } catch (error) {
       this.#o.onFailure(error as Error)
@@ -140,7 +141,6 @@ export class Membership {
     const partitions = topics.flatMap(({ name, topicId, errorCode, partitions: known }) => {
       const topic = name ?? ''
       if (errorCode !== ErrorCode.NONE) this.#o.onFailure(new ResponseError(errorCode, `topic ${topic}`, null, 'READ'))
-      else this.#warnIfRecreated(topic, topicId)
       const leaderIds = new Map(known.map(each => [each.partitionIndex, each.leaderId]))
       const assigned = this.#assignment.find(each => each.topicId === topicId)?.partitions ?? []
       return (usesAll ? [...leaderIds.keys()] : assigned).flatMap(partition => {
@@ -154,11 +154,11 @@ export class Membership {
     return { partitions, brokers, leaders: brokers.filter(each => leading.has(each.nodeId)) }
   }
 
-  #warnIfRecreated(topic: string, topicId: string): void {
-    const previousId = this.#topicIds.get(topic) ?? topicId
-    this.#topicIds.set(topic, topicId)
-    if (previousId === topicId) return
-    const message = `topic ${topic} was recreated; unless the old one is soft-deleted or share.auto.offset.reset is set, its first records may be skipped`
-    this.#o.onWarning(new MoldauError('ERR_REQUEST_FAILED', message))
+  async #prepareRecreated({ topics }: ClusterMetadata): Promise<void> {
+    for (const { name, topicId, errorCode } of topics) {
+      if (errorCode !== ErrorCode.NONE || name === null) continue
+      if ((this.#topicIds.get(name) ?? topicId) !== topicId) await this.#o.onRecreated(name)
+      this.#topicIds.set(name, topicId)
+    }
   }
 }

@@ -18,16 +18,16 @@ export interface QueueOptions {
   readonly order?: 'key' | undefined
   /** The maximum number of deliveries of a job. A group setting, which is 5 by default. */
   readonly attempts?: number | undefined
-  /** The delay after a handler has thrown or a job has timed out. The default is the group's backoff if that is set,
-   *  and otherwise about 1, 6, 36 and 216 seconds. */
+  /** The delay after a job has failed, has timed out, or is released without a delay. The default is the group's backoff
+   *  if that is set, and otherwise about 1, 6, 36 and 216 seconds. */
   readonly backoff?: Backoff | undefined
   /** Keeps failed jobs in this topic, which is created if necessary. `true` uses the group's dead-letter topic, or
-   *  dlq.GROUP if it has none. A group setting, which is off by default. */
+   *  dlq.GROUP if it has none, and `false` discards failed jobs. A group setting, which is on by default. */
   readonly deadLetters?: boolean | string | undefined
   /** Whether a job that was added with a delay waits for its time. A group setting, which is on by default. */
   readonly delays?: boolean | undefined
-  /** With 'read_committed', records of open and aborted transactions are not delivered. A group setting, which is
-   *  'read_uncommitted' by default. */
+  /** With 'read_uncommitted', records of open and aborted transactions are delivered too. A group setting, which is
+   *  'read_committed' by default. */
   readonly isolation?: 'read_committed' | 'read_uncommitted' | undefined
   /** After this time, a job's signal is aborted, the attempt counts as failed, and another job can start. By default
    *  there is no limit. */

@@ -7,7 +7,7 @@ import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { shareFetch } from '../../protocol/messages/share-fetch.ts'
 import { addressText, BOOTSTRAP_VARIABLE, DEFAULT_BOOTSTRAP, parseAddresses } from '../remote/addresses.ts'
 import { alterSettings, ofGroup, ofTopic, type RemoteSetting, settingsOf } from '../remote/configs.ts'
-import { unlessDenied } from '../remote/denied.ts'
+import { isDenied, unlessDenied } from '../remote/denied.ts'
 import { hasErrorCode, type Remote, type RemoteOptions } from '../remote/remote.ts'
 import { setShareOffsets, shareOffsets } from '../remote/share-offsets.ts'
 import { timeLimits } from '../remote/time-limits.ts'
@@ -55,6 +55,12 @@ export async function prepareGroup(
   await setStarts(remote, unread, options, warn)
 }
 
+/** All jobs of a topic that was created again are newer than the worker, so `from` does not apply. */
+export async function startRecreated(remote: Remote, name: string, options: QueueOptions, warn: Warn): Promise<void> {
+  const unread = await unreadTopics(remote, options.group, await topicsOf(remote, [name]))
+  await setStarts(remote, unread, { ...options, from: undefined }, warn)
+}
+
 async function warnIfCompacted(remote: Remote, topic: string, warn: Warn): Promise<void> {
   const [settings = []] = await unlessDenied(settingsOf(remote, [ofTopic(topic)], ['cleanup.policy']), [])
   if (!settings[0]?.value?.includes('compact')) return
@@ -86,12 +92,16 @@ async function setStarts(
     // Other workers are running, or are setting offsets at the same time.
     if (![ErrorCode.NON_EMPTY_GROUP, ErrorCode.FENCED_STATE_EPOCH].some(code => hasErrorCode(error, code))) throw error
   }
-  const unread = await unreadTopics(remote, group, topics)
-  if (unread.length === 0 || (await unlessDenied(startBySetting(remote, options), false))) return
-  for (const { name } of unread) {
-    const message = `group ${group} has running members, so its setting ${RESET} decides where it begins in topic ${name}`
-    warn(new MoldauError('ERR_REQUEST_FAILED', `${message}; by default it skips the existing records`))
-  }
+  const unread = (await unreadTopics(remote, group, topics)).map(each => each.name).join(', ')
+  if (unread === '') return
+  const reason = `group ${group} has running members, so its setting ${RESET} decides where it begins in topic ${unread}`
+  const hasStart = await startBySetting(remote, options).catch(error => {
+    if (!isDenied(error)) throw error
+    if (from === 'end') return true
+    error.message = `${reason}, and it would skip the existing jobs. Stop all its workers once, or let this one change the setting: ${error.message}`
+    throw error
+  })
+  if (!hasStart) warn(new MoldauError('ERR_REQUEST_FAILED', `${reason}, instead of the option 'from'`))
 }
 
 /** For coordinators that set no offsets while the group has members. Returns true if the group starts at `from`. */

@@ -1,12 +1,13 @@
 // What a leader does with the group's failed and delayed jobs. moldau says it in each ShareFetch response. For Apache
 // Kafka and moldau up to 0.4, the worker derives it from the group's settings.
 import type { Clock } from '../../broker/runtime/clock.ts'
-import { DEAD_LETTER_TOPIC } from '../admin/dead-letters.ts'
+import { DEAD_LETTER_TOPIC } from '../../protocol/dead-letters.ts'
 import { ofGroup, type RemoteSetting, settingsOf } from '../remote/configs.ts'
 import type { Remote } from '../remote/remote.ts'
 import { SETTING_OF_OPTION } from './policy.ts'
 
 export interface Rules {
+  /** Infinite if the worker may not read it. */
   readonly deliveryLimit: number
   readonly hasDeadLetters: boolean
   readonly obeysNotBefore: boolean
@@ -15,8 +16,6 @@ export interface Rules {
   readonly keepsAttempts?: boolean
   /** Present if the leader has not sent the rules. Such a leader also ignores the delay of a release. */
   readonly derived?: {
-    /** True if the settings could not be read, so that the rules are Kafka's defaults. */
-    readonly isGuess: boolean
     readonly hasOwnBackoff: boolean
     /** The leader delivers no record that is this many offsets after an unfinished one. */
     readonly windowSize: number
@@ -28,9 +27,8 @@ const REFRESH_MS = 60_000
 
 export function rulesFrom(settings: readonly Pick<RemoteSetting, 'name' | 'value' | 'isSetHere'>[]): Rules {
   const byName = new Map(settings.map(each => [each.name, each]))
-  const deliveryLimit = byName.get(SETTING_OF_OPTION.attempts)?.value
   return {
-    deliveryLimit: Number(deliveryLimit ?? 5),
+    deliveryLimit: Number(byName.get(SETTING_OF_OPTION.attempts)?.value ?? Number.POSITIVE_INFINITY),
     hasDeadLetters: Boolean(byName.get(DEAD_LETTER_TOPIC)?.value),
     // The default does not count, because during an upgrade it may be that of a newer broker than the leader.
     obeysNotBefore: settings.some(
@@ -38,7 +36,6 @@ export function rulesFrom(settings: readonly Pick<RemoteSetting, 'name' | 'value
     ),
     isOrdered: false,
     derived: {
-      isGuess: deliveryLimit === undefined,
       hasOwnBackoff: byName.get('moldau.share.retry.backoff.ms')?.isSetHere ?? false,
       windowSize: Number(byName.get('share.partition.max.record.locks')?.value ?? 2000)
     }

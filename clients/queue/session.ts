@@ -22,6 +22,7 @@ import { fetchIntervalMs, type LeaderState } from './fetch-plan.ts'
 import { type Acknowledgements, HeldLocks, partitionKey, RETRY_MS, sourceKey } from './held-locks.ts'
 import { deletionWarning } from './job-warnings.ts'
 import { type Delivery, Lock, type SharePartition } from './lock.ts'
+import type { QueueOptions } from './options.ts'
 import type { Rules } from './rules.ts'
 
 export interface SessionOptions {
@@ -32,6 +33,7 @@ export interface SessionOptions {
   readonly clock: Clock
   readonly requestTimeoutMs: number
   readonly requiresOrder: boolean
+  readonly backoff: QueueOptions['backoff']
   /** The rules for a leader that sends none. */
   readonly derivedRules: () => Promise<Rules>
   readonly onDelivery: (delivery: Delivery) => void
@@ -235,7 +237,12 @@ export class Session implements LeaderState {
   }
 
   #receive(source: SharePartition, fetched: Fetched, { rules, receivedMs, lockMs }: Grant): void {
-    const context = { rules, nowMs: () => this.#o.clock.monotonicMs(), onSettled: this.#o.onChange }
+    const context = {
+      rules,
+      backoff: this.#o.backoff,
+      nowMs: () => this.#o.clock.monotonicMs(),
+      onSettled: this.#o.onChange
+    }
     if (fetched.errorCode !== ErrorCode.NONE) {
       this.locks.fetchFailed(source, fetched)
       this.#o.onFailure(partitionError(source, fetched))

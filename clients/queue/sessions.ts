@@ -69,10 +69,12 @@ export class Sessions {
     })
   }
 
-  /** Releases the records of all unsettled jobs. For the application, the locks of these jobs are lost. */
-  releaseOpen(): void {
+  /** Releases the records of all unsettled jobs. For the application, the locks of these jobs are lost. A job that a
+   *  shutdown has interrupted has not failed, so another worker gets it at once. */
+  releaseOpen(haveFailed: boolean): void {
     for (const lock of this.#all.flatMap(each => each.locks.all).filter(each => each.isOpen)) {
-      lock.settle('release')
+      if (haveFailed) lock.retry()
+      else lock.settle('release')
       lock.lose('the queue has stopped')
     }
   }

@@ -14,7 +14,7 @@ import { LastingFailures } from './lasting-failures.ts'
 import type { Delivery, SharePartition } from './lock.ts'
 import { Membership } from './membership.ts'
 import { type QueueOptions, usageError } from './options.ts'
-import { connectionOf, prepareGroup } from './preparation.ts'
+import { connectionOf, prepareGroup, startRecreated } from './preparation.ts'
 import { rulesReader } from './rules.ts'
 import { Sessions } from './sessions.ts'
 
@@ -123,7 +123,7 @@ export class Worker {
       }
     } finally {
       this.#isLoopLeft = !this.#isStopping
-      if (isSequential) this.#sessions?.releaseOpen()
+      if (isSequential) this.#sessions?.releaseOpen(this.#isLoopLeft)
       const stopped = this.stop()
       for (let next = await this.#next(); next !== undefined; next = await this.#next()) next.lock.settle('release')
       await stopped
@@ -158,7 +158,7 @@ export class Worker {
   }
 
   #reportEnd(delivery: Delivery, isLost: boolean): void {
-    const discard = discardWarning(delivery, isLost)
+    const discard = isLost ? null : discardWarning(delivery)
     if (discard !== null) this.#warn(discard)
     if (delivery.lock.keepsAttempt && !delivery.lock.rules.keepsAttempts)
       this.#warn(
@@ -225,6 +225,7 @@ export class Worker {
       ...connection,
       ...member,
       requiresOrder: this.#o.order === 'key',
+      backoff: this.#o.backoff,
       derivedRules: rulesReader(remote, this.#o.group, this.#clock),
       wanted: () => this.#wanted(),
       onDelivery: delivery => this.#receive(delivery),
@@ -232,7 +233,13 @@ export class Worker {
       onChange: () => this.#changed()
     })
     this.#sessions = sessions
-    this.#membership = new Membership({ ...member, remote, topics: this.#topics, onRoutes: to => sessions.route(to) })
+    this.#membership = new Membership({
+      ...member,
+      remote,
+      topics: this.#topics,
+      onRoutes: to => sessions.route(to),
+      onRecreated: topic => startRecreated(remote, topic, this.#o, member.onWarning)
+    })
     await this.#membership.join()
   }
 
@@ -247,7 +254,7 @@ export class Worker {
       this.#warn(new MoldauError('ERR_TIMEOUT', message))
       await this.#until(isDone, stopTimeoutMs - STOP_TIMEOUT_MS)
     }
-    sessions.releaseOpen()
+    sessions.releaseOpen(this.#isLoopLeft)
     sessions.releasePostponed()
     await this.#until(() => sessions.isIdle, LAST_REQUESTS_MS)
     let hasLeft = false

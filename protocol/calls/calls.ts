@@ -122,6 +122,26 @@ export const COMMANDS = {
     argument: array({ group: text, topic: text, partition: i32, offset: i64 }).tag(1067, 0),
     results: { retryResponse: array({ errorCode: i16, isChanged: bool }).tag(1067, 0) }
   },
+  /** Gives a share group dead letters and read_committed, unless it has these settings. The response has the group's own
+   *  values, and an error if a default could not be stored. */
+  queueDefaultsRequest: {
+    name: 'queue-defaults',
+    argument: array({
+      group: text,
+      topics: array(text),
+      deadLetters: action<'none' | 'preferred-topic' | 'any-topic'>(),
+      setsIsolation: bool
+    }).tag(1068, 0),
+    results: {
+      queueDefaultsResponse: array({
+        errorCode: i16,
+        errorMessage: optionalText,
+        isChanged: bool,
+        deadLetterTopic: optionalText,
+        isolation: optionalText
+      }).tag(1068, 0)
+    }
+  },
   /** Asks what prevents a rollback to a release. The findings are a list of `RollbackFinding` as JSON. A broker that
    *  does not know the release responds with `measures`. */
   rollbackTo: {
@@ -211,6 +231,14 @@ export const STEPS = {
     name: 'queue-step',
     argument: json.tag(1067, 2),
     results: { queueOutcome: array({ metadataEnd: i64 }).tag(1067, 2) }
+  },
+  /** Takes a `QueueDefaultsStep`, which stores the default settings of a queue and creates its dead-letter topic. */
+  queueDefaultsStep: {
+    name: 'queue-defaults-step',
+    argument: json.tag(1068, 2),
+    results: {
+      queueDefaultsOutcome: array({ errorCode: i16, errorMessage: optionalText, metadataEnd: i64 }).tag(1068, 2)
+    }
   },
   /** Changes entries about the object store. Each change has an outcome. */
   storeChanges: {

@@ -67,9 +67,9 @@ export const groupSettings = {
   'share.delivery.count.limit': int(5, 'The maximum number of deliveries of a record.', { min: 2 }),
   'share.heartbeat.interval.ms': int(5000, 'How often members send a heartbeat.', { min: 1 }),
   'share.isolation.level': word(
-    'read_uncommitted',
+    'read_committed',
     ['read_committed', 'read_uncommitted'],
-    'Whether records of open and aborted transactions are delivered.'
+    "Whether records of open and aborted transactions are delivered. Kafka's default is read_uncommitted."
   ),
   'share.partition.max.record.locks': int(2000, 'The maximum number of locked records in one partition.', {
     min: 100

@@ -4,7 +4,7 @@ import { boolean, int, LATER, list, short, text } from './setting.ts'
 export const sharesSettings = {
   'errors.deadletterqueue.auto.create.topics.enable': boolean(
     false,
-    'Whether the dead-letter topic of a share group is created if it does not exist (KIP-1191).',
+    'Whether a missing dead-letter topic is created at the first failure (KIP-1191). Unless this is set to false, a starting queue() worker has it created.',
     { update: 'cluster-wide' }
   ),
   'errors.deadletterqueue.topic.name.prefix': text('dlq.', 'The prefix of the names of dead-letter topics.', {

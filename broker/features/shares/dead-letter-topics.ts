@@ -1,12 +1,17 @@
 // Finds, checks and creates dead-letter topics (KIP-1191), and appends to them with acks=all. The partition's leader
 // may be this broker or another broker.
+import {
+  deadLetterLimits,
+  ACCEPTS_DEAD_LETTERS as ENABLE,
+  DEAD_LETTER_PREFIX as PREFIX
+} from '../../../protocol/dead-letters.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { recordCount } from '../../../protocol/records/batch.ts'
-import { raisedRetention } from '../../../protocol/retention-forecast.ts'
+import { RETENTION_LIMITS, raisedRetention } from '../../../protocol/retention-forecast.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
 import { inheritedText } from '../../config/log-settings.ts'
-import { topicSettings } from '../../config/settings/topics.ts'
+import { type TopicKey, topicSettings } from '../../config/settings/topics.ts'
 import { linkTo } from '../../controller/links.ts'
 import type { PeerLink } from '../../net/peers.ts'
 import { whenCommitted } from '../../partitions/acknowledged.ts'
@@ -14,9 +19,7 @@ import { appendNow } from '../../partitions/client-appends.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import type { ShareParts } from './parts.ts'
 
-const ENABLE = 'errors.deadletterqueue.group.enable'
-const AUTO_CREATE = 'errors.deadletterqueue.auto.create.topics.enable'
-const PREFIX = 'errors.deadletterqueue.topic.name.prefix'
+export const AUTO_CREATE = 'errors.deadletterqueue.auto.create.topics.enable'
 /** The last version of Produce that identifies topics by name. */
 const PRODUCE_VERSION = 12
 const COMMIT_TIMEOUT_MS = 5000
@@ -77,14 +80,13 @@ export class DeadLetterTopics {
   }
 
   async #create(name: string, source: string): Promise<string | null> {
-    const { config, channel, metadata } = this.#parts
+    const { config, channel } = this.#parts
     if (!config.get(AUTO_CREATE)) return `the topic does not exist; create it with ${ENABLE}=true`
-    const ofSource = Array.from(metadata.topicConfigs(source), ([name, value]) => ({ name, value }))
-    const retention = raisedRetention(ofSource, key => inheritedText(key, each => config.textOf(each)))
+    const limits = limitsForLetters([source], this.#parts)
     const { topics } = await channel.createTopics({
       timeoutMs: COMMIT_TIMEOUT_MS,
       topics: [
-        { name, numPartitions: -1, replicationFactor: -1, configs: [{ name: ENABLE, value: 'true' }, ...retention] }
+        { name, numPartitions: -1, replicationFactor: -1, configs: [{ name: ENABLE, value: 'true' }, ...limits] }
       ]
     })
     return failureOf(topics[0])
@@ -103,6 +105,20 @@ export class DeadLetterTopics {
       errorCode: await whenCommitted(partition, result.lastOffset + 1, COMMIT_TIMEOUT_MS, this.#parts)
     })
   }
+}
+
+/** The settings with which a new topic accepts the largest records of these topics, and keeps them as long. */
+export function limitsForLetters(
+  sources: readonly string[],
+  { config, metadata }: Pick<ShareParts, 'config' | 'metadata'>
+): { name: string; value: string }[] {
+  const inherited = (key: TopicKey): string | null => inheritedText(key, each => config.textOf(each))
+  const overrides = sources.map(each => metadata.topicConfigs(each))
+  const settings = overrides.flatMap(own =>
+    (['cleanup.policy', ...RETENTION_LIMITS] as const).map(name => ({ name, value: own.get(name) ?? inherited(name) }))
+  )
+  const largest = Math.max(...overrides.map(each => config.logConfig(each).maxMessageBytes))
+  return [...deadLetterLimits(largest), ...raisedRetention(settings, inherited)]
 }
 
 function failureOf(result: { errorCode: number; errorMessage?: string | null } | undefined): string | null {

@@ -27,6 +27,8 @@ export interface ShareParts {
   readonly partitions: Partitions
   readonly persister: Persister
   readonly channel: ControllerChannel
+  /** The epoch of this broker's registration. */
+  readonly brokerEpoch: () => number
   readonly measures: Measures
   readonly tiering: { readonly reads: RemoteReads }
 }

@@ -28,8 +28,8 @@ const NOT_LISTED = {
   errorMessage: "the controller has not recorded the group's topics"
 }
 
-export interface QueueTopicsParts extends Pick<ShareParts, 'config' | 'clock' | 'metadata' | 'channel'> {
-  brokerEpoch(): number
+export interface QueueTopicsParts
+  extends Pick<ShareParts, 'config' | 'clock' | 'metadata' | 'channel' | 'brokerEpoch'> {
   voters(): readonly BrokerId[]
   groups(): Pick<GroupCoordinator, 'partitionOf' | 'topicsOfQueue'>
 }

@@ -1,5 +1,6 @@
 // The share group settings that a partition leader applies, and the offset at which a new group starts.
 import { ResourceType } from '../../../protocol/constants.ts'
+import { DEAD_LETTERS_SINCE } from '../../../protocol/dead-letters.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { nodeWithout, ORDERS_QUEUES } from '../../../replication/metadata/programs.ts'
 import { type GroupConfig, groupConfigs } from '../../config/group-config.ts'
@@ -9,8 +10,6 @@ import { offsetForTimestamp } from '../tiering/reads/times.ts'
 import type { ShareParts } from './parts.ts'
 import type { Rules } from './window/status.ts'
 
-/** The first level of share.version with dead letters (KIP-1191). */
-const DEAD_LETTERS_SINCE = 2
 /** With this many tracked records, a state without pages stays below the coordinator's limit on batches. */
 const TRACKED_WITHOUT_PAGES = 10_000
 const UNIT_MS: Readonly<Record<string, number>> = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 }

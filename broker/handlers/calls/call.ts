@@ -13,7 +13,7 @@ const TO_CHANGE = 'for `moldau restore` and `store claim`, and to change mirrors
 export const CALL_PERMISSIONS = {
   describe: on('CLUSTER', 'DESCRIBE', "to see moldau's request and traffic counters, and its mirrors"),
   group: on('GROUP', 'DESCRIBE', 'to see its recorded lag'),
-  readGroup: on('GROUP', 'READ', 'to retry one of its jobs'),
+  readGroup: on('GROUP', 'READ', 'to start a worker, or to retry one of its jobs'),
   topic: on('TOPIC', 'DESCRIBE', 'to see its counters'),
   describeConfigs: on('CLUSTER', 'DESCRIBE_CONFIGS', 'for `moldau store`, `restore` and `cluster can-roll-back`'),
   alter: on(
@@ -28,7 +28,7 @@ export const CALL_PERMISSIONS = {
   readTopic: on(
     'TOPIC',
     'READ',
-    'to undelete it under another name, to replace it, to retry one of its jobs, or to export its quarantined records'
+    'to undelete it under another name, to replace it, to start a worker, to retry one of its jobs, or to export its quarantined records'
   ),
   node: on(
     'CLUSTER',

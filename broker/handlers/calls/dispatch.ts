@@ -10,6 +10,7 @@ import type { Services } from '../base/services.ts'
 import { type CallCheck, type CallHandler, type Part, permissionsOf, type Situation } from './call.ts'
 import { onMirror } from './mirror.ts'
 import { onQuarantine } from './quarantine.ts'
+import { onQueueDefaults } from './queue-defaults.ts'
 import { onRebuild } from './rebuild.ts'
 import { onDetails, onLagHistory, onMeasures, onPlacement, onPrograms, onStatus, onTrafficHistory } from './reports.ts'
 import { onRetry } from './retry.ts'
@@ -27,6 +28,7 @@ export const CALL_HANDLERS: { readonly [Key in CallField]: CallHandler<Key> } = 
   rebuildRequest: onRebuild,
   quarantineRequest: onQuarantine,
   retryRequest: onRetry,
+  queueDefaultsRequest: onQueueDefaults,
   rollbackTo: onRollback,
   schemaRequest: onSchemas,
   includeStatus: onStatus,

@@ -32,7 +32,7 @@ export function defineConfigure(command: Command): void {
     .argument('<GROUP>')
     .argument('[name=value...]', 'any group settings', collectSettings)
     .option('--dead-letters [TOPIC]', 'keep failed records in this topic, and create it if needed (default: dlq.GROUP)')
-    .option('--no-dead-letters', 'skip failed records')
+    .option('--no-dead-letters', 'discard failed records')
     .option('--deliveries <N>', 'the maximum number of delivery attempts for a record')
     .option('--retry-pause <TIME>', 'the first retry delay, such as 5s; doubles with each retry; 0 for none')
     .option('--max-retry-pause <TIME>', 'the maximum retry delay')
@@ -52,7 +52,8 @@ async function configure(group: string, typed: readonly TypedSetting[], flags: F
     if (value !== undefined) settings[name] = String(value)
   }
   const { deadLetters } = flags
-  if (deadLetters === false) settings[DEAD_LETTER_TOPIC] = null
+  // A worker would turn dead letters on again if the setting were only removed.
+  if (deadLetters === false) settings[DEAD_LETTER_TOPIC] = ''
   const deadLetterTopic = deadLetters === true ? '' : deadLetters || undefined
   if (deadLetterTopic === undefined && Object.keys(settings).length === 0) {
     command.error('error: say what to change, such as --dead-letters, --retry-pause 5s or name=value')

@@ -25,7 +25,8 @@ const DIFFERENT: Record<string, string> = {
   'broker|broker.session.timeout.ms': 'shorter, but still twelve heartbeat intervals',
   'broker|controller.listener.names': 'not required: a single node needs no listener for its controller',
   'broker|listeners': 'not dynamic yet',
-  'broker|listener.security.protocol.map': 'not dynamic yet'
+  'broker|listener.security.protocol.map': 'not dynamic yet',
+  'group|share.isolation.level': 'a queue must not run the jobs of aborted transactions'
 }
 
 function kafkaRows(): {

@@ -33,6 +33,7 @@ const COMMANDS = [
   'rebuildRequest',
   'quarantineRequest',
   'retryRequest',
+  'queueDefaultsRequest',
   'rollbackTo'
 ]
 
@@ -99,6 +100,13 @@ const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Fie
       value: [{ group: NAME, topic: NAME }],
       needs: ['READ GROUP', 'READ TOPIC'],
       isServed: each => each.retryResponse.length > 0
+    }
+  ],
+  queueDefaultsRequest: [
+    {
+      value: [{ group: NAME, topics: [NAME], deadLetters: 'none' }],
+      needs: ['READ GROUP', 'READ TOPIC'],
+      isServed: each => each.queueDefaultsResponse.length > 0
     }
   ],
   rollbackTo: [{ value: '0.4.0', needs: [...LOOK, ...VERIFY], isServed: each => each.rollbackResponse.length > 0 }],

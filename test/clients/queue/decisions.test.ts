@@ -22,7 +22,7 @@ function hold(held: HeldLocks, offset: number, rules = rulesFrom([])): Lock {
   const lock = new Lock(
     { topic: 'orders', topicId: 'id', partition: 0 },
     { firstOffset: offset, lastOffset: offset },
-    { rules, nowMs: () => 0, onSettled: () => {} }
+    { rules, backoff: undefined, nowMs: () => 0, onSettled: () => {} }
   )
   lock.extend(0, 30_000)
   held.add(lock)

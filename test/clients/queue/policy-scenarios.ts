@@ -27,12 +27,9 @@ export const POLICY_SCENARIOS: typeof SCENARIOS = {
     await stage.fill(['hangs'])
     const handled: Job[] = []
     void stage
-      .queue({ attempts: 2, jobTimeoutMs: 1, backoff: { firstMs: 1 } })
+      .queue({ attempts: 2, jobTimeoutMs: 1, backoff: { firstMs: 1 }, deadLetters: false })
       .run(job => new Promise(() => handled.push(job)))
-    await until(
-      async () => /is discarded after 2 attempts \(the job timed out/.test(stage.warnings.join()),
-      'the report'
-    )
+    await until(async () => /timed out.* in delivery 2.*is discarded/.test(stage.warnings.join()), 'the report')
     await stage.finished()
     assert.deepEqual(
       handled.map(each => each.signal.reason.code),

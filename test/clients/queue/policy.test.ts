@@ -33,7 +33,7 @@ test('queue() applies its policy', async t => {
     t.strictSame(stage.warnings, [], 'workers that agree can start together')
     await t.rejects(stage.worker({ attempts: 1000 })(), /cannot apply 'attempts'/)
     await (await stage.worker({ deadLetters: false, attempts: 4 })()).reject()
-    t.match(stage.warnings.join(), /attempts: 4 has replaced share.delivery.count.limit=3.*is discarded after reject/)
+    t.match(stage.warnings.join(), /attempts: 4 has replaced share.delivery.count.limit=3.*is discarded/)
 
     await stage.finished()
     await setShareOffsets(stage.remote, 'letters', [{ topic: 'letters', partition: 0, offset: 0 }], { isInitial: true })
@@ -89,7 +89,7 @@ test('a failing job has a backoff by default, and its last attempts do not keep 
   t.teardown(() => broker.stop())
   await Stage.use(broker.bootstrap, 'orders', async stage => {
     await stage.fill(['a'])
-    void stage.queue().run(job => (job.deliveryCount < 4 ? job.release() : Promise.reject('down')))
+    void stage.queue().run(job => (job.deliveryCount < 4 ? job.release({ delayMs: 0 }) : Promise.reject('down')))
     await warned(stage, /failed in delivery 4/)
     await stage.write(['b'])
     await warned(stage, /offset 1: the handler failed/)

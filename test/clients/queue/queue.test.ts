@@ -11,7 +11,6 @@ import { Worker } from '../../../clients/queue/worker.ts'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { groupInfo } from '../../../clients/remote/groups.ts'
 import { END, listedOffsets } from '../../../clients/remote/topics.ts'
-import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { longOnly } from '../../form.ts'
 import { startBroker, startCluster } from '../../harness/brokers.ts'
 import { shows } from '../../harness/shows.ts'
@@ -86,18 +85,6 @@ test('a worker keeps its locks while an acknowledgement takes longer than the re
     const job = await stage.worker({ properties: { 'request.timeout.ms': 2000 } })()
     broker.faults.delay('ShareAcknowledge', 2500)
     await t.resolves(job.accept())
-  })
-})
-
-test('a worker warns if its topic is deleted and created again', async t => {
-  const broker = await startBroker({ settings: QUEUE_SETTINGS })
-  t.teardown(() => broker.stop())
-  await Stage.use(broker.bootstrap, 'orders', async stage => {
-    await stage.fill(['a'])
-    await (await stage.worker()()).accept()
-    await stage.remote.any(deleteTopics, { topicNames: ['orders'], timeoutMs: LIMIT_MS }, { upTo: 5 })
-    await stage.fill([])
-    await t.resolves(until(async () => stage.warnings.find(each => /recreated/.test(each.message)), 'a warning'))
   })
 })
 
@@ -182,6 +169,7 @@ test("a worker's share session requests no records from a broker until that brok
       clock: systemClock,
       requestTimeoutMs: LIMIT_MS,
       requiresOrder: false,
+      backoff: undefined,
       derivedRules: async () => rulesFrom([]),
       onDelivery: ignore,
       onChange: ignore,
@@ -195,21 +183,23 @@ test("a worker's share session requests no records from a broker until that brok
   session.disconnect('the test has ended')
 })
 
-test('during the last two delivery attempts of a record, a worker starts no other job', async t => {
+test('beside a job whose deliveries keep ending without an outcome, a worker starts no other job', async t => {
   const broker = await startBroker({ settings: QUEUE_SETTINGS })
   t.teardown(() => broker.stop())
   await Stage.use(broker.bootstrap, 'orders', async stage => {
     await stage.fill(['a', 'b'])
+    for (let delivery = 1; delivery < 4; delivery++) {
+      const jobs = stage.queue({ concurrency: 2, stopTimeoutMs: 0 })
+      for await (const job of jobs) if (job.text === 'b') void jobs.close()
+    }
     const events: string[] = []
-    void stage.queue({ concurrency: 2 }).run(async job => {
-      if (job.deliveryCount < 4) return await job.release()
+    void stage.queue({ concurrency: 2 }).run(async () => {
       events.push('begin')
       // These requests take some time, in which a faulty worker would fetch the other record.
       for (let i = 0; i < 5; i++) await groupInfo(stage.remote, 'orders')
       events.push('end')
-      if (job.deliveryCount === 4) await job.release()
     })
     await stage.finished()
-    t.strictSame(events, Array(4).fill(['begin', 'end']).flat())
+    t.strictSame(events, Array(2).fill(['begin', 'end']).flat())
   })
 })

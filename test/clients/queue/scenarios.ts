@@ -9,23 +9,27 @@ import { LIMIT_MS, numbers, type Stage, titleOf } from './stage.ts'
 
 /** Runs a `for await` loop over queue() with this body in a child process. Resolves when that process has exited by
  *  itself. */
-async function runLoop({ name, bootstrap }: Stage, body: string): Promise<void> {
+async function runLoop(stage: Stage, body: string): Promise<void> {
+  const { name, bootstrap } = stage
+  const options = stage.options({ bootstrap: undefined, backoff: { firstMs: 0 } })
   const program = `
     import { queue } from 'moldau'
     const stop = new AbortController()
     try {
-      for await (const job of queue('${name}', { group: '${name}', signal: stop.signal })) { ${body} }
+      for await (const job of queue('${name}', { ...${JSON.stringify(options)}, signal: stop.signal })) { ${body} }
     } catch (error) {
       if (error !== 'expected') throw error
     }`
-  const options = { env: { MOLDAU_BOOTSTRAP: bootstrap }, timeout: LIMIT_MS }
-  await outputOf([process.execPath, '--input-type=module', '-e', program], options)
+  await outputOf([process.execPath, '--input-type=module', '-e', program], {
+    env: { MOLDAU_BOOTSTRAP: bootstrap },
+    timeout: LIMIT_MS
+  })
 }
 
 export const SCENARIOS: Readonly<Record<string, (stage: Stage) => Promise<void>>> = {
   async 'a new group receives earlier records, and only a released record is delivered again'(stage) {
     await stage.fill(['a', 'b', 'c'])
-    const next = stage.worker()
+    const next = stage.worker({ backoff: { firstMs: 0 } })
     const job = await next()
     assert.deepEqual(
       [job.topic, job.partition, job.offset, String(job.key), job.headers],
@@ -94,7 +98,7 @@ export const SCENARIOS: Readonly<Record<string, (stage: Stage) => Promise<void>>
   async 'run() releases a job whose handler throws, until the delivery limit'(stage) {
     await stage.set('share.delivery.count.limit', '2')
     await stage.fill(['bad', 'good'])
-    const jobs = stage.queue({ backoff: { firstMs: 0 } })
+    const jobs = stage.queue({ backoff: { firstMs: 0 }, deadLetters: false })
     const handled: string[] = []
     await jobs.run(job => {
       if (handled.push(titleOf(job)) === 3) void jobs.close()
@@ -102,7 +106,7 @@ export const SCENARIOS: Readonly<Record<string, (stage: Stage) => Promise<void>>
     })
     assert.deepEqual(handled.sort(), ['bad#1', 'bad#2', 'good#1'])
     assert.match(String(stage.warnings.at(-2)), /offset 0: the handler failed in delivery 2: no such customer/)
-    assert.match(String(stage.warnings.at(-1)), /offset 0: the job is discarded after 2 attempts \(no such customer/)
+    assert.match(String(stage.warnings.at(-1)), /offset 0: the job is discarded, because dead letters are turned off/)
     await stage.finished()
   },
 
@@ -117,7 +121,6 @@ export const SCENARIOS: Readonly<Record<string, (stage: Stage) => Promise<void>>
   },
 
   async 'transaction markers and aborted records are no jobs, and do not stay in the queue'(stage) {
-    await stage.set('share.isolation.level', 'read_committed')
     await stage.fill([])
     const kafka = new kafkajs.Kafka({ brokers: stage.bootstrap.split(','), logLevel: kafkajs.logLevel.NOTHING })
     const producer = kafka.producer({ transactionalId: stage.name })
@@ -132,6 +135,18 @@ export const SCENARIOS: Readonly<Record<string, (stage: Stage) => Promise<void>>
     void stage.queue().run(job => handled.push(job.text))
     await stage.finished()
     assert.deepEqual(handled, ['commit', 'commit'])
+  },
+
+  async 'a running worker gets the first job of a topic that is purged and created again'(stage) {
+    await stage.fill([])
+    const next = stage.worker({ from: 'end' })
+    const first = next()
+    await stage.finished()
+    await stage.write(['old'])
+    await (await first).accept()
+    await stage.purge()
+    await stage.fill(['new'])
+    assert.equal(titleOf(await next()), 'new#1')
   },
 
   async 'the process exits by itself after break, throw and abort, and unsettled jobs are released'(stage) {

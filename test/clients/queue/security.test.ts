@@ -16,7 +16,6 @@ test('a worker needs Read on its topic and group; a redrive with a missing permi
   const bob = await addUser('bob')
   await ask(ADMIN, 'POST /api/topics', { name: 'orders', partitions: 1 })
   await ask(ADMIN, 'POST /api/topics/orders/records', { value: 'a' })
-  await ask(ADMIN, 'PATCH /api/groups/billing', { deadLetterTopic: '' })
   const open = (options: Partial<QueueOptions>, password = bob.auth.slice('bob:'.length)) => {
     const properties = {
       'security.protocol': 'SASL_SSL',
@@ -35,11 +34,10 @@ test('a worker needs Read on its topic and group; a redrive with a missing permi
   await addAcls(allow('bob', 'DESCRIBE', 'TOPIC', 'orders'))
   await t.rejects(rejectOne(), /group billing: this user lacks/)
   await addAcls(allow('bob', 'READ', 'GROUP', 'billing'))
-  await t.rejects(rejectOne(), /lacks the permission READ on the topic/, 'when it sets the start offsets')
-  await ask(ADMIN, 'POST /api/groups/billing/seek', { to: 'start', topics: ['orders'] })
-  await t.rejects(rejectOne(), /lacks the permission READ on the topic/, 'when it fetches')
+  await t.rejects(rejectOne(), /lacks the permission READ on the topic/)
   await addAcls(allow('bob', 'READ', 'TOPIC', 'orders'))
   await rejectOne()
+  await t.rejects(rejectOne(undefined, { deadLetters: false }), /cannot apply 'deadLetters'.*DESCRIBE_CONFIGS/)
   await t.rejects(rejectOne(undefined, { order: 'key' }), /cannot apply 'order'.*DESCRIBE_CONFIGS on the group/)
   await t.rejects(open({}).add('b'), /lacks the permission WRITE/)
 

@@ -6,7 +6,10 @@ import { parseAddresses } from '../../../clients/remote/addresses.ts'
 import { alterSettings, ofGroup, settingsOf } from '../../../clients/remote/configs.ts'
 import { Remote } from '../../../clients/remote/remote.ts'
 import { shareOffsets } from '../../../clients/remote/share-offsets.ts'
+import { requestDeletion } from '../../../clients/remote/topic-changes.ts'
+import { topicsOf } from '../../../clients/remote/topics.ts'
 import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { Codec } from '../../../protocol/records/batch.ts'
 import { until } from '../../harness/waiting.ts'
 
@@ -23,6 +26,8 @@ export const QUEUE_SETTINGS = {
 export const numbers = (count: number): string[] => Array.from({ length: count }, (_, index) => String(index))
 
 export class Stage {
+  /** Options for all queues. Apache Kafka before 4.4 has no dead letters. */
+  baseOptions: Partial<QueueOptions> = {}
   readonly bootstrap: string
   readonly name: string
   readonly remote: Remote
@@ -56,6 +61,13 @@ export class Stage {
     await this.write(values)
   }
 
+  /** Deletes the topic permanently. */
+  async purge(): Promise<void> {
+    await requestDeletion(this.remote, { topicNames: [this.name], timeoutMs: 30_000 })
+    await this.remote.any(describeCluster, { undeleteRequest: [{ action: 'purge', name: this.name }] })
+    await until(async () => !(await topicsOf(this.remote, null)).some(each => each.name === this.name), 'the deletion')
+  }
+
   async write(values: readonly string[], compression: Codec = 'none'): Promise<void> {
     const writer = await RecordWriter.open(this.remote, { compression })
     for (const [index, text] of values.entries()) {
@@ -74,7 +86,13 @@ export class Stage {
   }
 
   options(more: Partial<QueueOptions> = {}): QueueOptions {
-    return { group: this.name, bootstrap: this.bootstrap, onWarning: each => this.warnings.push(each), ...more }
+    return {
+      group: this.name,
+      bootstrap: this.bootstrap,
+      onWarning: each => this.warnings.push(each),
+      ...this.baseOptions,
+      ...more
+    }
   }
 
   queue(options: Partial<QueueOptions> = {}): Queue {
@@ -92,7 +110,7 @@ export class Stage {
   /** Settles jobs with a new worker, and returns them as VALUE#DELIVERY. */
   async take(count: number, outcome: 'accept' | 'reject' | 'release' = 'accept'): Promise<string[]> {
     const taken: string[] = []
-    for await (const job of this.queue()) {
+    for await (const job of this.queue({ backoff: { firstMs: 0 } })) {
       await job[outcome]()
       if (taken.push(titleOf(job)) === count) break
     }

@@ -74,7 +74,7 @@ async function commands(stage: Stage): Promise<void> {
     return String(out)
   }
   await stage.fill(['a'])
-  await group('configure', '--dead-letters')
+  await group('configure', '--deliveries', '3')
   await stage.take(1, 'reject')
   await stage.finished()
   assert.match(await group('describe'), /share group, Empty.*dead letters: 1 in/s)
@@ -85,25 +85,37 @@ async function commands(stage: Stage): Promise<void> {
   await group('delete')
 }
 
+async function refusal(stage: Stage): Promise<void> {
+  await stage.fill(['a'])
+  const expected = { code: 'ERR_UNSUPPORTED_VERSION', message: /pass deadLetters: false/ }
+  await assert.rejects(stage.worker({ deadLetters: undefined })(), expected)
+}
+
 async function checkScenarios({ kind, bootstrap, nodes, tag }: Target, checks: Checks): Promise<void> {
   const ofKind = kind === 'kafka' ? KAFKA_SCENARIOS : {}
+  const { out } = await run({ bootstrap }, ['config', 'get', 'group:any', '--all'])
+  const hasDeadLetters = out.includes('deadletterqueue')
+  const use = (name: string, scenario: (stage: Stage) => Promise<void>): Promise<void> =>
+    Stage.use(bootstrap, `${name}-${tag}`, stage => {
+      if (!hasDeadLetters) stage.baseOptions = { deadLetters: false }
+      return scenario(stage)
+    })
   for (const [index, [title, scenario]] of Object.entries({
     ...SCENARIOS,
     ...POLICY_SCENARIOS,
     ...TIMED_SCENARIOS,
     ...ofKind
   }).entries()) {
-    await checks.check(`${kind}: ${title}`, () => Stage.use(bootstrap, `queue-${index}-${tag}`, scenario))
+    await checks.check(`${kind}: ${title}`, () => use(`queue-${index}`, scenario))
   }
-  const { out } = await run({ bootstrap }, ['config', 'get', 'group:any', '--all'])
-  if (out.includes('deadletterqueue'))
-    await checks.check(`${kind}: ${COMMANDS}`, () => Stage.use(bootstrap, `commands-${tag}`, commands))
-  else checks.notApplicable(`${kind}: ${COMMANDS}`, 'dead letters need Apache Kafka 4.4')
+  if (hasDeadLetters) await checks.check(`${kind}: ${COMMANDS}`, () => use('commands', commands))
+  else
+    await checks.check(`${kind}: a worker that cannot keep failed jobs does not start`, () => use('refusal', refusal))
   const restart = async (nodeId: number): Promise<void> => {
     await nodes[nodeId - 1]?.stop()
     await nodes[nodeId - 1]?.start()
   }
-  const restarts = () => Stage.use(bootstrap, `restarts-${tag}`, stage => surviveFaults(stage, restart))
+  const restarts = () => use('restarts', stage => surviveFaults(stage, restart))
   await checks.check(`${kind}: a worker continues after the restart of each broker`, restarts, { limitMs: 240_000 })
 }
 

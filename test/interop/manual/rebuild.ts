@@ -54,7 +54,7 @@ async function add(status, version) {
 }
 async function work({ fails }) {
   let left = 8
-  for await (const job of queue('statuses', { group: 'shop', order: 'key', deadLetters: true })) {
+  for await (const job of queue('statuses', { group: 'shop', order: 'key' })) {
     if (!fails) await database.query(readFileSync('guard.sql', 'utf8'), [...JSON.parse(job.text), Number(job.key)])
     await (fails ? job.reject() : job.accept())
     if (--left === 0) break

@@ -39,7 +39,7 @@ export function RetriesDialog({ data, bootstrap, onClose }: Props) {
     settings: {
       ...(deliveries !== undefined && { [DELIVERIES]: deliveries }),
       ...(backoff !== undefined && { [BACKOFF]: backoff || null }),
-      ...(switchesOff && { [DEAD_LETTER_TOPIC]: null })
+      ...(switchesOff && { [DEAD_LETTER_TOPIC]: '' })
     },
     ...(switchesOn && { deadLetterTopic: '' })
   }

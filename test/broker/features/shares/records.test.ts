@@ -91,12 +91,8 @@ test('an acknowledgement below the start offset succeeds only after that start o
   t.equal(await again.acknowledge(0, 0, ACCEPT), 'COORDINATOR_NOT_AVAILABLE')
 })
 
-test('transaction markers are never delivered; read_committed also hides open and aborted transactions', async t => {
-  const { admin, worker, set, persister, key } = await queueOf(
-    t,
-    { 'share.isolation.level': 'read_committed' },
-    'transaction.state.log.num.partitions=1'
-  )
+test('transaction markers are never delivered, and by default neither are open and aborted transactions', async t => {
+  const { admin, worker, set, persister, key } = await queueOf(t, {}, 'transaction.state.log.num.partitions=1')
   const a = await worker('a')
   const producer = new TestProducer(admin, 'writer', 2)
   await producer.init()
@@ -108,7 +104,7 @@ test('transaction markers are never delivered; read_committed also hides open an
   t.equal(await a.take(), '2-2#1')
   await a.acknowledge(2, 2, ACCEPT)
   shows(t, await persister.summary(key), { startOffset: 4 })
-  await set('share.isolation.level', null)
+  await set('share.isolation.level', 'read_uncommitted')
   await persister.initialize(key, { stateEpoch: 2, startOffset: 0 })
   t.equal(await (await worker('b')).take(), '0-0#1 2-2#1')
 })
