@@ -161,6 +161,21 @@ test('a dead letter is compressed only if it is too large otherwise', async t =>
   t.equal((await broker.records(topic)).length, 2)
 })
 
+test('a new dead-letter topic keeps records as long as every topic of the consumer', async t => {
+  const stage = await new Stage(t, broker).create()
+  const [topic, kept] = ['failed', 'kept'].map(each => `${stage.topic}-${each}`) as [string, string]
+  const configEntries = [{ name: 'retention.ms', value: '31536000000' }]
+  await stage.admin.createTopics({ topics: [{ topic: kept, configEntries }] })
+  const consumer = await stage.consumer({ deadLetter: { topic, attempts: 1 } })
+  await consumer.subscribe({ topic: kept })
+  await consumer.run({ eachMessage: () => Promise.reject(new Error('invalid')) })
+  await broker.produce(stage.topic, ['a'])
+  await broker.caughtUp(stage.topic)
+  const asked = { type: plain.ConfigResourceTypes.TOPIC, name: topic, configNames: ['retention.ms'] }
+  const { resources } = await stage.admin.describeConfigs({ resources: [asked], includeSynonyms: false })
+  t.equal(resources[0]?.configEntries[0]?.configValue, '31536000000')
+})
+
 test('an assigner can use the brokers of its cluster', async t => {
   const stage = await new Stage(t, broker).create()
   const { topic } = stage

@@ -1,16 +1,19 @@
 // Writes the records for which a handler keeps failing to the dead-letter topic, with the headers of KIP-1191.
 import type { KafkaMessage, Producer } from 'kafkajs'
 import type { Place } from '../../by-topic.ts'
+import type { Cluster } from '../../cluster.ts'
 import type { Failure } from '../../errors.ts'
 import { means } from '../../errors.ts'
 import { kafkajs } from '../../hooks/stock.ts'
 import { createProducer } from '../../producer/producer.ts'
 import type { Settings } from '../settings.ts'
+import { createDeadLetterTopic } from './dead-letter-topic.ts'
 
 const MAX_REASON_LENGTH = 1000
 
 export class DeadLetters {
   readonly #settings: Settings
+  #cluster: Cluster | undefined
   #producer: Producer | undefined
 
   constructor(settings: Settings) {
@@ -25,11 +28,17 @@ export class DeadLetters {
     const facts = { topic, partition, offset, group: groupId, 'delivery.count': attempts, message: reason }
     const headers = { ...message.headers }
     for (const [name, fact] of Object.entries(facts)) headers[`__dlq.errors.${name}`] = String(fact)
-    this.#producer ??= createProducer({ cluster: cluster.duplicate(), logger, idempotent: true })
+    this.#cluster ??= cluster.duplicate()
+    const ownCluster = this.#cluster
+    this.#producer ??= createProducer({ cluster: ownCluster, logger, idempotent: true })
     const producer = this.#producer
     const record = { topic: target, messages: [{ key, value, headers }] }
     try {
       await producer.connect()
+      if (cluster.options.allowAutoTopicCreation !== false && ownCluster.partitionCount(target) === 0) {
+        const sources = new Set([topic, ...cluster.targetTopics].filter(each => cluster.partitionCount(each) > 0))
+        await createDeadLetterTopic(ownCluster.requests(this.#settings.retry), target, [...sources])
+      }
       await producer.send(record).catch(error => {
         // The record may have fitted its topic only compressed, or without the added headers. A broker closes the
         // connection of a request that is too large. Compression comes second because some services refuse it.
