@@ -31,7 +31,7 @@ export class Supervisor {
     this.name = name
     this.service = service
     this.all = all
-    if (service.worker) this.jobs = new Jobs(site)
+    if (service.worker) this.jobs = new Jobs(site, name, service.worker)
     if (service.consumer === undefined) return
     this.group = new GroupHistory(site, name, service)
     this.handlers = new Handlers(this.group, service.consumer.options?.groupInstanceId !== undefined)

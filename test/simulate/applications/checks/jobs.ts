@@ -1,5 +1,6 @@
-// The jobs of a queue: each runs, or the application or a broker reports it as discarded.
+// The jobs of a queue: each succeeds or becomes a dead letter. If dead letters are off, a discard must be reported.
 import type { Job } from '../../../../clients/queue/job.ts'
+import type { Working } from '../plan/plan.ts'
 import type { Site } from '../site.ts'
 
 /** The clocks of client and broker are read at different moments. */
@@ -7,14 +8,17 @@ const EARLY_MS = 5
 
 export class Jobs {
   readonly #site: Site
+  /** Null if the application has turned dead letters off. */
+  readonly #deadLetterTopic: string | null
   readonly #dueMs = new Map<string, number>()
   readonly #added = new Set<string>()
   readonly #finished = new Set<string>()
   /** By the words with which a warning names the job. */
   readonly #values = new Map<string, string>()
 
-  constructor(site: Site) {
+  constructor(site: Site, group: string, { options }: Working) {
     this.#site = site
+    this.#deadLetterTopic = options?.deadLetters === false ? null : `dlq.${group}`
   }
 
   adding(value: string, delayMs: number): void {
@@ -35,16 +39,30 @@ export class Jobs {
     this.#finished.add(value)
   }
 
+  rejected(value: string): void {
+    if (this.#deadLetterTopic === null) this.#finished.add(value)
+  }
+
   warned(message: string): void {
     const [name, text] = message.split(': ')
-    if (text?.startsWith('the job is discarded')) this.#finished.add(this.#values.get(name!) ?? '')
+    if (!text?.startsWith('the job is discarded')) return
+    if (this.#deadLetterTopic === null) this.#finished.add(this.#values.get(name!) ?? '')
+    else this.#site.fail('jobs-done', message)
+  }
+
+  async complaint(): Promise<string | undefined> {
+    const site = this.#site
+    const topic = this.#deadLetterTopic
+    for (const place of topic === null ? [] : site.placesOf(topic))
+      for (const value of (await site.read(place)).values()) this.#finished.add(value)
+    const open = [...this.#added].filter(each => !this.#finished.has(each))
+    const excused = topic === null ? this.#loggedDiscards() : 0
+    return open.length > excused ? `${open.length} jobs are neither done nor kept, such as ${open[0]}` : undefined
   }
 
   /** Lost locks use up attempts of which no worker learns. The brokers count those jobs in their logs. */
-  complaint(): string | undefined {
-    const open = [...this.#added].filter(each => !this.#finished.has(each))
+  #loggedDiscards(): number {
     const reports = this.#site.world.lines.filter(each => each.msg === 'share-records-archived')
-    const discarded = reports.reduce((sum, each) => sum + Number(each.fields.records), 0)
-    return open.length > discarded ? `${open.length} jobs have not run, such as ${open[0]}` : undefined
+    return reports.reduce((sum, each) => sum + Number(each.fields.records), 0)
   }
 }

@@ -11,7 +11,7 @@ export const PROMISES = {
   'consumer-survives': 'a consumer ends for good only for a reason that the manual lists',
   'topics-paired': 'round robin gives the same partition of equally large topics to one member',
   'replay-whole': 'a replay yields exactly its range, in order, or it throws',
-  'jobs-done': 'each added job runs, and not before its time, or it is reported as discarded',
+  'jobs-done': 'no job runs early; each succeeds, becomes a dead letter, or without those is reported as discarded',
   'calls-settle': 'each call settles in its stated time',
   'calls-succeed': 'a valid call succeeds while nothing is wrong',
   'attempts-bounded': 'a client backs off while its connections or logins fail',

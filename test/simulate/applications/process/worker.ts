@@ -110,8 +110,9 @@ export class Worker {
     if (choice === 0) return await job.release({ delayMs: SOON_MS, usesAttempt: false })
     await instance.work(this.#part.handler)
     if (machine.isDead) return
-    this.#jobs.finished(value)
-    if (choice === 1) await job.reject('the address is unknown')
+    if (choice !== 1) return this.#jobs.finished(value)
+    this.#jobs.rejected(value)
+    await job.reject('the address is unknown')
   }
 
   async shutDown(): Promise<void> {
