@@ -1,5 +1,6 @@
 // The settings and the default names of dead-letter topics (KIP-1191), on which brokers and clients have to agree.
 import { createHash } from 'node:crypto'
+import { RETENTION_LIMITS } from './retention-forecast.ts'
 import { topicNameRefusal } from './topic-names.ts'
 
 /** Of a group. A group that sets it to the empty string has chosen to discard failed records. */
@@ -14,6 +15,8 @@ export const DEAD_LETTER_PREFIX = 'errors.deadletterqueue.topic.name.prefix'
 export const DEAD_LETTERS_SINCE = 2
 /** The cluster's default is not used, because a dead letter may be the last copy of a record. */
 export const DEAD_LETTER_REPLICAS = 3
+/** For a new topic whose creator cannot read how long the original records are kept. */
+export const UNLIMITED_RETENTION = RETENTION_LIMITS.map(name => ({ name, value: '-1' }))
 
 const DEFAULT_PREFIX = 'dlq.'
 /** Room for the headers that a dead letter adds to its record. */

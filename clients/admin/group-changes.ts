@@ -7,7 +7,8 @@ import {
   DEAD_LETTER_REPLICAS,
   DEAD_LETTER_TOPIC,
   deadLetterLimits,
-  deadLetterTopicNames
+  deadLetterTopicNames,
+  UNLIMITED_RETENTION
 } from '../../protocol/dead-letters.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ignoreFailure, MoldauError } from '../../protocol/failure.ts'
@@ -134,8 +135,8 @@ async function checkedTopicName(remote: Remote, group: string, name: string): Pr
   )
 }
 
-/** The limits under which the new topic accepts the records of the group's topics, and keeps them as long. Unknown ones
- *  are omitted. A group without topics may come to read any of `all`, which then decide only the retention. */
+/** The limits under which the new topic accepts the records of the group's topics, and keeps them as long.
+ *  A group without topics may come to read any of `all`, which then decide only the retention. */
 async function limitsFor(
   remote: Remote,
   name: string,
@@ -145,7 +146,9 @@ async function limitsFor(
   const isGuess = read.length === 0
   const sources = isGuess ? all.map(each => each.name).filter(each => !each.startsWith('_')) : [...new Set(read)]
   const names = [isGuess ? ACCEPTS_DEAD_LETTERS : MAX_BYTES, 'cleanup.policy', ...RETENTION_LIMITS]
-  const found = ((await settingsOf(remote, sources.map(ofTopic), names).catch(ignoreFailure)) ?? [])
+  const described = await settingsOf(remote, sources.map(ofTopic), names).catch(ignoreFailure)
+  if (described === null && !isGuess) return [...deadLetterLimits(null), ...UNLIMITED_RETENTION]
+  const found = (described ?? [])
     .filter(settings => !settings.some(each => each.name === ACCEPTS_DEAD_LETTERS && each.value === 'true'))
     .flat()
   const largest = Math.max(...found.map(each => (each.name === MAX_BYTES ? Number(each.value) : 0)))

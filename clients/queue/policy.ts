@@ -1,12 +1,13 @@
 // The options of queue() that are settings of the group, and the defaults that the brokers have not stored. A worker changes
 // only those that differ, so that it needs AlterConfigs only then, and waits until every running broker applies them.
 import { DEAD_LETTER_TOPIC, DEAD_LETTERS_SINCE } from '../../protocol/dead-letters.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { configureGroup } from '../admin/group-changes.ts'
 import { type BrokerView, brokerViews, ORDER } from '../admin/queue-settings.ts'
 import { isDenied } from '../remote/denied.ts'
-import { type Remote, ResponseError } from '../remote/remote.ts'
+import { hasErrorCode, type Remote, ResponseError } from '../remote/remote.ts'
 import { defaultTopicName, requestDefaults, type StoredDefaults } from './defaults.ts'
 import type { QueueOptions } from './options.ts'
 
@@ -136,22 +137,29 @@ async function change(
 }
 
 /** Tells the user how to do without a default that cannot be applied. */
-function explained<T>(wanted: readonly Wanted[], stored: StoredDefaults | undefined, work: Promise<T>): Promise<T> {
-  const names = wanted.map(({ option, isDefault }) => `${isDefault ? 'the default of ' : ''}'${option}'`)
-  const remedies = wanted.flatMap(({ option, isDefault }) => (isDefault ? Reflect.get(REMEDIES, option) : []))
-  const ofBroker = stored?.errorMessage ? `. The broker could not store the defaults: ${stored.errorMessage}` : ''
-  const advice = remedies.length > 0 ? `. Correct that, or ${remedies.join(', and ')}` : ''
-  return namingOptions(names.join(', '), work, ofBroker + advice)
-}
-
-/** A broker's refusal names a setting or a permission, but not the option that has caused the request. */
-export async function namingOptions<T>(names: string, work: Promise<T>, advice = ''): Promise<T> {
+async function explained<T>(
+  wanted: readonly Wanted[],
+  stored: StoredDefaults | undefined,
+  work: Promise<T>
+): Promise<T> {
   try {
     return await work
   } catch (error) {
-    if (!(error instanceof ResponseError) && !isFailure(error, 'ERR_UNSUPPORTED_VERSION')) throw error
-    throw new MoldauError(error.code, `queue: cannot apply ${names}: ${error.message}${advice}`, { cause: error })
+    // Only dead letters need a topic.
+    const isOfTopic = hasErrorCode(error, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+    const failed = wanted.filter(each => !isOfTopic || each.option === 'deadLetters')
+    const names = failed.map(({ option, isDefault }) => `${isDefault ? 'the default of ' : ''}'${option}'`)
+    const remedies = failed.flatMap(({ option, isDefault }) => (isDefault ? Reflect.get(REMEDIES, option) : []))
+    const ofBroker = stored?.errorMessage ? `. The broker could not store the defaults: ${stored.errorMessage}` : ''
+    const advice = remedies.length > 0 ? `. Correct that, or ${remedies.join(', and ')}` : ''
+    throw namingOptions(names.join(', '), error, ofBroker + advice)
   }
+}
+
+/** A broker's refusal names a setting or a permission, but not the option that has caused the request. */
+export function namingOptions(names: string, error: unknown, advice = ''): unknown {
+  if (!(error instanceof ResponseError) && !isFailure(error, 'ERR_UNSUPPORTED_VERSION')) return error
+  return new MoldauError(error.code, `queue: cannot apply ${names}: ${error.message}${advice}`, { cause: error })
 }
 
 export function untilApplied(

@@ -47,8 +47,8 @@ export async function prepareGroup(
   warn: Warn
 ): Promise<void> {
   const [, topics] = await together([checkVersion(remote), topicsOf(remote, names)])
-  await applyPolicy(remote, names, options, warn)
-  const [, unread] = await together([
+  const [, , unread] = await together([
+    applyPolicy(remote, names, options, warn),
     Promise.all(names.map(name => warnIfCompacted(remote, name, warn))),
     unreadTopics(remote, options.group, topics)
   ])
@@ -78,7 +78,8 @@ async function setStarts(
   warn: Warn
 ): Promise<void> {
   const { group, from } = options
-  if (topics.length === 0 || (from === undefined && (await resetSetting(remote, group))?.isSetHere)) return
+  if (topics.length === 0 || (from === undefined && (await unlessDenied(resetSetting(remote, group), null))?.isSetHere))
+    return
   const timestamp = from === 'end' ? END : START
   const queries = topics.flatMap(({ name, partitions }) =>
     partitions.map(({ partition }) => ({ topic: name, partition, timestamp }))
@@ -98,7 +99,7 @@ async function setStarts(
   const hasStart = await startBySetting(remote, options).catch(error => {
     if (!isDenied(error)) throw error
     if (from === 'end') return true
-    error.message = `${reason}, and it would skip the existing jobs. Stop all its workers once, or let this one change the setting: ${error.message}`
+    error.message = `${reason}, and it may skip the existing jobs. Stop all its workers once, or let this one change the setting: ${error.message}`
     throw error
   })
   if (!hasStart) warn(new MoldauError('ERR_REQUEST_FAILED', `${reason}, instead of the option 'from'`))
@@ -138,6 +139,6 @@ async function unreadTopics(
 }
 
 async function resetSetting(remote: Remote, group: string): Promise<RemoteSetting | undefined> {
-  const [settings = []] = await unlessDenied(settingsOf(remote, [ofGroup(group)], [RESET]), [])
+  const [settings = []] = await settingsOf(remote, [ofGroup(group)], [RESET])
   return settings[0]
 }

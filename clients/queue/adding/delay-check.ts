@@ -72,8 +72,10 @@ export class DelayCheck {
 async function checkGroup(remote: Remote, { group, delays }: QueueOptions): Promise<void> {
   const refusal = 'queue: the job was not added, because its delay would be ignored'
   if (delays === false) throw new MoldauError('ERR_USAGE', `${refusal}: the option 'delays' is false`)
-  const views = brokerViews(remote, group, [SETTING_OF_OPTION.delays])
-  for (const { nodeId, settings } of await namingOptions("'delayMs', 'at'", views)) {
+  const views = await brokerViews(remote, group, [SETTING_OF_OPTION.delays]).catch(error => {
+    throw namingOptions("'delayMs', 'at'", error)
+  })
+  for (const { nodeId, settings } of views) {
     const value = settings.get(SETTING_OF_OPTION.delays)?.value
     if (!value) throw new MoldauError('ERR_UNSUPPORTED_VERSION', `${refusal}: broker ${nodeId} does not run moldau`)
     if (value.toLowerCase() === 'true') continue

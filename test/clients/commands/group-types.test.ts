@@ -58,7 +58,7 @@ test('moldau group configure, describe, redrive, seek and delete work on a share
     t.match(await output(broker, 'configure orders --dead-letters --retry-pause 10m'), 'created topic dlq.orders')
     await stage.take(1, 'reject')
     await stage.finished(5)
-    await stage.take(1, 'release')
+    await stage.take(1, 'release', {})
     await stage.take(1)
     for await (const job of stage.queue()) {
       const described = await output(broker, 'describe orders')
@@ -72,8 +72,12 @@ test('moldau group configure, describe, redrive, seek and delete work on a share
     t.match(await output(broker, 'redrive orders --dry-run'), 'would send 1 record back from dlq.orders')
     t.match(await output(broker, 'redrive orders'), 'sent 1 record back')
     t.match(await output(broker, 'seek orders --to 2'), 'moved orders in 1 partition')
-    await deleteEach(stage.remote, ['dlq.orders'])
-    t.strictSame(await stage.take(1, 'reject'), ['2#1'])
+    for await (const job of stage.queue()) {
+      t.strictSame([job.text, job.deliveryCount], ['2', 1])
+      await deleteEach(stage.remote, ['dlq.orders'])
+      await job.reject()
+      break
+    }
     const finding = await until(async () => (await checkQueues(stage.remote))[0], 'the fault')
     t.match(finding.text, /the dead letters of group orders cannot be written: .*dlq.orders/)
     const deleted = await output(broker, 'delete orders')
@@ -90,7 +94,7 @@ test('moldau group orders, pauses and resumes a queue, and shows blocked keys an
       await output(broker, 'configure orders --order key --no-not-before'),
       'set moldau.share.not.before.enable=false\nset moldau.share.order=key\n'
     )
-    const next = stage.worker()
+    const next = stage.worker({ deadLetters: false })
     const job = await next()
     t.strictSame(await checkQueues(stage.remote), [])
     t.match(await output(broker, 'pause orders'), 'paused orders')

@@ -161,6 +161,12 @@ test('a dead letter is compressed only if it is too large otherwise', async t =>
   t.equal((await broker.records(topic)).length, 2)
 })
 
+async function retentionOf({ admin }: Stage, name: string): Promise<string | undefined> {
+  const asked = { type: plain.ConfigResourceTypes.TOPIC, name, configNames: ['retention.ms'] }
+  const { resources } = await admin.describeConfigs({ resources: [asked], includeSynonyms: false })
+  return resources[0]?.configEntries[0]?.configValue
+}
+
 test('a new dead-letter topic keeps records as long as every topic of the consumer', async t => {
   const stage = await new Stage(t, broker).create()
   const [topic, kept] = ['failed', 'kept'].map(each => `${stage.topic}-${each}`) as [string, string]
@@ -171,9 +177,18 @@ test('a new dead-letter topic keeps records as long as every topic of the consum
   await consumer.run({ eachMessage: () => Promise.reject(new Error('invalid')) })
   await broker.produce(stage.topic, ['a'])
   await broker.caughtUp(stage.topic)
-  const asked = { type: plain.ConfigResourceTypes.TOPIC, name: topic, configNames: ['retention.ms'] }
-  const { resources } = await stage.admin.describeConfigs({ resources: [asked], includeSynonyms: false })
-  t.equal(resources[0]?.configEntries[0]?.configValue, '31536000000')
+  t.equal(await retentionOf(stage, topic), '31536000000')
+})
+
+test('a new dead-letter topic keeps records without a limit if the consumer may not read settings', async t => {
+  const stage = await new Stage(t, broker).create()
+  const topic = `${stage.topic}-failed`
+  const consumer = await stage.consumer({ deadLetter: { topic, attempts: 1 } })
+  await consumer.run({ eachMessage: () => Promise.reject(new Error('invalid')) })
+  broker.faults.fail('DescribeConfigs', 'TOPIC_AUTHORIZATION_FAILED', { times: 2 })
+  await broker.produce(stage.topic, ['a'])
+  await broker.caughtUp(stage.topic)
+  t.equal(await retentionOf(stage, topic), '-1')
 })
 
 test('an assigner can use the brokers of its cluster', async t => {

@@ -137,3 +137,13 @@ test('a purged topic that is created again is read from its start, without a cha
     t.strictSame(await ownSettings(stage, ofGroup('jobs')), before)
   })
 })
+
+test('a worker fails if it can set neither the offsets nor the start of a topic that the group has never read', async t => {
+  const broker = await brokerOf(t)
+  await Stage.use(broker.bootstrap, 'jobs', async stage => {
+    await stage.fill(['a'])
+    broker.faults.fail('AlterShareGroupOffsets', 'NON_EMPTY_GROUP')
+    broker.faults.fail('DescribeConfigs', 'GROUP_AUTHORIZATION_FAILED', { times: 10 })
+    await t.rejects(stage.worker()(), /may skip the existing jobs. Stop all its workers once/)
+  })
+})

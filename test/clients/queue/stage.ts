@@ -108,9 +108,13 @@ export class Stage {
   }
 
   /** Settles jobs with a new worker, and returns them as VALUE#DELIVERY. */
-  async take(count: number, outcome: 'accept' | 'reject' | 'release' = 'accept'): Promise<string[]> {
+  async take(
+    count: number,
+    outcome: 'accept' | 'reject' | 'release' = 'accept',
+    options: Partial<QueueOptions> = { backoff: { firstMs: 0 } }
+  ): Promise<string[]> {
     const taken: string[] = []
-    for await (const job of this.queue({ backoff: { firstMs: 0 } })) {
+    for await (const job of this.queue(options)) {
       await job[outcome]()
       if (taken.push(titleOf(job)) === count) break
     }

@@ -82,7 +82,7 @@ test('queue(): add, delays, order, backoff, attempts, dead letters, timeouts and
 
 test('queues: pause, blocked keys, discarded jobs, excused groups and the rollback check', async t => {
   await broker.ok('produce tasks --key-separator :', 'a:reject\nb:hold\nb:blocked\n')
-  await broker.ok('group configure office --order key --no-not-before')
+  await broker.ok('group configure office --order key --no-not-before --no-dead-letters')
   await broker.ok('config set group:office moldau.alerts.enable=false moldau.alerts.ignored.topics=rates')
   await broker.ok('config set group:office moldau.share.partition.max.tracked.records=100000')
   const warnings: unknown[] = []

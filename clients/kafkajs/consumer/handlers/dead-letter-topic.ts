@@ -1,43 +1,42 @@
 // Creates a consumer's dead-letter topic in place of the brokers' automatic creation, which would give it the cluster's
 // retention: the dead letters of a topic that is kept for a year would expire after a week.
-import { deadLetterLimits } from '../../../../protocol/dead-letters.ts'
+import { deadLetterLimits, UNLIMITED_RETENTION } from '../../../../protocol/dead-letters.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
+import { ignoreFailure } from '../../../../protocol/failure.ts'
 import { RETENTION_LIMITS, raisedRetention } from '../../../../protocol/retention-forecast.ts'
-import type { Requests } from '../../../cluster/requests.ts'
+import { Requests } from '../../../cluster/requests.ts'
 import { ofTopic, settingsOf } from '../../../remote/configs.ts'
-import { unlessDenied } from '../../../remote/denied.ts'
 import { requestCreation } from '../../../remote/topic-changes.ts'
 
 const MAX_BYTES = 'max.message.bytes'
 const AUTO_CREATE = 'auto.create.topics.enable'
 /** For a consumer that may not read the cluster's defaults. */
 const KAFKA_DEFAULTS = { 'retention.ms': '604800000', 'retention.bytes': '-1' }
-/** For a consumer that may not read the retention of its topics. */
-const UNLIMITED = RETENTION_LIMITS.map(name => ({ name, value: '-1' }))
 
 /** Leaves an existing topic as it is. If the creation is refused, the following write reports the missing topic. */
-export async function createDeadLetterTopic(
-  requests: Requests,
-  name: string,
-  sources: readonly string[]
-): Promise<void> {
-  const { topics, brokers } = await requests.persist(() => requests.metadata([name]))
+export function createDeadLetterTopic(requests: Requests, name: string, sources: readonly string[]): Promise<void> {
+  // The steps make one attempt each, because the retries turn their failures into the errors of kafkajs.
+  return requests.persist(() => create(new Requests(requests.cluster, attempt => attempt()), name, sources))
+}
+
+async function create(requests: Requests, name: string, sources: readonly string[]): Promise<void> {
+  const { topics, brokers } = await requests.metadata([name])
   if (topics[0]?.errorCode !== ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || brokers[0] === undefined) return
   const broker = { type: 'broker', name: String(brokers[0].nodeId) } as const
-  const [ofBroker] = await unlessDenied(settingsOf(requests, [broker], [AUTO_CREATE]), [])
-  if (ofBroker?.[0]?.value === 'false') return
+  const ofBroker = await settingsOf(requests, [broker], [AUTO_CREATE]).catch(ignoreFailure)
+  if (ofBroker?.[0]?.[0]?.value === 'false') return
   const topic = { name, numPartitions: -1, replicationFactor: -1 }
-  const [trial] = await requests.persist(() => requestCreation(requests, { topics: [topic], validateOnly: true }))
+  const [trial] = await requestCreation(requests, { topics: [topic], validateOnly: true })
   if (trial?.errorCode !== ErrorCode.NONE) return
   const names = [MAX_BYTES, 'cleanup.policy', ...RETENTION_LIMITS]
-  const settings = (await unlessDenied(settingsOf(requests, sources.map(ofTopic), names), null))?.flat()
+  const settings = (await settingsOf(requests, sources.map(ofTopic), names).catch(ignoreFailure))?.flat()
   const sizes = (settings ?? []).flatMap(each => (each.name === MAX_BYTES ? Number(each.value) : []))
   const configs = [
     ...raisedRetention(
-      settings ?? UNLIMITED,
+      settings ?? UNLIMITED_RETENTION,
       key => trial.configs?.find(each => each.name === key)?.value ?? KAFKA_DEFAULTS[key]
     ),
     ...deadLetterLimits(sizes.length > 0 ? Math.max(...sizes) : null)
   ]
-  await requests.persist(() => requestCreation(requests, { topics: [{ ...topic, configs }] }))
+  await requestCreation(requests, { topics: [{ ...topic, configs }] })
 }

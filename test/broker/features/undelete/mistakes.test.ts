@@ -163,7 +163,10 @@ async function check(t: Test, story: Story, command: string): Promise<void> {
     const after = new Set(group.handled.slice(handledBefore[at]))
     const isOvertaken = ({ key, number }: Written) =>
       written.slice(number + 1).some(each => each.key === key && before.has(each.number))
-    none(`${group.group} gets each record`, each => copiesOf(each).length > 0 && !group.handled.includes(each.number))
+    // The jobs that retention has deleted from a queue wait for a redrive.
+    const letters = group.type === 'share' ? await site.cluster.records(`dlq.${group.group}`) : []
+    const reached = new Set([...group.handled, ...letters.map(each => Number(each.text))])
+    none(`${group.group} gets each record`, each => copiesOf(each).length > 0 && !reached.has(each.number))
     none(
       `${group.group} repeats only what was named`,
       each => before.has(each.number) && after.has(each.number) && !isNamed('repeated', each, group)
