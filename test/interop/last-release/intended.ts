@@ -9,4 +9,15 @@ interface Intended {
   readonly reason: string
 }
 
-export const INTENDED: readonly Intended[] = []
+export const INTENDED: readonly Intended[] = [
+  {
+    lines: /^late > .*(--from T\+120 --to T\+60|from=T\+120&to=T\+60) > /,
+    kind: 'safe default',
+    reason: 'a range that ends before it begins is refused'
+  },
+  {
+    lines: /^deletions > consume deletions --from 0 --exit > (code: 0 -> 1|stderrLines: 1 -> 2)$/,
+    kind: 'safe default',
+    reason: 'an export that lacks deleted records fails'
+  }
+]
