@@ -124,13 +124,6 @@ export function refuseUnixTimes(places: readonly Place[], bounds: readonly Bound
   }
 }
 
-/** The user may have meant a date without separators, such as 20261218. */
-export function beyondEndWarning(place: Place, bounds: readonly Bounds[]): string[] {
-  const end = highestEnd(bounds)
-  if (place.kind !== 'offset' || place.offset <= end) return []
-  return [`the offset ${place.offset} is beyond the end, ${end}; a time is written as 2026-12-18T09:00`]
-}
-
 /** Whether `to` precedes `from` in every log. */
 export function isReversed(from: Place, to: Place): boolean {
   if (from.kind === 'offset' && to.kind === 'offset') return to.offset < from.offset
@@ -140,7 +133,8 @@ export function isReversed(from: Place, to: Place): boolean {
   return to.kind === 'start' || to.kind === 'last' || (to.kind === 'time' && to.timestamp < Date.now())
 }
 
-const highestEnd = (bounds: readonly Bounds[]): Offset => bounds.reduce((max, each) => Math.max(max, each.end), 0)
+export const highestEnd = (bounds: readonly Bounds[]): Offset =>
+  bounds.reduce((max, each) => Math.max(max, each.end), 0)
 
 /** The first offset from `offset` on that is in none of the gaps, which ascend. */
 export function afterGap(gaps: readonly Gap[], offset: Offset): Offset {

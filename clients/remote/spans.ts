@@ -4,8 +4,8 @@ import { groupedBy } from '../../protocol/grouped.ts'
 import { listed } from '../../protocol/listing.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
 import {
-  beyondEndWarning,
   type DeletedRange,
+  highestEnd,
   isReversed,
   type OpenTransactions,
   type Place,
@@ -67,9 +67,11 @@ export async function spansOf(
   })
   const { bounds, ranges, deleted, shortening, isExact } = result
   const hasTimes = isExact && (from.kind === 'time' || to.kind === 'time')
-  // An export would be empty, and a group would skip its backlog.
-  const [beyondEnd] = beyondEndWarning(from, bounds)
-  if (beyondEnd !== undefined) throw new MoldauError('ERR_OUT_OF_RANGE', beyondEnd)
+  // An export would be empty, and a group would skip its backlog. The user may have meant a date, such as 20261218.
+  if (from.kind === 'offset' && from.offset > highestEnd(bounds)) {
+    const what = `the offset ${from.offset} is beyond the end, ${highestEnd(bounds)}`
+    throw new MoldauError('ERR_OUT_OF_RANGE', `${what}; a time is written as 2026-12-18T09:00`)
+  }
   const mayPassOver = isExact && options.exact === undefined && from.kind === 'time'
   const limitMs = LATE_SEARCH_MS[isHttp ? 'http' : 'command']
   const late = mayPassOver ? await findLateRecord(remote, ranges, { since: times.since, isolation, limitMs }) : null

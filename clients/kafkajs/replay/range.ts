@@ -2,7 +2,7 @@
 import type { Logger } from 'kafkajs'
 import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
 import { isFailure } from '../../../protocol/failure.ts'
-import { type Bounds, beyondEndWarning, type Resolved, resolveRanges } from '../../ranges.ts'
+import { type Bounds, highestEnd, type Resolved, resolveRanges } from '../../ranges.ts'
 import { keyOf, type Place } from '../by-topic.ts'
 import type { Cluster } from '../cluster.ts'
 import { kafkajs } from '../hooks/stock.ts'
@@ -43,19 +43,18 @@ export async function lookUpRanges(
     if (!isFailure(error, 'ERR_USAGE')) throw error
     throw new kafkajs.KafkaJSNonRetriableError(`from and to must be a Date to mean a time: ${error.message}`)
   })
-  for (const each of bounds) checkStart(each, settings)
+  const lastEnd = highestEnd(bounds)
+  for (const each of bounds) checkStart(each, lastEnd, settings)
   await lookups.checkLogs(places.flatMap(each => markOf(each, settings)))
-  const warnings = beyondEndWarning(settings.commonFrom, bounds)
-  if (resolved.shortening !== null && !settings.follow) warnings.push(resolved.shortening)
-  for (const each of warnings) logger.namespace('Replay').warn(each)
+  if (resolved.shortening !== null && !settings.follow) logger.namespace('Replay').warn(resolved.shortening)
   return resolved
 }
 
-/** One offset for all partitions may be beyond the end of some. An offset for this one is from another log. */
-function checkStart(bounds: Bounds, { from, commonFrom, follow }: Settings): void {
+/** One offset for all partitions may be beyond the end of some, but not of all. Otherwise it is from another log. */
+function checkStart(bounds: Bounds, lastEnd: number, { from, commonFrom, follow }: Settings): void {
   const limit = from(bounds)
-  if (limit.kind === 'offset' && limit.offset > bounds.end && (limit !== commonFrom || follow))
-    throw beyondEndError(bounds, limit.offset, bounds.end)
+  const end = limit === commonFrom && !follow ? lastEnd : bounds.end
+  if (limit.kind === 'offset' && limit.offset > end) throw beyondEndError(bounds, limit.offset, bounds.end)
 }
 
 /** Without its topic id, a position is meant for a copy of the topic, which has other epochs. */

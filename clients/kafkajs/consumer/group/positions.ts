@@ -294,11 +294,11 @@ export class Positions {
     const isSeekToEnd = !isDeleted && position === soughtOffset && !this.#isFromBeginning(topic)
     const resetTo = isSeekToEnd ? end : first
     const skipped = resetTo - (isDeleted ? position : first)
-    const cause = isDeleted
-      ? 'Records were deleted before the group read them'
-      : 'The position is beyond the end of the partition'
+    const message = isDeleted
+      ? `Records were deleted before the group read them: the reset skips ${skipped} offsets`
+      : `The position is beyond the end of the partition: reading continues at its ${isSeekToEnd ? 'end' : 'beginning'}`
     const details = { groupId, topic, partition, offset: String(position), resetTo: String(resetTo), skipped }
-    logger.namespace('Consumer').error(`${cause}: the reset skips ${skipped} offsets`, details)
+    logger.namespace('Consumer').error(message, details)
     return resetTo
   }
 }

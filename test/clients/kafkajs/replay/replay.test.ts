@@ -58,6 +58,7 @@ async function topicWith(t: Test, times: number[], partitions = 1) {
 test('limits are offsets in any form, or times that select records wherever they are', async t => {
   const { stage, topic, values } = await topicWith(t, [10, 5, 25, 15, 90, 12], 2)
   t.strictSame(await values({ from: 1n, to: '3' }), ['5', '25'])
+  await t.rejects(values({ from: 7 }), { code: 'ERR_REPLAY_LOG_CHANGED' }, 'beyond the end of every partition')
   t.strictSame(await values({ from: [{ topic, partition: 0, offset: 5 }], to: 1000 }), ['12'])
   t.strictSame(await values({ from: await stage.admin.fetchTopicOffsets(topic) }), [])
   t.strictSame(await values({ from: at(10), to: at(20) }), ['10', '15', '12'])
