@@ -49,7 +49,7 @@ export const POLICY_SCENARIOS: typeof SCENARIOS = {
     const first = async (suffix: string, whileRunning?: () => Promise<unknown>): Promise<void> => {
       await Stage.use(stage.bootstrap, `${stage.name}-${suffix}`, async other => {
         await other.fill([suffix])
-        assert.equal((await other.worker({ group: stage.name })()).text, suffix)
+        assert.equal((await other.worker({ ...stage.baseOptions, group: stage.name })()).text, suffix)
         await whileRunning?.()
       })
     }

@@ -19,5 +19,20 @@ export const INTENDED: readonly Intended[] = [
     lines: /^deletions > consume deletions --from 0 --exit > (code: 0 -> 1|stderrLines: 1 -> 2)$/,
     kind: 'safe default',
     reason: 'an export that lacks deleted records fails'
+  },
+  {
+    lines: /^rewind > group describe rewind -o json > \S+\.deadLetters\.(topic|pending): null -> /,
+    kind: 'safe default',
+    reason: 'a queue has dead letters'
+  },
+  {
+    lines: /^letters > config get topic:dlq\.letters -o json > stdout: added \[\{"name":"cleanup\.policy"/,
+    kind: 'safe default',
+    reason: 'a dead-letter topic does not inherit compaction'
+  },
+  {
+    lines: /^handlers > failInHandler > \[0\]: "ERR_JOB_DISCARDED: .* -> "ERR_JOB_DISCARDED: /,
+    kind: 'correction',
+    reason: 'the warning about a discarded job says that dead letters are turned off'
   }
 ]

@@ -165,7 +165,7 @@ const awaitLastMarker: Program = async stage => {
 const failInHandler: Program = async stage => {
   const warnings: unknown[] = []
   const onWarning = (each: Error) => warnings.push(`${Reflect.get(each, 'code')}: ${each.message}`)
-  const jobs = queueOf(stage, { attempts: 2, backoff: { firstMs: 0 }, onWarning })
+  const jobs = queueOf(stage, { attempts: 2, backoff: { firstMs: 0 }, deadLetters: false, onWarning })
   await jobs.add('unreachable')
   const running = jobs.run(() => Promise.reject(new Error('fetch failed', { cause: new Error('refused') })))
   await until(() => warnings.length === 3)
