@@ -21,15 +21,21 @@ export const UNLIMITED_RETENTION = RETENTION_LIMITS.map(name => ({ name, value: 
 const DEFAULT_PREFIX = 'dlq.'
 /** Room for the headers that a dead letter adds to its record. */
 const ADDED_BYTES = 8192
+/** Kafka's default of max.message.bytes, for a creator that may not read the cluster's. */
+const KAFKA_MAX_BYTES = 1_048_588
 const HASH_CHARACTERS = 8
 /** Leaves room for the hash in a topic name. */
 const STEM_MAX = 240
 
-/** The settings of a new topic that accepts the dead letters of records up to `sourceBytes`, if that is known. The topic
- *  does not inherit compaction from the cluster, which would keep only the last dead letter of each key. */
-export function deadLetterLimits(sourceBytes: number | null): { name: string; value: string }[] {
+/** The settings of a new topic that accepts the dead letters of records up to `sourceBytes`, if that is known. The limit
+ *  is never below the cluster's default, because the topic may come to serve other sources. The topic does not inherit
+ *  compaction from the cluster, which would keep only the last dead letter of each key. */
+export function deadLetterLimits(
+  sourceBytes: number | null,
+  defaultBytes?: string | null
+): { name: string; value: string }[] {
   const policy = { name: 'cleanup.policy', value: 'delete' }
-  if (sourceBytes === null) return [policy]
+  if (sourceBytes === null || sourceBytes + ADDED_BYTES <= Number(defaultBytes ?? KAFKA_MAX_BYTES)) return [policy]
   return [policy, { name: 'max.message.bytes', value: String(Math.min(sourceBytes + ADDED_BYTES, 2 ** 31 - 1)) }]
 }
 

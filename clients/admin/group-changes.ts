@@ -152,13 +152,14 @@ async function limitsFor(
     .filter(settings => !settings.some(each => each.name === ACCEPTS_DEAD_LETTERS && each.value === 'true'))
     .flat()
   const largest = Math.max(...found.map(each => (each.name === MAX_BYTES ? Number(each.value) : 0)))
-  const limits = deadLetterLimits(largest > 0 ? largest : null)
+  const sourceBytes = largest > 0 ? largest : null
   const own = found.filter(each => each.isSetHere)
-  if (!own.some(each => each.name !== MAX_BYTES)) return limits
+  if (own.length === 0) return deadLetterLimits(sourceBytes, String(largest))
   // Only the response to a creation has the defaults without a permission for the brokers' settings.
   const topics = [{ name, numPartitions: 1, replicationFactor: 1 }]
   const [trial] = await requestCreation(remote, { topics, validateOnly: true })
-  return [...limits, ...raisedRetention(own, key => trial?.configs?.find(each => each.name === key)?.value)]
+  const defaultOf = (key: string) => trial?.configs?.find(each => each.name === key)?.value
+  return [...deadLetterLimits(sourceBytes, defaultOf(MAX_BYTES)), ...raisedRetention(own, defaultOf)]
 }
 
 async function prepareTopic(remote: Remote, name: string, group: string, given?: readonly string[]): Promise<string[]> {

@@ -118,7 +118,7 @@ export function limitsForLetters(
     (['cleanup.policy', ...RETENTION_LIMITS] as const).map(name => ({ name, value: own.get(name) ?? inherited(name) }))
   )
   const largest = Math.max(...overrides.map(each => config.logConfig(each).maxMessageBytes))
-  return [...deadLetterLimits(largest), ...raisedRetention(settings, inherited)]
+  return [...deadLetterLimits(largest, inherited('max.message.bytes')), ...raisedRetention(settings, inherited)]
 }
 
 function failureOf(result: { errorCode: number; errorMessage?: string | null } | undefined): string | null {

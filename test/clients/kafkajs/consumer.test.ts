@@ -191,6 +191,26 @@ test('a new dead-letter topic keeps records without a limit if the consumer may 
   t.equal(await retentionOf(stage, topic), '-1')
 })
 
+test("a new dead-letter topic does not get limits below the cluster's defaults", async t => {
+  const stage = await new Stage(t, broker).create()
+  const topic = `${stage.topic}-failed`
+  const configNames = ['max.message.bytes', 'retention.bytes', 'retention.ms']
+  const type = plain.ConfigResourceTypes.TOPIC
+  const configEntries = configNames.map(name => ({ name, value: '500000' }))
+  await stage.admin.alterConfigs({ validateOnly: false, resources: [{ type, name: stage.topic, configEntries }] })
+  const consumer = await stage.consumer({ deadLetter: { topic, attempts: 1 } })
+  await consumer.run({ eachMessage: () => Promise.reject(new Error('invalid')) })
+  await broker.produce(stage.topic, ['a'])
+  await broker.caughtUp(stage.topic)
+  const asked = { resources: [{ type, name: topic, configNames }], includeSynonyms: false }
+  const { resources } = await stage.admin.describeConfigs(asked)
+  t.strictSame(resources[0]?.configEntries.map(each => `${each.configName}=${each.configValue}`).sort(), [
+    'max.message.bytes=1048588',
+    'retention.bytes=-1',
+    'retention.ms=604800000'
+  ])
+})
+
 test('an assigner can use the brokers of its cluster', async t => {
   const stage = await new Stage(t, broker).create()
   const { topic } = stage

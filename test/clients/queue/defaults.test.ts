@@ -52,6 +52,20 @@ test('the first worker stores the defaults, also where topics are not created au
   })
 })
 
+test("a new dead-letter topic does not get limits below the cluster's defaults", async t => {
+  const broker = await brokerOf(t, { 'message.max.bytes': '5000000' })
+  await Stage.use(broker.bootstrap, 'jobs', async stage => {
+    await stage.fill(['a'])
+    const low = ['max.message.bytes', 'retention.bytes', 'retention.ms'].map(name => ({ name, value: '2000000' }))
+    await alterSettings(stage.remote, ofTopic('jobs'), low, [])
+    await stage.worker()()
+    await stage.worker({ group: 'named', deadLetters: 'dlq.chosen' })()
+    const expected = { 'cleanup.policy': 'delete', 'errors.deadletterqueue.group.enable': 'true' }
+    t.strictSame(await ownSettings(stage, ofTopic('dlq.jobs')), expected, 'created by the broker')
+    t.strictSame(await ownSettings(stage, ofTopic('dlq.chosen')), expected, 'created by the worker')
+  })
+})
+
 test("a default never replaces an operator's setting", async t => {
   const broker = await brokerOf(t)
   await Stage.use(broker.bootstrap, 'off', async stage => {

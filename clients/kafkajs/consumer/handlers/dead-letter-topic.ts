@@ -10,8 +10,6 @@ import { requestCreation } from '../../../remote/topic-changes.ts'
 
 const MAX_BYTES = 'max.message.bytes'
 const AUTO_CREATE = 'auto.create.topics.enable'
-/** For a consumer that may not read the cluster's defaults. */
-const KAFKA_DEFAULTS = { 'retention.ms': '604800000', 'retention.bytes': '-1' }
 
 /** Leaves an existing topic as it is. If the creation is refused, the following write reports the missing topic. */
 export function createDeadLetterTopic(requests: Requests, name: string, sources: readonly string[]): Promise<void> {
@@ -31,12 +29,12 @@ async function create(requests: Requests, name: string, sources: readonly string
   const names = [MAX_BYTES, 'cleanup.policy', ...RETENTION_LIMITS]
   const settings = (await settingsOf(requests, sources.map(ofTopic), names).catch(ignoreFailure))?.flat()
   const sizes = (settings ?? []).flatMap(each => (each.name === MAX_BYTES ? Number(each.value) : []))
+  const defaultOf = (key: string) => trial.configs?.find(each => each.name === key)?.value
+  // A limit of 14 days would lower a default of 30 days that the consumer may not read.
+  const isComparable = settings !== undefined && RETENTION_LIMITS.every(key => defaultOf(key))
   const configs = [
-    ...raisedRetention(
-      settings ?? UNLIMITED_RETENTION,
-      key => trial.configs?.find(each => each.name === key)?.value ?? KAFKA_DEFAULTS[key]
-    ),
-    ...deadLetterLimits(sizes.length > 0 ? Math.max(...sizes) : null)
+    ...raisedRetention(isComparable ? settings : UNLIMITED_RETENTION, defaultOf),
+    ...deadLetterLimits(sizes.length > 0 ? Math.max(...sizes) : null, defaultOf(MAX_BYTES))
   ]
   await requestCreation(requests, { topics: [{ ...topic, configs }] })
 }
