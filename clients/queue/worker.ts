@@ -123,7 +123,8 @@ export class Worker {
       }
     } finally {
       this.#isLoopLeft = !this.#isStopping
-      if (isSequential) this.#sessions?.releaseOpen(this.#isLoopLeft)
+      // The loop may have called close() before it threw, so its job counts as failed during a stop too.
+      if (isSequential) this.#sessions?.releaseOpen(true)
       const stopped = this.stop()
       for (let next = await this.#next(); next !== undefined; next = await this.#next()) next.lock.settle('release')
       await stopped

@@ -1,4 +1,5 @@
 // What queue() does without options: dead letters, the isolation level and the backoff, and what its defaults leave alone.
+import { setImmediate } from 'node:timers/promises'
 import { type Test, test } from 'tap'
 import { createEach } from '../../../clients/admin/topics.ts'
 import { alterSettings, ofGroup, ofTopic, type Resource, settingsOf } from '../../../clients/remote/configs.ts'
@@ -134,6 +135,26 @@ test('a job backs off after a bare release, and after an exception that ends the
     const query = { topic: 'jobs', partition: 0, timestamp: END }
     const [listed] = await listedOffsets(stage.remote, [query], { shareGroupId: 'jobs' })
     shows(t, listed?.sharePartitions[0], { delayed: 2 })
+  })
+})
+
+test('a job backs off if its loop closes the queue and then throws', async t => {
+  const broker = await brokerOf(t)
+  await Stage.use(broker.bootstrap, 'jobs', async stage => {
+    await stage.fill(['a'])
+    const jobs = stage.queue({ backoff: { firstMs: HOUR_MS } })
+    const loop = async (): Promise<void> => {
+      for await (const _ of jobs) {
+        void jobs.close()
+        // close() begins the stop asynchronously.
+        await setImmediate()
+        throw new Error('down')
+      }
+    }
+    await t.rejects(loop(), /down/)
+    const query = { topic: 'jobs', partition: 0, timestamp: END }
+    const [listed] = await listedOffsets(stage.remote, [query], { shareGroupId: 'jobs' })
+    shows(t, listed?.sharePartitions[0], { delayed: 1 })
   })
 })
 
