@@ -19,12 +19,15 @@ export type StoredDefaults = Response['queueDefaultsResponse'][number]
 export function requestDefaults(
   remote: Remote,
   topics: readonly string[],
-  { group, deadLetters, isolation }: QueueOptions
+  { group, deadLetters, isolation }: QueueOptions,
+  { raisesLimits = false } = {}
 ): Promise<StoredDefaults | undefined> {
   // With `true`, the application also wants a topic dlq.GROUP that it has created without the setting for dead letters.
   const choice = deadLetters === undefined ? 'any-topic' : deadLetters === true ? 'preferred-topic' : 'none'
   const setsIsolation = isolation !== 'read_uncommitted'
-  const request = { queueDefaultsRequest: [{ group, topics, deadLetters: choice, setsIsolation }] } as const
+  const request = {
+    queueDefaultsRequest: [{ group, topics, deadLetters: choice, setsIsolation, raisesLimits }]
+  } as const
   const resultOf = ({ errorCode, queueDefaultsResponse: [result] }: Response): StoredDefaults | undefined => {
     const what = errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED ? `group ${group}` : `topic ${topics.join(', ')}`
     if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, what, null, 'READ')

@@ -13,6 +13,7 @@ import { setShareOffsets, shareOffsets } from '../remote/share-offsets.ts'
 import { timeLimits } from '../remote/time-limits.ts'
 import { together } from '../remote/together.ts'
 import { END, offsetsAt, START, type TopicInfo, topicsOf } from '../remote/topics.ts'
+import { requestDefaults } from './defaults.ts'
 import type { QueueOptions } from './options.ts'
 import { applyPolicy, untilApplied } from './policy.ts'
 import { SHARE_VERSION } from './session.ts'
@@ -47,12 +48,30 @@ export async function prepareGroup(
   warn: Warn
 ): Promise<void> {
   const [, topics] = await together([checkVersion(remote), topicsOf(remote, names)])
-  const [, , unread] = await together([
+  const [, , read] = await together([
     applyPolicy(remote, names, options, warn),
     Promise.all(names.map(name => warnIfCompacted(remote, name, warn))),
-    unreadTopics(remote, options.group, topics)
+    readTopics(remote, options.group)
   ])
+  const unread = topics.filter(each => !read.has(each.name))
+  // The start offsets come last: once they are set, no later worker sees that the topics are new.
+  if (read.size > 0 && unread.length > 0) await raiseLimits(remote, unread, options, warn)
   await setStarts(remote, unread, options, warn)
+}
+
+/** Makes the default dead-letter topic suit topics that are added to a queue. This happens only once for each topic, so
+ *  a limit that an operator lowers afterwards stays. */
+async function raiseLimits(
+  remote: Remote,
+  added: readonly TopicInfo[],
+  options: QueueOptions,
+  warn: Warn
+): Promise<void> {
+  const names = added.map(each => each.name)
+  const stored = await requestDefaults(remote, names, options, { raisesLimits: true })
+  if (!stored?.deadLetterTopic || stored.errorCode === ErrorCode.NONE) return
+  const message = `cannot raise the size limit and retention of ${stored.deadLetterTopic} for topic ${names.join(', ')}`
+  warn(new MoldauError('ERR_CONFIG', `${message}: ${stored.errorMessage}`))
 }
 
 /** All jobs of a topic that was created again are newer than the worker, so `from` does not apply. */
@@ -129,13 +148,15 @@ async function unreadTopics(
   group: string,
   topics: readonly TopicInfo[]
 ): Promise<readonly TopicInfo[]> {
+  const read = await readTopics(remote, group)
+  return topics.filter(each => !read.has(each.name))
+}
+
+async function readTopics(remote: Remote, group: string): Promise<ReadonlySet<string>> {
   // A partition can be listed with the offset -1, if a member has joined but never fetched. That partition counts as
   // never read.
   const offsets = await shareOffsets(remote, group)
-  const read = new Set(
-    offsets.filter(each => each.offset >= 0 || each.errorCode !== ErrorCode.NONE).map(each => each.topic)
-  )
-  return topics.filter(each => !read.has(each.name))
+  return new Set(offsets.filter(each => each.offset >= 0 || each.errorCode !== ErrorCode.NONE).map(each => each.topic))
 }
 
 async function resetSetting(remote: Remote, group: string): Promise<RemoteSetting | undefined> {

@@ -130,7 +130,9 @@ export const COMMANDS = {
       group: text,
       topics: array(text),
       deadLetters: action<'none' | 'preferred-topic' | 'any-topic'>(),
-      setsIsolation: bool
+      setsIsolation: bool,
+      /** The topics are new to the group, so its default dead-letter topic has to suit them too. */
+      raisesLimits: bool
     }).tag(1068, 0),
     results: {
       queueDefaultsResponse: array({

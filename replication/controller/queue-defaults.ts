@@ -8,12 +8,14 @@ import {
   DEAD_LETTER_TOPIC
 } from '../../protocol/dead-letters.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { RETENTION_LIMITS } from '../../protocol/retention-forecast.ts'
 import type { MetadataImage } from '../metadata/image.ts'
-import { ConfigOperation, decideIncrementalAlterConfigs } from './configs/configs.ts'
+import { type ConfigAlteration, ConfigOperation, decideIncrementalAlterConfigs } from './configs/configs.ts'
 import { type Decision, DONE, type Outcome, type Rules, refused } from './decision.ts'
 import { decideCreateTopics } from './topics/topics.ts'
 
 export const ISOLATION = 'share.isolation.level'
+const LIMITS = ['max.message.bytes', ...RETENTION_LIMITS]
 
 export interface QueueDefaultsStep {
   readonly groupId: string
@@ -22,12 +24,18 @@ export interface QueueDefaultsStep {
   readonly topicNames: readonly string[]
   /** For a new dead-letter topic. Null if none may be created. */
   readonly topicConfigs: readonly { readonly name: string; readonly value: string }[] | null
+  /** Whether the group's existing topic gets those limits of `topicConfigs` that are higher than its own. */
+  readonly raisesLimits: boolean
 }
 
 /** Whether `decideQueueDefaults` would try to change anything. */
 export function lacksQueueDefaults(image: MetadataImage, step: QueueDefaultsStep): boolean {
   const own = image.configs(ResourceType.GROUP, step.groupId)
-  return (step.setsIsolation && !own.has(ISOLATION)) || openNames(image, step).length > 0
+  return (
+    (step.setsIsolation && !own.has(ISOLATION)) ||
+    openNames(image, step).length > 0 ||
+    raisedLimits(image, step).length > 0
+  )
 }
 
 /** If no dead-letter topic can be had, the response says why, and the isolation level is still set. */
@@ -42,10 +50,33 @@ export function decideQueueDefaults(image: MetadataImage, step: QueueDefaultsSte
     .filter(([name]) => !own.has(name))
     .map(([name, value]) => ({ name, value, configOperation: ConfigOperation.SET }))
   const resource = { resourceType: ResourceType.GROUP, resourceName: step.groupId, configs }
-  const { records, response } = decideIncrementalAlterConfigs(image, [resource], false, rules)
-  const { errorCode, errorMessage } = response[0]!
+  const { records, response } = decideIncrementalAlterConfigs(
+    image,
+    [resource, ...raisedLimits(image, step)],
+    false,
+    rules
+  )
+  const { errorCode, errorMessage } = response.find(each => each.errorCode !== ErrorCode.NONE) ?? DONE
   if (errorCode !== ErrorCode.NONE) return { records: [], response: { errorCode, errorMessage } }
   return { records: [...topic.records, ...records], response: topic.response }
+}
+
+/** The change of the group's default dead-letter topic, if it needs one. The limits of `topicConfigs` are above the
+ *  cluster's defaults, so they raise every limit that the topic inherits. */
+function raisedLimits(image: MetadataImage, step: QueueDefaultsStep): ConfigAlteration[] {
+  const topic = image.configs(ResourceType.GROUP, step.groupId).get(DEAD_LETTER_TOPIC)
+  if (!step.raisesLimits || topic === undefined || !step.topicNames.includes(topic) || !acceptsLetters(image, topic))
+    return []
+  const own = image.configs(ResourceType.TOPIC, topic)
+  const limitOf = (text: string): number => (Number(text) < 0 ? Number.POSITIVE_INFINITY : Number(text))
+  const configs = (step.topicConfigs ?? [])
+    .filter(({ name, value }) => LIMITS.includes(name) && limitOf(value) > limitOf(own.get(name) ?? '0'))
+    .map(each => ({ ...each, configOperation: ConfigOperation.SET }))
+  return configs.length > 0 ? [{ resourceType: ResourceType.TOPIC, resourceName: topic, configs }] : []
+}
+
+function acceptsLetters(image: MetadataImage, topic: string): boolean {
+  return image.configs(ResourceType.TOPIC, topic).get(ACCEPTS_DEAD_LETTERS)?.trim().toLowerCase() === 'true'
 }
 
 /** The names among which a topic has to be found. A default topic that was deleted is created again. */
@@ -80,8 +111,7 @@ function decideTopic(image: MetadataImage, name: string, step: QueueDefaultsStep
   if (isOfAnotherGroup(image, name, step.groupId))
     return unusable(ErrorCode.INVALID_TOPIC_EXCEPTION, 'has the dead letters of another group')
   if (image.topicsByName.has(name)) {
-    const accepts = image.configs(ResourceType.TOPIC, name).get(ACCEPTS_DEAD_LETTERS)?.trim().toLowerCase() === 'true'
-    if (accepts) return { records: [], response: DONE }
+    if (acceptsLetters(image, name)) return { records: [], response: DONE }
     return unusable(ErrorCode.INVALID_TOPIC_EXCEPTION, `lacks ${ACCEPTS_DEAD_LETTERS}=true`)
   }
   if (step.topicConfigs === null)

@@ -47,7 +47,7 @@ export async function storeQueueDefaults(request: Request, parts: Parts): Promis
   }
 }
 
-function stepOf({ group, topics, deadLetters, setsIsolation }: Request, parts: Parts): QueueDefaultsStep {
+function stepOf({ group, topics, deadLetters, setsIsolation, raisesLimits }: Request, parts: Parts): QueueDefaultsStep {
   const { config } = parts
   const names = deadLetterTopicNames(config.get(DEAD_LETTER_PREFIX), group)
   const acceptable = deadLetters === 'preferred-topic' ? names.slice(0, 1) : deadLetters === 'any-topic' ? names : []
@@ -56,6 +56,7 @@ function stepOf({ group, topics, deadLetters, setsIsolation }: Request, parts: P
   return {
     groupId: group,
     setsIsolation,
+    raisesLimits,
     topicNames: shareVersion(parts) >= DEAD_LETTERS_SINCE ? acceptable : [],
     topicConfigs: mayCreate ? limitsForLetters(topics, parts) : null
   }

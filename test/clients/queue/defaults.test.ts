@@ -2,6 +2,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { type Test, test } from 'tap'
 import { createEach } from '../../../clients/admin/topics.ts'
+import { queue } from '../../../clients/queue/index.ts'
 import { alterSettings, ofGroup, ofTopic, type Resource, settingsOf } from '../../../clients/remote/configs.ts'
 import { END, listedOffsets, topicsOf } from '../../../clients/remote/topics.ts'
 import { DEAD_LETTER_TOPIC, deadLetterTopicNames } from '../../../protocol/dead-letters.ts'
@@ -64,6 +65,43 @@ test("a new dead-letter topic does not get limits below the cluster's defaults",
     const expected = { 'cleanup.policy': 'delete', 'errors.deadletterqueue.group.enable': 'true' }
     t.strictSame(await ownSettings(stage, ofTopic('dlq.jobs')), expected, 'created by the broker')
     t.strictSame(await ownSettings(stage, ofTopic('dlq.chosen')), expected, 'created by the worker')
+  })
+})
+
+test('a topic that is added to a queue raises the limits of its dead-letter topic, once', async t => {
+  const broker = await brokerOf(t)
+  await Stage.use(broker.bootstrap, 'jobs', async stage => {
+    const limit = (topic: string, settings: Record<string, string>) =>
+      alterSettings(
+        stage.remote,
+        ofTopic(topic),
+        Object.entries(settings).map(([name, value]) => ({ name, value })),
+        []
+      )
+    const workOnce = async (topics: string[]): Promise<void> => {
+      await stage.queue().add('a')
+      for await (const job of queue(topics, { group: 'jobs', bootstrap: broker.bootstrap })) {
+        await job.accept()
+        break
+      }
+    }
+    const limits = () => ownSettings(stage, ofTopic('dlq.jobs'))
+    await stage.fill([])
+    await createEach(
+      stage.remote,
+      ['large', 'usual'].map(name => ({ name, partitions: 1, replicas: 1 }))
+    )
+    await limit('large', { 'retention.ms': '-1', 'max.message.bytes': '5000000' })
+    await workOnce(['jobs'])
+    await workOnce(['jobs', 'large'])
+    const raised = { 'retention.ms': '-1', 'max.message.bytes': '5008192' }
+    shows(t, await limits(), raised)
+    await workOnce(['jobs', 'usual'])
+    shows(t, await limits(), raised)
+    const lowered = { 'retention.ms': '86400000', 'max.message.bytes': '20000' }
+    await limit('dlq.jobs', lowered)
+    await workOnce(['jobs', 'large', 'usual'])
+    shows(t, await limits(), lowered)
   })
 })
 
