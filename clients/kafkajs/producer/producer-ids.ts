@@ -36,7 +36,7 @@ export class ProducerIds implements Identities {
   }
 
   prepare(): void {
-    this.writingTo().catch(ignore)
+    if (this.#current === undefined) this.writingTo().catch(ignore)
   }
 
   async writingTo(): Promise<Identity | undefined> {
