@@ -87,7 +87,7 @@ export class RiskFinder {
         sentences.push(`Other groups read ${topic}, and would process these records again: ${names}.`)
       }
       if (outdated.length > 0) {
-        const what = `${plural(outdated.length, 'record')} would replace a newer value of the same key`
+        const what = `${plural(outdated.length, 'record')} may replace a newer value of the same key`
         sentences.push(`${orderReason}, and ${what}: ${listed(outdated, 10)}.`)
       }
     }

@@ -23,7 +23,16 @@ const NAMES = {
   'the option retry': retryOptionsOf.names
 } satisfies Record<string, readonly string[]>
 
-export type Call = keyof typeof NAMES
+/** Also the objects that no advice names. */
+const CHECKED_NAMES: Record<Call, readonly string[]> = {
+  ...NAMES,
+  'producer.transaction()': [],
+  'an entry of topicMessages': ['topic', 'messages'],
+  'the option deadLetter': ['topic', 'attempts']
+}
+
+type Advised = keyof typeof NAMES
+export type Call = Advised | 'producer.transaction()' | 'an entry of topicMessages' | 'the option deadLetter'
 
 /** The names that `moldau/queue` has for options of a consumer. */
 const QUEUE_NAMES = new Map([
@@ -35,12 +44,15 @@ const QUEUE_NAMES = new Map([
   ['isolation', 'readUncommitted']
 ])
 
-const callsWith = (name: string): Call[] => (Object.keys(NAMES) as Call[]).filter(each => NAMES[each].includes(name))
+const callsWith = (name: string): Advised[] =>
+  (Object.keys(NAMES) as Advised[]).filter(each => NAMES[each].includes(name))
 
 export function warnOfMisplaced(logger: Logger, call: Call, given: object | undefined): void {
   // Not by name, because the configuration objects of some libraries throw for a property that they lack.
   for (const name in given) {
-    if (NAMES[call].includes(name)) continue
+    if (name === 'retry' || name === 'deadLetter')
+      warnOfMisplaced(logger, `the option ${name}`, Reflect.get(given, name))
+    if (CHECKED_NAMES[call].includes(name)) continue
     const meant = QUEUE_NAMES.get(name) ?? name
     const calls = callsWith(meant)
     if (calls.length > 0 && Reflect.get(given, name) !== undefined)

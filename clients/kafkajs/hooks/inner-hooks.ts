@@ -17,8 +17,8 @@ const sends = tracingChannel('orchestrion:kafkajs:send_batch')
 const runs = tracingChannel('orchestrion:kafkajs:consumer_run')
 
 export function hookedProducer(own: Producer, { cluster, logger }: Parts): Producer {
-  const transaction = async (): Promise<Transaction> => {
-    const begun = await own.transaction()
+  const transaction = async (...args: []): Promise<Transaction> => {
+    const begun = await own.transaction(...args)
     return { ...begun, ...publishing(begun, begun.isActive) }
   }
   // dd-trace asks for metadata before a send. After disconnect(), that would open a connection that nothing closes.

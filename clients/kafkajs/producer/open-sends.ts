@@ -211,6 +211,10 @@ export class OpenSends {
     if (this.#first === undefined) this.#endTimer()
   }
 
+  get isEmpty(): boolean {
+    return this.#first === undefined
+  }
+
   #checkIn(ms: number): void {
     const boundedMs = Math.min(Math.max(ms, SHORTEST_CHECK_MS), LONGEST_CHECK_MS)
     this.#checkDueMs = this.nowMs() + boundedMs

@@ -1,8 +1,10 @@
 // kafkajs's producer, with the sends and transactions of this folder.
+
 import type { Logger, Producer, ProducerConfig } from 'kafkajs'
 import { ignore } from '../../cluster/waiting.ts'
 import type { Cluster } from '../cluster.ts'
 import { plainProducer } from '../hooks/internals.ts'
+import { warnOfMisplaced } from '../misplaced-options.ts'
 import { checkPositive } from '../option-checks.ts'
 import type { ProducerOptions } from '../options.ts'
 import { ENDING_MS, Patience } from '../patience.ts'
@@ -51,7 +53,9 @@ export function createProducer(
     patience.setEnding(true)
     if (transactions) cluster.siblings.producers.delete(transactions)
     await cluster.brokers.drain(Promise.all([sender.idle(), transactions?.idle()]), ENDING_MS)
-    identities?.release()
+    // A connect() during the wait admits further sends. If one of them has sequence number 7, the next owner of the id
+    // would use 7 too, and the leader would drop one of the two as a duplicate.
+    if (sender.isIdle) identities?.release()
     hasDisconnected = true
     await closeIfUnused()
     status = 'disconnected'
@@ -76,6 +80,9 @@ export function createProducer(
   const transactions = transactionalId
     ? new Transactions({ ...shared, transactionalId, transactionTimeout }, closeIfUnused)
     : undefined
-  const transaction = transactions === undefined ? plain.transaction : () => transactions.begin()
+  const transaction = (given?: object): ReturnType<Producer['transaction']> => {
+    warnOfMisplaced(logger, 'producer.transaction()', given)
+    return transactions === undefined ? plain.transaction() : transactions.begin()
+  }
   return { ...plain, send: sender.send, sendBatch: sender.sendBatch, transaction, isIdempotent: () => isIdempotent }
 }

@@ -64,6 +64,10 @@ export class Sender {
     return this.#sends.idle()
   }
 
+  get isIdle(): boolean {
+    return this.#sends.isEmpty
+  }
+
   #start(call: Call, given: ProducerBatch, topicMessages: TopicMessages[]): Promise<RecordMetadata[]> {
     warnOfMisplaced(this.#options.logger, call, given)
     const timeout = numberOf(given.timeout) ?? ACK_TIMEOUT_MS
@@ -76,6 +80,7 @@ export class Sender {
       if (!isAllowed) throw new kafkajs.KafkaJSNonRetriableError('The producer cannot send')
       checkSettings(send.settings)
       this.#accept(send, contentsOf(topicMessages))
+      this.#warnOfMisplacedIn(call, topicMessages)
     } catch (error) {
       // Applications compare errors, so that of kafkajs takes precedence. The send stays open for that moment, which lets
       // a commit() that follows it immediately see the failure.
@@ -85,6 +90,15 @@ export class Sender {
       )
     }
     return send.outcome
+  }
+
+  /** Checks only the first message for each topic, because a program builds its messages alike. */
+  #warnOfMisplacedIn(call: Call, topicMessages: TopicMessages[]): void {
+    const { logger } = this.#options
+    for (const each of topicMessages) {
+      if (call === 'sendBatch()') warnOfMisplaced(logger, 'an entry of topicMessages', each)
+      warnOfMisplaced(logger, 'each message', each?.messages?.[0])
+    }
   }
 
   #accept(send: Send, contents: TopicContent[]): void {

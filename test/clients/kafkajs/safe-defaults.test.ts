@@ -83,6 +83,30 @@ test('producers that overlap do not share a producer id', async t => {
   t.strictSame([await stage.stored(), new Set(await producerIds()).size], [numbers(5), 2])
 })
 
+test('a producer keeps its id if a send overlaps its disconnect()', async t => {
+  const { stage } = await prepare(t)
+  const first = await stage.producer()
+  const second = await stage.producer()
+  const resolved: string[] = []
+  // A send that comes after the end of disconnect() is rejected.
+  const put = (producer: typeof first, value: string): Promise<unknown> =>
+    producer.put([value]).then(() => resolved.push(value), String)
+  for (const turns of [0, 1, 2, 3]) {
+    await Promise.all([first.connect(), second.connect()])
+    await put(first, `${turns}0`)
+    const earlier = put(first, `${turns}1`)
+    const ending = first.disconnect()
+    await first.connect()
+    for (const _ of numbers(turns)) await new Promise(setImmediate)
+    const overlapping = put(first, `${turns}2`)
+    await ending
+    await Promise.all([earlier, overlapping, put(second, `${turns}3`)])
+    await second.disconnect()
+    await first.disconnect()
+  }
+  t.strictSame((await stage.stored()).sort(), resolved.sort())
+})
+
 for (const [api, error] of [
   ['InitProducerId', 'CLUSTER_AUTHORIZATION_FAILED'],
   ['InitProducerId', 'UNSUPPORTED_VERSION'],
@@ -153,6 +177,45 @@ test('an option in the wrong call is named, with its place', async t => {
     'consumer.run() ignores the option fromBeginning. Set fromBeginning in consumer.subscribe()'
   ])
 })
+
+test('an option in the wrong nested object is named too', async t => {
+  const { stage, warnings } = await prepare(t)
+  const wrong = <T>(options: object): T => options as T
+  const producer = await stage.producer(wrong({ transactionalId: 'shop', retry: { idempotent: true } }))
+  const transaction = await Reflect.apply(producer.transaction, producer, [{ transactionTimeout: 1 }])
+  await transaction.abort()
+  const messages = [{ value: '0', topic: 'other' }]
+  await producer.sendBatch(wrong({ topicMessages: [{ topic: stage.topic, acks: 0, messages }] }))
+  await stage.consumer(wrong({ deadLetter: { topic: 'failed', retries: 1 } }))
+  t.strictSame(
+    warnings(/ignores/).map(each => each.split('. ')[0]),
+    [
+      'the option retry ignores the option idempotent',
+      'producer.transaction() ignores the option transactionTimeout',
+      'an entry of topicMessages ignores the option acks',
+      'each message ignores the option topic',
+      'the option deadLetter ignores the option retries'
+    ]
+  )
+})
+
+test("patterns that match each other's dead-letter topics do not pass a record around for ever", t =>
+  Scene.play(async scene => {
+    const groups = ['a', 'b', 'c']
+    for (const each of groups) await scene.create(`${TOPIC}-failed-${each}`, 1)
+    let calls = 0
+    for (const groupId of groups) {
+      const deadLetter = { topic: `${TOPIC}-failed-${groupId}`, attempts: 1 }
+      const consumer = scene.process().kafka.consumer({ groupId, deadLetter })
+      await scene.until(consumer.subscribe({ topic: /^orders/ }))
+      await scene.until(consumer.run({ eachMessage: () => Promise.reject(new Error(`call ${++calls}`)) }))
+    }
+    await scene.write(['bad'])
+    await scene.run(30_000)
+    const afterFirstRun = calls
+    await scene.run(30_000)
+    t.strictSame([afterFirstRun > groups.length, calls], [true, afterFirstRun])
+  }))
 
 test('deadLetter takes effect in run(), and a pattern does not read its topic', t =>
   Scene.play(async scene => {
@@ -228,6 +291,15 @@ const HANDLERS: [string, string, (service: Process) => EachBatchHandler][] = [
         pause()
       }
   ],
+  [
+    'pauses its partition before it has resolved its first record',
+    '-1',
+    () =>
+      async ({ batch, resolveOffset, pause }) => {
+        if (batch.firstOffset() === '0') pause()
+        else resolveOffset(batch.lastOffset())
+      }
+  ],
   ['resolves nothing, and finishes during the stop', '10', service => () => service.pause(5000)],
   ['resolves nothing, and pauses when it has finished', '10', () => async payload => void payload.pause()],
   ['resolves a part, and finishes undisturbed', '10', () => async payload => payload.resolveOffset('3')]
@@ -237,6 +309,29 @@ for (const [what, expected, handlerOf] of HANDLERS) {
   test(`an eachBatch that ${what} commits ${expected}`, t =>
     Scene.play(async scene => void t.equal(await committedAfterStop(scene, handlerOf), expected)))
 }
+
+test('an eachBatch that catches the rejection of heartbeat() gets the rest of its batch again', t =>
+  Scene.play(async scene => {
+    await scene.write(numbers(30))
+    const handled = new Set<string>()
+    const start = async (): Promise<void> => {
+      const service = scene.process()
+      const consumer = service.kafka.consumer({ groupId: GROUP })
+      const work: EachBatchHandler = async ({ batch, heartbeat }) => {
+        for (const { value } of batch.messages) {
+          await service.pause(1000)
+          handled.add(String(value))
+          await heartbeat()
+        }
+      }
+      await scene.until(consumer.subscribe({ topic: TOPIC, fromBeginning: true }))
+      await scene.until(consumer.run({ eachBatch: payload => work(payload).catch(() => {}) }))
+    }
+    await start()
+    await start()
+    await scene.run(60_000)
+    t.strictSame([...handled], numbers(30))
+  }))
 
 for (const groupProtocol of PROTOCOLS) {
   test(`${groupProtocol}: before its first commit, a sink gets its records again after a restart`, t =>

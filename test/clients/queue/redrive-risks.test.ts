@@ -94,7 +94,7 @@ for (const { name, entries, failed, deletedBefore = 0, outdated } of KEY_HISTORI
       t.strictSame((await redrive(remote, 'mail', { dryRun: true })).risks, [], 'no risk without compaction')
       await compact(remote)
       if (outdated !== null) {
-        const message = new RegExp(`compacted, and 1 record would replace .*: ${outdated}\\.`)
+        const message = new RegExp(`compacted, and 1 record may replace .*: ${outdated}\\.`)
         await t.rejects(redrive(remote, 'mail', {}), { ...NOT_CONFIRMED, message })
         t.equal((await broker.records('orders')).length, entries.length - deletedBefore)
       }

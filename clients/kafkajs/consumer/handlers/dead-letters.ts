@@ -10,6 +10,7 @@ import type { Settings } from '../settings.ts'
 import { createDeadLetterTopic } from './dead-letter-topic.ts'
 
 const MAX_REASON_LENGTH = 1000
+const EARLIER_TOPICS = '__dlq.errors.earlier.topics'
 
 export class DeadLetters {
   readonly #settings: Settings
@@ -24,10 +25,18 @@ export class DeadLetters {
     const { cluster, logger, groupId, deadLetter } = this.#settings
     const { key, value, offset } = message
     const target = deadLetter!.topic
+    // Patterns can match each other's dead-letter topics. A record would then go back and forth without end.
+    const earlierTopics = earlierTopicsOf(message)
+    if (earlierTopics.includes(target)) {
+      const text = `A record was skipped, because it is a copy of one in the dead-letter topic ${target}`
+      logger.namespace('Runner').warn(text, { groupId, topic, partition, offset })
+      return
+    }
     const reason = String(cause.message ?? cause).slice(0, MAX_REASON_LENGTH)
     const facts = { topic, partition, offset, group: groupId, 'delivery.count': attempts, message: reason }
     const headers = { ...message.headers }
     for (const [name, fact] of Object.entries(facts)) headers[`__dlq.errors.${name}`] = String(fact)
+    if (earlierTopics.length > 0) headers[EARLIER_TOPICS] = earlierTopics.join(',')
     this.#cluster ??= cluster.duplicate()
     const ownCluster = this.#cluster
     this.#producer ??= createProducer({ cluster: ownCluster, logger, idempotent: true })
@@ -59,4 +68,9 @@ export class DeadLetters {
   async close(): Promise<void> {
     await this.#producer?.disconnect()
   }
+}
+
+/** The topics in which a record that is itself a dead letter has failed. */
+function earlierTopicsOf({ headers = {} }: KafkaMessage): string[] {
+  return [headers[EARLIER_TOPICS], headers['__dlq.errors.topic']].flatMap(each => each?.toString().split(',') ?? [])
 }

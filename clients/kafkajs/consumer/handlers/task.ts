@@ -26,7 +26,7 @@ export interface TaskOwner {
   readonly logger: Logger
   /** False once the application has called stop(). */
   readonly isRunning: boolean
-  /** True once `eachBatch` has called `resolveOffset()`, in any batch. */
+  /** True once `eachBatch` has taken `resolveOffset` from its argument, in any batch. */
   resolvesOffsets: boolean
   /** When a task last let the event loop run. */
   yieldedMs: number
@@ -55,8 +55,8 @@ export class Task {
   readonly #owner: TaskOwner
   #hasEnded = false
   #hasResolved = false
-  /** True if `isRunning()` has returned false. */
-  #hasSeenStop = false
+  /** True if `isRunning()` has returned false, or `heartbeat()` has rejected. */
+  #isToldToStop = false
   #progressMs = performance.now()
   #notedPosition = -1
   #stampedPosition: number
@@ -155,7 +155,12 @@ export class Task {
 
   readonly heartbeat = async (): Promise<void> => {
     this.#noteProgress()
-    if (!this.#hasEnded) await this.generation.checkMembership(this.partition, this.#hasResolved)
+    try {
+      if (!this.#hasEnded) await this.generation.checkMembership(this.partition, this.#hasResolved)
+    } catch (error) {
+      this.#isToldToStop = true
+      throw error
+    }
   }
 
   readonly #pause = (): (() => void) => {
@@ -195,15 +200,15 @@ export class Task {
   }
 
   readonly #isRunning = (): boolean => {
-    this.#hasSeenStop ||= !this.#owner.isRunning
+    this.#isToldToStop ||= !this.#owner.isRunning
     return this.#owner.isRunning
   }
 
   /** After a stop, a pause or a rebalance, a return does not show that the batch is finished. The exception is a handler
-   *  that neither resolves offsets nor has seen the stop: it would repeat a finished batch at each of them. */
+   *  that neither resolves offsets nor was told to stop: it would repeat a finished batch at each of them. */
   get #mayHaveLeftEarly(): boolean {
     const isInterrupted = !this.#mayContinue || this.paused.length > 0
-    return this.#hasSeenStop || (isInterrupted && this.#owner.resolvesOffsets)
+    return this.#isToldToStop || (isInterrupted && this.#owner.resolvesOffsets)
   }
 
   async #eachBatch(handler: EachBatchHandler, batch: Batch): Promise<HandlerFailure | undefined> {
@@ -214,11 +219,11 @@ export class Task {
     const lastVisible = Number(messages.at(-1)!.offset)
     const endOffset = Number(batch.lastOffset()) + 1
     const isStale = (): boolean => partition.seeks !== seeks
-    const resolveOffset = (given: string): void => {
+    const owner = this.#owner
+    let resolveOffset = (given: string): void => {
       const offset = Number(BigInt(String(given)))
       if (this.#hasEnded && isStale()) return
       this.#hasResolved = true
-      this.#owner.resolvesOffsets = true
       // Only transaction markers and aborted records follow the last message.
       partition.position = offset === lastVisible ? endOffset : Math.max(0, offset + 1)
       if (this.#hasEnded) this.#owner.update(partition)
@@ -226,7 +231,14 @@ export class Task {
     try {
       await handler({
         batch,
-        resolveOffset,
+        // A call would come too late: if the first record of a process fails, its handler leaves without one.
+        get resolveOffset() {
+          owner.resolvesOffsets = true
+          return resolveOffset
+        },
+        set resolveOffset(wrapped) {
+          resolveOffset = wrapped
+        },
         heartbeat: this.heartbeat,
         pause: this.#pause,
         commitOffsetsIfNecessary: async offsets => {
