@@ -31,6 +31,11 @@ export const INTENDED: readonly Intended[] = [
     reason: 'a dead-letter topic does not inherit compaction'
   },
   {
+    lines: /^letters > group redrive letters.* > stdout(\.notes)?: \[.*"Every other group that reads letters .* -> /,
+    kind: 'safe default',
+    reason: 'a redrive that would reach another group is refused, so no note warns of it'
+  },
+  {
     lines: /^handlers > failInHandler > \[0\]: "ERR_JOB_DISCARDED: .* -> "ERR_JOB_DISCARDED: /,
     kind: 'correction',
     reason: 'the warning about a discarded job says that dead letters are turned off'
