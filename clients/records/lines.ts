@@ -22,7 +22,7 @@ export async function* linesOf(
   const stop = (): void => {
     stream.destroy()
   }
-  if (signal.aborted) return stop()
+  if (signal.aborted) stop()
   signal.addEventListener('abort', stop, { once: true })
   let parts: Buffer[] = []
   let bytes = 0

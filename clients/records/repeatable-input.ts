@@ -15,9 +15,6 @@ const CHUNK_BYTES = 64 * 1024
 /** A small input needs no temporary file. */
 const HELD_BYTES = 4 * 1024 * 1024
 
-/** A source that is slower than this after its first BACKLOG.graceMs is writing its lines as they occur. */
-const BACKLOG = { graceMs: 2000, bytesPerMs: 4000, bytesMax: 256 * 1024 * 1024 }
-
 interface PositionalFile {
   read(memory: Buffer, offset: number, length: number, position: number): Promise<{ readonly bytesRead: number }>
   close(): Promise<void>
@@ -39,64 +36,56 @@ export function repeatableFile(file: PositionalFile, size: number): RepeatableIn
   }
 }
 
-/** Reads a pipe to its end. Without a writable directory for temporary files, all of it stays in memory. */
-export async function spooled(chunks: AsyncIterable<Buffer>): Promise<RepeatableInput> {
-  const held: Buffer[] = []
-  let heldBytes = 0
-  let file: FileHandle | null | undefined
-  try {
+/** Stores a pipe. Without a writable directory for temporary files, all of it stays in memory. */
+export class Spool implements RepeatableInput {
+  readonly #held: Buffer[] = []
+  #heldBytes = 0
+  #file: FileHandle | null | undefined
+  #fileBytes = 0
+  /** Every reading ends with it, because a chunk is missing. */
+  #failure: unknown = null
+
+  /** Yields each chunk when it is stored. */
+  async *storing(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     for await (const chunk of chunks) {
-      if (file === undefined && heldBytes >= HELD_BYTES) file = await namelessFile()
-      if (file) await file.writeFile(chunk).catch(failToSpool)
-      else {
-        held.push(chunk)
-        heldBytes += chunk.length
-      }
+      await this.#add(chunk).catch(error => {
+        this.#failure = error
+        throw error
+      })
+      yield chunk
     }
+  }
+
+  async *chunks(): AsyncGenerator<Buffer> {
+    yield* this.#held
+    if (this.#file) yield* repeatableFile(this.#file, this.#fileBytes).chunks()
+    if (this.#failure !== null) throw this.#failure
+  }
+
+  readonly close = async (): Promise<void> => await this.#file?.close()
+
+  async #add(chunk: Buffer): Promise<void> {
+    if (this.#file === undefined && this.#heldBytes >= HELD_BYTES) this.#file = await namelessFile()
+    if (this.#file) {
+      await this.#file.writeFile(chunk).catch(failToSpool)
+      this.#fileBytes += chunk.length
+    } else {
+      this.#held.push(chunk)
+      this.#heldBytes += chunk.length
+    }
+  }
+}
+
+/** Reads a pipe to its end. */
+export async function spooled(chunks: AsyncIterable<Buffer>): Promise<RepeatableInput> {
+  const spool = new Spool()
+  try {
+    for await (const _ of spool.storing(chunks));
   } catch (error) {
-    await file?.close()
+    await spool.close()
     throw error
   }
-  const rest = file ? repeatableFile(file, (await file.stat()).size) : null
-  return {
-    async *chunks() {
-      yield* held
-      yield* rest?.chunks() ?? []
-    },
-    close: async () => await rest?.close()
-  }
-}
-
-/** Divides a pipe that may never end into what its source has ready, which is all of an ordinary export, and the rest.
- *  A failure of the pipe belongs to the rest. */
-export async function withBacklog(
-  chunks: AsyncIterable<Buffer>,
-  { graceMs, bytesPerMs, bytesMax } = BACKLOG
-): Promise<{ readonly backlog: RepeatableInput; readonly rest: AsyncIterable<Buffer> }> {
-  const iterator = chunks[Symbol.asyncIterator]()
-  const startMs = performance.now()
-  let next = iterator.next()
-  async function* ready(): AsyncGenerator<Buffer> {
-    for (let bytes = 0; ; next = iterator.next()) {
-      const leftMs = bytes >= bytesMax ? 0 : startMs + graceMs + bytes / bytesPerMs - performance.now()
-      const result = await within(next, leftMs)
-      if (result === null || result.done || leftMs <= 0) return
-      bytes += result.value.length
-      yield result.value
-    }
-  }
-  async function* rest(): AsyncGenerator<Buffer> {
-    for (let result = await next; !result.done; result = await iterator.next()) yield result.value
-  }
-  return { backlog: await spooled(ready()), rest: rest() }
-}
-
-/** Null after that time, or if the promise is rejected. */
-function within<T>(promise: Promise<T>, ms: number): Promise<T | null> {
-  return new Promise(resolve => {
-    const timer = setTimeout(resolve, Math.max(0, ms), null)
-    void promise.then(resolve, () => resolve(null)).finally(() => clearTimeout(timer))
-  })
+  return spool
 }
 
 /** The name is removed at once, so that the system frees the space however the process ends. */

@@ -10,7 +10,8 @@ import type { CsvOptions } from '../../records/csv-document.ts'
 import { type Document, textIn } from '../../records/document.ts'
 import { beginsDocument, type JsonOptions, jsonDocument } from '../../records/json-document.ts'
 import { linesOf, MAX_LINE_BYTES } from '../../records/lines.ts'
-import { type RepeatableInput, repeatableFile, spooled, withBacklog } from '../../records/repeatable-input.ts'
+import { PipedLines } from '../../records/piped-lines.ts'
+import { type RepeatableInput, repeatableFile, spooled } from '../../records/repeatable-input.ts'
 import { withoutByteOrderMark } from '../../records/text-input.ts'
 import { note } from '../base/print.ts'
 import { parsed } from '../base/record-flags.ts'
@@ -28,6 +29,8 @@ export interface OpenLines {
   readonly lines: Lines
   /** The first of the same lines, or all, to be checked before any is written. The last one may be incomplete. */
   readonly ahead?: Lines
+  /** Saves input that cannot be read again, after its first `written` lines. Returns a text that says where. */
+  keep?(written: number): Promise<string>
   close?(): Promise<void>
 }
 
@@ -96,38 +99,23 @@ export async function openInput(
   const { head, chunks } = await peek(addAbortSignal(signal, source))
   if (beginsDocument(head)) return await documentIn(await spooled(chunks), flags, signal)
   if (process.stdin.isTTY) return { lines: linesOf(source, signal, chunks) }
-  return await linesWithAhead(source, chunks, signal)
+  return linesWithAhead(source, chunks, signal)
 }
 
-async function linesWithAhead(
-  source: Readable,
-  chunks: AsyncIterable<Buffer>,
-  signal: AbortSignal
-): Promise<OpenLines> {
+function linesWithAhead(source: Readable, chunks: AsyncIterable<Buffer>, signal: AbortSignal): OpenLines {
   const size = sizeOfInput()
-  if (size !== null) {
-    // A read at a position does not move the file's own position.
-    const file = repeatableFile({ read: (...where) => promisify(read)(0, ...where), close: async () => {} }, size)
-    return {
-      lines: linesOf(source, signal, chunks),
-      ahead: linesOf(source, signal, withoutByteOrderMark(file.chunks()))
+  if (size === null) return new PipedLines(source, signal, chunks)
+  // A read at a position does not move the file's own position.
+  const file = repeatableFile({ read: (...where) => promisify(read)(0, ...where), close: async () => {} }, size)
+  async function* untilInterrupt(all: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+    for await (const chunk of all) {
+      if (signal.aborted) return
+      yield chunk
     }
-  }
-  const { backlog, rest } = await withBacklog(chunks).catch(error => {
-    source.destroy()
-    throw error
-  })
-  async function* all(): AsyncGenerator<Buffer> {
-    yield* backlog.chunks()
-    yield* rest
   }
   return {
-    lines: linesOf(source, signal, all()),
-    ahead: linesOf(source, signal, backlog.chunks()),
-    close: async () => {
-      source.destroy()
-      await backlog.close()
-    }
+    lines: linesOf(source, signal, untilInterrupt(chunks)),
+    ahead: linesOf(source, signal, untilInterrupt(withoutByteOrderMark(file.chunks())))
   }
 }
 

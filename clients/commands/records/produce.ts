@@ -185,7 +185,7 @@ async function writeInput(target: Target, source: Source, flags: Flags, signal: 
   })
   if (input === null) return
   const writing = 'entries' in input ? writeDocument(target, input, signal) : writeLines(target, input, flags)
-  await writing.finally(input.close)
+  await writing.finally(() => input.close?.())
 }
 
 /** Reads and converts every entry twice, so that memory does not grow with the input. */
@@ -222,22 +222,18 @@ async function writeDocument(
 }
 
 /** Adds the place in the input to a failure, and how much was written. */
-function located(error: unknown, place: string | null, { acknowledged }: RecordWriter): unknown {
+function located(error: unknown, place: string | null, { acknowledged }: RecordWriter, kept?: string): unknown {
   if (!isFailure(error)) return error
-  const message = `${error.message}; ${recordsText(acknowledged)} acknowledged`
+  const message = `${error.message}; ${kept === undefined ? '' : `${kept}; `}${recordsText(acknowledged)} acknowledged`
   return new MoldauError(error.code, place === null ? message : `${place}: ${message}`, { cause: error })
 }
 
 /** Returns the number of lines that have passed. It ends at an invalid line, as the writing will. */
-async function checkAhead(
-  { writer, complete, check }: Target,
-  { ahead }: OpenLines,
-  parse: LineParser
-): Promise<number> {
+async function checkAhead({ writer, complete, check }: Target, opened: OpenLines, parse: LineParser): Promise<number> {
   let passed = 0
   let isChecking = false
   try {
-    for await (const lines of ahead ?? []) {
+    for await (const lines of opened.ahead ?? []) {
       for (const line of lines) {
         const typed = parse(line)
         if (typed !== null) {
@@ -250,7 +246,7 @@ async function checkAhead(
       }
     }
   } catch (error) {
-    if (isChecking || !isFailure(error)) throw located(error, `line ${passed + 1}`, writer)
+    if (isChecking || !isFailure(error)) throw located(error, `line ${passed + 1}`, writer, await opened.keep?.(0))
   }
   return passed
 }
@@ -262,6 +258,7 @@ async function writeLines(target: Target, opened: OpenLines, flags: Flags): Prom
   const input = process.stdin as ReadStream & { readonly bytesRead: number }
   const size = sizeOfInput()
   let number = 0
+  const sent = { records: 0, lines: 0 }
   const text = (seconds: number): string => {
     const share = size === null ? '' : `${Math.floor((100 * input.bytesRead) / size)} % read, `
     return `${share}${progressText(writer.acknowledged, null, seconds)}`
@@ -283,6 +280,8 @@ async function writeLines(target: Target, opened: OpenLines, flags: Flags): Prom
         const checking = number > checked ? check(record.topic, typed) : undefined
         if (checking !== undefined) await checking
         await writer.write({ ...encode(record), origin: number })
+        sent.records++
+        sent.lines = number
       }
     }
     await writer.flush()
@@ -291,7 +290,9 @@ async function writeLines(target: Target, opened: OpenLines, flags: Flags): Prom
     // waits for the requests in flight.
     await writer.flush().catch(() => {})
     const at = error instanceof RefusedRecord ? (error.origin ?? number) : Math.max(1, number)
-    throw located(error, `line ${at}`, writer)
+    // Partitions fail independently, so after a failed request any line may be unwritten.
+    const written = writer.acknowledged === sent.records ? sent.lines : 0
+    throw located(error, `line ${at}`, writer, await opened.keep?.(written))
   } finally {
     progress.stop()
   }

@@ -1,9 +1,9 @@
 // Imports of old records, and of more input than fits in memory.
-import { closeSync, openSync, readdirSync, writeFileSync } from 'node:fs'
+import { closeSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { text } from 'node:stream/consumers'
+import { Readable } from 'node:stream'
 import { test } from 'tap'
-import { withBacklog } from '../../../clients/records/repeatable-input.ts'
+import { PipedLines } from '../../../clients/records/piped-lines.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { CLI, startMoldau, TestProgram, UNHOOKED } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
@@ -23,6 +23,13 @@ const refused = (place: string) => ({
   code: 1,
   err: new RegExp(`^moldau: ${place}: topic week keeps records for 7d.*retention.ms=-1.*; 0 records acknowledged\n$`)
 })
+
+function keptIn(message: string): string {
+  const path = / on is in (.*\.jsonl) /.exec(message)?.[1] ?? 'no file is named'
+  const text = readFileSync(path, 'utf8')
+  rmSync(path)
+  return text
+}
 
 test('produce writes nothing if retention has passed a timestamp', async t => {
   const { broker } = await brokerWith(t, { week: 1 })
@@ -74,20 +81,53 @@ test('a pipe that stays open is written as it arrives, up to an expired record',
   child.stdin.write(`${linesAt(Date.now())}\n{"value":`)
   await until(async () => (await broker.records('week')).length === 1)
   child.stdin.write(`"split"}\n${linesAt(OLD, Date.now())}\n`)
-  shows(t, await ended, { code: 1, err: /line 3: topic week keeps.*; 2 records acknowledged/ })
+  shows(t, await ended, { code: 1, err: /line 3: topic week keeps.*from line 3 on.*; 2 records acknowledged/ })
+  t.match(keptIn((await ended).err), new RegExp(`^${linesAt(OLD)}\n.+\n$`))
 })
 
-test('the backlog of a pipe ends at its size limit, and a failure belongs to the rest', async t => {
-  const pipe = async function* (failure?: Error) {
-    for (const each of ['ab', 'cd', 'ef']) yield Buffer.from(each)
-    if (failure) throw failure
+test('the backlog of a pipe ends at its size limit, and a failure comes after its lines', async t => {
+  const read = async (bytesMax: number) => {
+    async function* chunks() {
+      for (const each of ['a\n', 'b\n', 'c\n']) yield Buffer.from(each)
+      throw new Error('broken')
+    }
+    const limits = { graceMs: 60_000, bytesPerMs: 1, bytesMax }
+    const pipe = new PipedLines(Readable.from([]), new AbortController().signal, chunks(), limits)
+    let seen = ''
+    for await (const lines of pipe.ahead) seen += lines
+    seen += ' '
+    await t.rejects(async () => {
+      for await (const lines of pipe.lines) seen += lines
+    }, /broken/)
+    return seen
   }
-  const limits = { graceMs: 60_000, bytesPerMs: 1, bytesMax: 3 }
-  const cut = await withBacklog(pipe(), limits)
-  t.strictSame([await text(cut.backlog.chunks()), await text(cut.rest)], ['abcd', 'ef'])
-  const failed = await withBacklog(pipe(new Error('broken')), { ...limits, bytesMax: 100 })
-  t.equal(await text(failed.backlog.chunks()), 'abcdef')
-  await t.rejects(text(failed.rest), /broken/)
+  t.strictSame([await read(3), await read(100)], ['ab abc', 'abc abc'])
+})
+
+test('Ctrl-C ends a pipe, and the lines that were read are written', async t => {
+  const { broker } = await brokerWith(t, { week: 1 })
+  const { child, ended } = start(broker, ['produce', 'week', '--json'])
+  // The unfinished line is longer than the pipe, so all others have been read when the write ends.
+  const input = `${'{"value":"x"}\n'.repeat(1000)}{"value":"${'x'.repeat(2_000_000)}`
+  await new Promise(resolve => child.stdin.write(input, resolve))
+  child.kill('SIGINT')
+  shows(t, await ended, { code: 130, err: '1,000 records acknowledged\n' })
+})
+
+test('a failed import closes a long pipe, and keeps the lines that it has read and not written', async t => {
+  const { broker } = await brokerWith(t, { week: 1 }, { settings: { 'message.max.bytes': 2000 } })
+  const fresh = `${linesAt(Date.now())}\n`
+  const old = `${linesAt(OLD)}\n`
+  const { child, ended } = start(broker, ['produce', 'week', '--json'])
+  child.stdin.on('error', () => {})
+  t.ok(await new Promise(resolve => child.stdin.write(old + fresh.repeat(200_000), resolve)), 'the source fails')
+  t.ok(keptIn((await ended).err).startsWith(old + fresh))
+  const keptOf = async (input: string) => keptIn((await run(broker, ['produce', 'week', '--json'], input)).err)
+  const tail = fresh.repeat(5000)
+  t.ok((await keptOf(fresh + old + tail)) === fresh + old + tail, 'refused')
+  t.ok((await keptOf(`${fresh}{\n${tail}`)) === `{\n${tail}`, 'invalid')
+  const large = `{"value":"${'x'.repeat(3000)}"}\n`
+  t.ok((await keptOf(large + tail)) === large + tail, 'refused by the broker')
 })
 
 test('a replay copies nothing if retention has passed a timestamp that it keeps', async t => {

@@ -178,7 +178,10 @@ test('moldau produce and consume print one line and exit with an error code for 
   const ended = await Promise.all(cases.map(([args]) => run(broker, args.split(' '))))
   for (const [index, [args, code, err]] of cases.entries()) shows(t, ended[index], { code, err }, args)
   const lines: readonly [string, RegExp][] = [
-    ['{"value":"1"}\n{', /^moldau: line 2: no valid JSON \(.*\); 1 record acknowledged\n$/],
+    [
+      '{"value":"1"}\n{',
+      /^moldau: line 2: no valid JSON \(.*\); what was read from line 2 on .*; 1 record acknowledged\n$/
+    ],
     ['\n{"key":"1"}', /^moldau: line 2: the field "value" is missing.*; 0 records acknowledged\n$/],
     ['{"payload":"1"}', /^moldau: line 1: unknown field "payload"; there are topic, .*\n$/],
     ['{"value":{"base64":1}}', /^moldau: line 1: "value" must be a text, null, or .*\n$/],
