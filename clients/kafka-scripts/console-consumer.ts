@@ -127,7 +127,7 @@ class Printer {
   }
 
   /** Resolves with false when no more records are wanted. */
-  async print({ topic, partition, records }: ReadRecords): Promise<boolean> {
+  async print({ topic, partition, records, nextOffset }: ReadRecords): Promise<boolean> {
     const { output, signal } = this.#delivery
     const wanted = records.slice(0, this.#max - this.count)
     for (const record of wanted) output.add(this.#partsOf(record, partition))
@@ -135,10 +135,9 @@ class Printer {
     const isWritten = await output.flush(signal)
     this.#isWriting = false
     this.#timer?.refresh()
-    const last = wanted.at(-1)
-    if (!isWritten || last === undefined) return false
+    if (!isWritten || wanted.length === 0) return false
     this.count += wanted.length
-    this.onPrinted(topic, partition, last.offset + 1)
+    this.onPrinted(topic, partition, records[wanted.length]?.offset ?? nextOffset)
     return this.count < this.#max
   }
 

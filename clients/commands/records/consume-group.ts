@@ -52,6 +52,8 @@ class GroupReading {
   readonly #o: MemberOptions
   readonly #printer: RecordPrinter
   readonly #printed: PrintedPositions
+  /** Where the group stood in each partition of the last assignment. */
+  #starts: readonly TopicPartitionOffset[] = []
   #wantsMore = true
 
   constructor(remote: Remote, member: GroupMember, options: MemberOptions, printer: RecordPrinter) {
@@ -88,8 +90,11 @@ class GroupReading {
     const { isolation, delivery, isEndless } = this.#o
     if (!this.#wantsMore) return true
     const signal = AbortSignal.any([this.#o.signal, rebalanced])
+    const ends = new Map(spans.map(each => [keyOf(each), each.to]))
     for await (const read of readSpans(this.#remote, spans, { isolation, signal, onGap: delivery.onGap })) {
-      this.#wantsMore = await this.#printer.print(read)
+      // With --to 5 and a batch of the offsets 0 to 9, the next offset of the read is 10.
+      const nextOffset = Math.min(read.nextOffset, ends.get(keyOf(read)) ?? read.nextOffset)
+      this.#wantsMore = await this.#printer.print({ ...read, nextOffset })
       if (!this.#wantsMore) return true
     }
     // A member without partitions waits for the next assignment.
@@ -125,18 +130,34 @@ class GroupReading {
     const known = new Map(this.#o.spans.map(each => [keyOf(each), each]))
     const committed = await this.#member.committed(partitions)
     await this.#refuseBeyondEnd(committed.filter(each => each.offset > (known.get(keyOf(each))?.to ?? each.offset)))
-    const spans = committed.flatMap(at => {
+    const assigned = committed.flatMap(at => {
       const { topic, partition } = at
       // A partition that was added to the topic after the start of this command is read from its first record.
       const span = known.get(keyOf(at)) ?? (this.#o.isEndless ? { topic, partition, from: 0, to: null } : null)
       if (span === null) return []
-      const from = at.offset >= 0 ? at.offset : this.#firstStart(span)
-      const printedTo = this.#o.delivery.isBounded ? this.#printed.offsetOf(at) : undefined
-      return [{ ...span, from: Math.max(from, printedTo ?? from) }]
+      return [{ ...span, from: at.offset >= 0 ? at.offset : this.#firstStart(span) }]
     })
+    const spans = this.#o.delivery.isBounded ? this.#afterPrinted(assigned) : assigned
     this.#printed.assign(spans.map(({ topic, partition, from }) => ({ topic, partition, offset: from })))
     await this.#member.commit()
     return spans
+  }
+
+  /** Fails if another member gets, or has had, a partition with printed records, because it prints them too. */
+  #afterPrinted(assigned: readonly Span[]): readonly Span[] {
+    const starts = new Map(assigned.map(each => [keyOf(each), each.from]))
+    const begun = this.#starts.filter(each => (this.#printed.offsetOf(each) ?? each.offset) > each.offset)
+    const lost = begun.find(each => starts.get(keyOf(each)) !== each.offset)
+    if (lost !== undefined) {
+      const fact = `group ${this.#member.groupId} has reassigned or moved ${lost.topic}:${lost.partition}`
+      throw new MoldauError(
+        'ERR_REQUEST_FAILED',
+        `${fact}, so this run commits nothing; discard its output and repeat it`
+      )
+    }
+    this.#starts = assigned.map(({ topic, partition, from }) => ({ topic, partition, offset: from }))
+    const printedTo = new Map(begun.map(each => [keyOf(each), this.#printed.offsetOf(each)]))
+    return assigned.map(each => ({ ...each, from: printedTo.get(keyOf(each)) ?? each.from }))
   }
 
   /** The start is committed before any record is read. Otherwise the next owner of the partition would start at a later

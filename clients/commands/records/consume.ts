@@ -240,7 +240,7 @@ class Printer {
     const isNeeded = this.#decodes || !filter.isEmpty
     const decode = isNeeded ? await decoder.prepare(topic, records, sides) : DECODE_NOTHING
     const labelsOf = output === 'json' ? await decoder.labels({ topic, cluster }, records, sides) : undefined
-    for (const record of records) {
+    for (const [index, record] of records.entries()) {
       const decodings = decode(record)
       if (!filter.matches(inForms(record, this.#selection), partition, decodings)) continue
       const shown = this.#shown(record, partition)
@@ -249,7 +249,8 @@ class Printer {
       const isLast = this.printed >= this.#limit
       if (!isFull && !isLast) continue
       if (!(await this.#output.flush(this.#signal))) return false
-      this.onPrinted(topic, partition, record.offset + 1)
+      // A transaction marker may follow. If the group stayed before it, its deletion would count as a missing record.
+      this.onPrinted(topic, partition, records[index + 1]?.offset ?? nextOffset)
       if (isLast) return false
     }
     if (!(await this.#output.flush(this.#signal))) return false

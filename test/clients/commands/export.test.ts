@@ -142,6 +142,37 @@ test('a rebalance during an export repeats nothing, and does not lose its commit
   t.strictSame([code, countOf(out), await offsetOf('g')], [0, 3000, 3000])
 })
 
+test('an export fails if a rebalance takes a partition that it has printed', longOnly, async t => {
+  const { broker, moldau, blocked } = await brokerWithSales(t, 0)
+  await moldau('topic create wide -p 2')
+  for (const partition of '01')
+    await run(broker, ['produce', 'wide', '-p', partition], `${'x'.repeat(999)}\n`.repeat(600))
+  const first = await blocked('consume wide --exit -g g')
+  const second = start(broker, 'consume wide --exit -g g'.split(' '))
+  await until(async () => /PreparingRebalance/.test((await moldau('group describe g -o json')).out))
+  first.child.stdout.resume()
+  const ended = [await first.ended, await second.ended, await moldau('consume wide --exit -g g')]
+  const delivered = ended.filter(each => each.code === 0).map(each => each.out)
+  t.equal(countOf(delivered.join('')), 1200)
+})
+
+test('-n commits past a transaction marker, but not past --to', async t => {
+  const { broker, remote, moldau, offsetOf } = await brokerWithSales(t, 0)
+  const producer = broker.kafka().producer({ transactionalId: 'sales' })
+  await producer.connect()
+  const transaction = await producer.transaction()
+  await transaction.send({ topic: 'sales', messages: ['1', '2', '3'].map(value => ({ value })) })
+  await transaction.commit()
+  await producer.disconnect()
+  await until(async () => countOf((await moldau('consume sales --exit')).out) === 3)
+  await moldau('consume sales -g part --to 2 -n 2')
+  await moldau('consume sales -g g --from start -n 3')
+  t.strictSame([await offsetOf('part'), await offsetOf('g')], [2, 4])
+  await moldau('topic trim sales --before 4')
+  await fill(remote, 1, Buffer.from('4'))
+  shows(t, await moldau('consume sales -g g -n 1'), { code: 0, out: '4\n' })
+})
+
 test('an export fails if its group is beyond the end of the log', async t => {
   const { remote, moldau } = await brokerWithSales(t, 3)
   await storeOffsets(remote, 'g', [{ topic: 'sales', partition: 0, offset: 7n, metadata: '' }])
