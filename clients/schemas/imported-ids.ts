@@ -48,6 +48,8 @@ export interface IdCheckOptions {
   readonly client: RegistryClient
   readonly cluster: string | null
   readonly sides: readonly Side[]
+  /** Other input does not say where it comes from, so it is checked only for a topic that has a subject. */
+  readonly isJson: boolean
   readonly remedy: string
   /** Called with the first id that can be neither confirmed nor refused. */
   readonly onUnknown: (what: string) => void
@@ -82,7 +84,8 @@ export class IdCheck {
       if (frame === null || typeof frame.schemaId !== 'number') continue
       const imported = importedOf(into, record, side, frame)
       const target = await this.#inTarget(imported, frame.schemaId, `${into}-${side}`)
-      const verdict = target === null ? 'right' : verdictOf(imported, target, this.#o.cluster)
+      if (target === null || !(this.#o.isJson || target.hasSubject)) continue
+      const verdict = verdictOf(imported, target, this.#o.cluster)
       if (verdict === 'right' || (verdict === 'unknown' && this.#hasUnknown)) continue
       const what = `the ${idText(frame.schemaId)}`
       if (verdict !== 'unknown') {

@@ -42,6 +42,7 @@ export async function recordCheck(remote: Remote, flags: CheckFlags): Promise<Ch
     client: await registryFor(remote, flags),
     cluster: clusterIdOf(remote),
     sides: flags.keepSchemaIds ? [] : SIDES.filter(each => !encodedSides(flags).includes(each)),
+    isJson: flags.json === true,
     remedy: ID_REMEDY,
     onUnknown: what => {
       if (flags.json)
