@@ -27,7 +27,7 @@ export class Scanner {
   }
 
   refuse(reason: string, at = this.at): never {
-    const advice = this.hasUnquotedText ? "; a text with 'and', 'or' or brackets needs quotes" : ''
+    const advice = this.hasUnquotedText ? "; a text with 'and', 'or' or brackets needs single quotes" : ''
     throw new FilterRefusal(this.text, at, reason + advice)
   }
 
@@ -157,7 +157,8 @@ export class Scanner {
       else if (one === ')') depth--
     }
     this.at = Math.min(this.at, text.length)
-    if (depth > 0 && hidesNextPart) this.refuseExplained('a text with a bracket that is not closed needs quotes', at)
+    if (depth > 0 && hidesNextPart)
+      this.refuseExplained('a text with a bracket that is not closed needs single quotes', at)
     return bareOperand(text.slice(at, this.at).trimEnd(), at)
   }
 

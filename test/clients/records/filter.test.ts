@@ -62,6 +62,8 @@ const MATCHES: Readonly<Record<string, readonly string[]>> = {
     'value="*tea or coffee*"',
     'value~"tea or coffee"',
     'value~"aid"',
+    "value~'JSO '",
+    `key='"a"'`,
     'value.tags contains ","'
   ],
   '0': [
@@ -184,8 +186,9 @@ test('a filter that cannot be parsed is refused with the position of the mistake
     ['value.status=paid or failed', 22, /'failed' is not a field/],
     ['key=a value.total=12', 7, /expected 'and' or 'or'/],
     ['key=a & value.total=12', 7, /expected 'and' or 'or'/],
-    ['key=salt or pepper', 13, /'and', 'or' or brackets needs quotes$/],
-    ['value=*salt or pepper*', 16, /'and', 'or' or brackets needs quotes$/],
+    ['value~salt or pepper', 15, /needs single quotes$/],
+    ['key=salt or pepper', 13, /'and', 'or' or brackets needs single quotes$/],
+    ['value=*salt or pepper*', 16, /'and', 'or' or brackets needs single quotes$/],
     ['value.first name=Ann', 13, /a name with a space needs quotes/],
     ['key!=:-( and offset>5', 6, /bracket that is not closed/],
     ['key~a|[(] and offset>5', 5, /bracket that is not closed/],
