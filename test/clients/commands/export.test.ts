@@ -143,17 +143,15 @@ test('a rebalance during an export repeats nothing, and does not lose its commit
 })
 
 test('an export fails if a rebalance takes a partition that it has printed', longOnly, async t => {
-  const { broker, moldau, blocked } = await brokerWithSales(t, 0)
-  await moldau('topic create wide -p 2')
-  for (const partition of '01')
-    await run(broker, ['produce', 'wide', '-p', partition], `${'x'.repeat(999)}\n`.repeat(600))
-  const first = await blocked('consume wide --exit -g g')
-  const second = start(broker, 'consume wide --exit -g g'.split(' '))
-  await until(async () => /PreparingRebalance/.test((await moldau('group describe g -o json')).out))
-  first.child.stdout.resume()
-  const ended = [await first.ended, await second.ended, await moldau('consume wide --exit -g g')]
-  const delivered = ended.filter(each => each.code === 0).map(each => each.out)
-  t.equal(countOf(delivered.join('')), 1200)
+  const { broker, remote } = await brokerWith(t, { wide: 2 })
+  for (const partition of '01') await run(broker, ['produce', 'wide', '-p', partition], 'x')
+  const words = 'consume wide --from start -n 3 -g g'.split(' ')
+  const first = start(broker, words)
+  await first.lines(2)
+  const second = start(broker, words)
+  shows(t, await first.ended, { code: 1, err: /has reassigned or moved wide:/ })
+  await second.stop()
+  t.equal((await storedOffsets(remote, 'g')).map(each => each.offset).join(), '0,0')
 })
 
 test('-n commits past a transaction marker, but not past --to', async t => {
