@@ -1,10 +1,12 @@
 // The lines for kafkajs's admin client, and for the commands about deleted topics.
+
 import { test } from 'tap'
 import { consoleClientFor } from '../../../broker/audit/console-client.ts'
 import { Limits } from '../../../broker/quotas/limits.ts'
 import { purgeTopic, undeleteTopic } from '../../../clients/admin/deleted-topics.ts'
 import { deleteEach } from '../../../clients/admin/topics.ts'
 import { shows } from '../../harness/shows.ts'
+import { stockKafka } from '../../harness/stock-kafkajs.ts'
 import { until } from '../../harness/waiting.ts'
 import { Site } from '../features/backup/fixture.ts'
 import { changesOf } from './lines.ts'
@@ -14,7 +16,7 @@ test('setOffsets and resetOffsets of kafkajs are logged, and its consumers are n
   await site.create('orders', {}, 2)
   await site.write('orders', 'a=1', 'b=2')
   const changes = changesOf(site.all)
-  const admin = site.cluster.kafka().admin()
+  const admin = stockKafka(t, site.cluster).admin()
   await admin.connect()
   const move = { groupId: 'billing', topic: 'orders' }
   const lineOf = (offsets: object) => ({
@@ -30,7 +32,7 @@ test('setOffsets and resetOffsets of kafkajs are logged, and its consumers are n
     changes().sort((a, b) => JSON.stringify(a.details).localeCompare(JSON.stringify(b.details))),
     [lineOf({ 0: -2 }), lineOf({ 1: -2 })]
   )
-  const consumer = site.cluster.kafka().consumer({ groupId: 'billing', maxWaitTimeInMs: 50 })
+  const consumer = stockKafka(t, site.cluster).consumer({ groupId: 'billing', maxWaitTimeInMs: 50 })
   await consumer.subscribe({ topic: 'orders', fromBeginning: true })
   await consumer.run({ eachMessage: async () => void (await consumer.describeGroup()) })
   await until(async () => (await site.offsets('billing')).includes('orders 2'), 'the commit')

@@ -1,4 +1,5 @@
 // The troubles of groups on real logs, as the commands and the metrics show them.
+
 import { test } from 'tap'
 import { GroupMetrics, groupPieces } from '../../../broker/metrics/groups.ts'
 import { judgeFromOutside } from '../../../clients/admin/group-troubles/from-outside.ts'
@@ -10,6 +11,7 @@ import { Remote } from '../../../clients/remote/remote.ts'
 import { describeGroups } from '../../../protocol/messages/describe-groups.ts'
 import { startCluster } from '../../harness/brokers.ts'
 import { shows } from '../../harness/shows.ts'
+import { stockKafka } from '../../harness/stock-kafkajs.ts'
 import { eventually } from '../../harness/waiting.ts'
 import { run } from './command-process.ts'
 
@@ -28,7 +30,7 @@ test('troubles are found in partitions with and without a replica on the coordin
     remote.close()
     await cluster.stop()
   })
-  const kafka = cluster.kafka()
+  const kafka = stockKafka(t, cluster)
   const admin = kafka.admin()
   const producer = kafka.producer({ transactionalId: 'writer' })
   await Promise.all([admin.connect(), producer.connect()])

@@ -148,11 +148,10 @@ for (const seed of SEEDS) {
       // A successor aborts what a failed producer has left open.
       for (const transactionalId of ids) await scene.until(scene.kafka().producer({ transactionalId }).connect())
       const reader = await scene.read('audit')
-      await scene.world.run(10_000)
+      const unread = (): string[] => [...scene.acknowledged.keys()].filter(each => !reader.handled.has(each))
+      // The reader can be held back for as long as the transaction timeout of 60 s.
+      for (let seconds = 0; seconds < 90 && unread().length > 0; seconds++) await scene.world.run(1000)
       t.ok(scene.acknowledged.size > 0)
-      t.strictSame(
-        [...scene.acknowledged.keys()].filter(each => !reader.handled.has(each)),
-        []
-      )
+      t.strictSame(unread(), [])
     }))
 }

@@ -1,4 +1,5 @@
 // Topics that move one by one, the way back, and another source.
+
 import { test } from 'tap'
 import { change } from '../../../../broker/features/mirror/steps.ts'
 import { askAny } from '../../../../clients/admin/mirror/requests.ts'
@@ -7,6 +8,7 @@ import { parseAddresses } from '../../../../clients/remote/addresses.ts'
 import { AclOperation, AclPattern, AclPermission, AclResource } from '../../../../protocol/acls.ts'
 import { createAcls } from '../../../../protocol/messages/create-acls.ts'
 import { deleteAcls } from '../../../../protocol/messages/delete-acls.ts'
+import { stockKafka } from '../../../harness/stock-kafkajs.ts'
 import { until } from '../../../harness/waiting.ts'
 import { deleteTopic, leaderOf, Pair, Site, WITH_ACLS } from './fixture.ts'
 
@@ -131,7 +133,7 @@ test("a group with members here takes the source's offsets in the topics that th
   await pair.create()
   await pair.copied('other', 1)
   await pair.promote(false, ['moved'])
-  const consumer = target.cluster.kafka().consumer({ groupId: 'billing', maxWaitTimeInMs: 50 })
+  const consumer = stockKafka(t, target.cluster).consumer({ groupId: 'billing', maxWaitTimeInMs: 50 })
   await consumer.subscribe({ topics: ['moved', 'read'] })
   await consumer.run({ autoCommit: false, eachMessage: async () => {} })
   for (const name of ['read', 'other']) await source.commit('billing', name, 1)

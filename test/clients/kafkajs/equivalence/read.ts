@@ -51,12 +51,15 @@ class Handlers {
     const { batch, pause } = payload
     const { topic, partition } = batch
     this.trace.push({ batch: describeBatch(batch), types: typesOf(payload), isRunning: payload.isRunning() })
+    let hasPaused = false
     for (const message of batch.messages) {
       const action = this.#act({ topic, partition, message, pause })
       const isStale = payload.isStale()
       this.trace.push({ isStale })
       if (isStale) return
-      if (action === 'leave-unresolved' || (this.isAtEnd && isAutoResolved)) continue
+      // The clients differ on purpose in what they do with the unresolved rest of a paused batch.
+      hasPaused ||= action === 'pause' && isAutoResolved
+      if (!hasPaused && (action === 'leave-unresolved' || (this.isAtEnd && isAutoResolved))) continue
       payload.resolveOffset(message.offset)
       if (action === 'commit') await payload.commitOffsetsIfNecessary(payload.uncommittedOffsets())
       this.trace.push({ uncommitted: offsetsOf(payload.uncommittedOffsets().topics, partition) })
