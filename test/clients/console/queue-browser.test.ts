@@ -26,7 +26,7 @@ test('the queue page can enable dead letters and redrive them', LONG_IN_CHROMIUM
   const { address, bootstrap } = await startProcess(t, SETTINGS)
   await Stage.use(bootstrap, 'orders', async stage => {
     await stage.fill([`<b>first</b>${'x'.repeat(300)}`])
-    const next = stage.worker()
+    const next = stage.worker({ deadLetters: false })
     const job = await next()
     const page = await openPage(t, `${address}/#/groups/orders`)
     await page.getByRole('row', { name: /in progress for .* moldau-queue/ }).waitFor()
@@ -71,7 +71,7 @@ test('the queue page shows why jobs wait, and can retry, pause and resume', LONG
   const { address, bootstrap, output } = await startProcess(t, SETTINGS)
   await Stage.use(bootstrap, 'orders', async stage => {
     await stage.fill(['<b>', '<b>', '<b>'])
-    const next = stage.worker({ order: 'key' })
+    const next = stage.worker({ order: 'key', deadLetters: false })
     await (await next()).reject()
     await (await next()).release(new Error('<i>no route'), { delayMs: 3_600_000 })
     await stage.queue().add('reminder', { delayMs: 3_600_000 })
