@@ -5,6 +5,7 @@ import { writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
+import { within } from '../cluster/waiting.ts'
 import { linesOf } from './lines.ts'
 import { Spool } from './repeatable-input.ts'
 
@@ -96,20 +97,12 @@ export class PipedLines {
     for (let bytes = 0, leftMs = graceMs; bytes < bytesMax && leftMs > 0; ) {
       const startMs = performance.now()
       this.#next ??= this.#chunks.next()
-      const result = await within(this.#next, leftMs)
-      if (result === null || result.done) return
+      const result = await within(leftMs, this.#next).catch(() => undefined)
+      if (result === undefined || result.done) return
       this.#next = null
       bytes += result.value.length
       leftMs += result.value.length / bytesPerMs - (performance.now() - startMs)
       yield result.value
     }
   }
-}
-
-/** Null after that time, or if the promise is rejected. */
-function within<T>(promise: Promise<T>, ms: number): Promise<T | null> {
-  return new Promise(resolve => {
-    const timer = setTimeout(resolve, ms, null)
-    void promise.then(resolve, () => resolve(null)).finally(() => clearTimeout(timer))
-  })
 }
