@@ -9,6 +9,7 @@ import { deadLetterPrefix } from '../admin/queue-settings.ts'
 import { isTransient } from '../cluster/errors.ts'
 import { ofTopic, settingsOf } from '../remote/configs.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
+import { together } from '../remote/together.ts'
 import { topicsOf } from '../remote/topics.ts'
 import type { QueueOptions } from './options.ts'
 
@@ -36,10 +37,10 @@ export function requestDefaults(
     return result
   }
   return remote.persist(async () => {
-    const first = resultOf(await remote.any(describeCluster, request))
+    const [response, { brokers }] = await together([remote.any(describeCluster, request), remote.metadata([])])
+    const first = resultOf(response)
     if (first !== undefined && !first.isChanged) return first
     // A broker responds when it applies the settings. During an upgrade, only some brokers know the request.
-    const { brokers } = await remote.metadata([])
     const all = await Promise.all(brokers.map(({ nodeId }) => remote.to(nodeId, describeCluster, request)))
     return all.map(resultOf).find(each => each !== undefined) ?? first
   })
