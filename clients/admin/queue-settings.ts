@@ -2,7 +2,7 @@
 import { DEAD_LETTER_PREFIX } from '../../protocol/dead-letters.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
-import { alterSettings, ofGroup, ofTopic, type RemoteSetting, settingsOf } from '../remote/configs.ts'
+import { alterSettings, isCompacted, ofGroup, type RemoteSetting, settingsOf } from '../remote/configs.ts'
 import { unlessDenied } from '../remote/denied.ts'
 import { knownGroup } from '../remote/groups.ts'
 import type { Remote, Requests } from '../remote/remote.ts'
@@ -39,8 +39,7 @@ export async function configuredQueue(
 async function compactedAmong(remote: Remote, partitions: readonly TopicPartition[]): Promise<string[]> {
   const compacted: string[] = []
   for (const topic of new Set(partitions.map(each => each.topic))) {
-    const [settings] = await unlessDenied(settingsOf(remote, [ofTopic(topic)], ['cleanup.policy']), [])
-    if (settings?.[0]?.value?.includes('compact')) compacted.push(topic)
+    if (await isCompacted(remote, topic)) compacted.push(topic)
   }
   return compacted
 }

@@ -1,14 +1,12 @@
 // Finds the harm that a redrive can do. Its records are appended to their topics, so every other group processes them
 // again, and they follow the newer records of their keys.
 import { hash } from 'node:crypto'
-import { AclOperation } from '../../protocol/acls.ts'
 import { listed } from '../../protocol/listing.ts'
-import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
 import type { Bounds } from '../ranges.ts'
-import { ofGroup, ofTopic, settingsOf } from '../remote/configs.ts'
-import { unlessDenied } from '../remote/denied.ts'
+import { isCompacted, ofGroup, settingsOf } from '../remote/configs.ts'
+import { isAllowedOnCluster, unlessDenied } from '../remote/denied.ts'
 import type { GroupInfo } from '../remote/group-types.ts'
 import { listedGroups } from '../remote/groups.ts'
 import { boundsOf } from '../remote/places.ts'
@@ -91,7 +89,8 @@ export class RiskFinder {
         sentences.push(`${orderReason}, and ${what}: ${listed(outdated, 10)}.`)
       }
     }
-    if (others.some(each => each.members === null) || !(await this.#mayListAllGroups())) {
+    // Without Describe on the cluster, a broker omits the groups that the user may not describe, and does not say so.
+    if (others.some(each => each.members === null) || !(await isAllowedOnCluster(this.#remote, 'DESCRIBE'))) {
       const topics = listed([...this.#topics.keys()])
       sentences.push(`Other groups may read ${topics}; finding them needs Describe on the cluster and on all groups.`)
     }
@@ -99,9 +98,9 @@ export class RiskFinder {
   }
 
   async #orderReason(topic: string): Promise<string | null> {
-    const [policy] = await unlessDenied(settingsOf(this.#remote, [ofTopic(topic)], ['cleanup.policy']), [])
-    if (policy === undefined) return `Topic ${topic} may be compacted (finding out needs DescribeConfigs on it)`
-    if (policy[0]?.value?.includes('compact')) return `Topic ${topic} is compacted`
+    const compacts = await isCompacted(this.#remote, topic)
+    if (compacts === undefined) return `Topic ${topic} may be compacted (finding out needs DescribeConfigs on it)`
+    if (compacts) return `Topic ${topic} is compacted`
     const { group, type } = this.#info
     if (type !== 'share') return null
     const [settings] = await unlessDenied(settingsOf(this.#remote, [ofGroup(group)]), [])
@@ -140,11 +139,5 @@ export class RiskFinder {
     const [{ end }] = (await boundsOf(this.#remote, [partition])) as [Bounds]
     const options = { isolation: 'read_uncommitted', ...(this.#signal && { signal: this.#signal }) } as const
     for await (const { records } of readSpans(this.#remote, [{ ...partition, from, to: end }], options)) yield* records
-  }
-
-  /** Without this permission, a broker omits the groups that the user may not describe, and does not say so. */
-  async #mayListAllGroups(): Promise<boolean> {
-    const permissions = await this.#remote.any(describeCluster, { includeClusterAuthorizedOperations: true })
-    return (permissions.clusterAuthorizedOperations & (1 << AclOperation.DESCRIBE)) !== 0
   }
 }

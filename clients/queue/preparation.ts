@@ -6,7 +6,7 @@ import { MoldauError } from '../../protocol/failure.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { shareFetch } from '../../protocol/messages/share-fetch.ts'
 import { addressText, BOOTSTRAP_VARIABLE, DEFAULT_BOOTSTRAP, parseAddresses } from '../remote/addresses.ts'
-import { alterSettings, ofGroup, ofTopic, type RemoteSetting, settingsOf } from '../remote/configs.ts'
+import { alterSettings, isCompacted, ofGroup, type RemoteSetting, settingsOf } from '../remote/configs.ts'
 import { isDenied, unlessDenied } from '../remote/denied.ts'
 import { hasErrorCode, type Remote, type RemoteOptions } from '../remote/remote.ts'
 import { setShareOffsets, shareOffsets } from '../remote/share-offsets.ts'
@@ -81,8 +81,7 @@ export async function startRecreated(remote: Remote, name: string, options: Queu
 }
 
 async function warnIfCompacted(remote: Remote, topic: string, warn: Warn): Promise<void> {
-  const [settings = []] = await unlessDenied(settingsOf(remote, [ofTopic(topic)], ['cleanup.policy']), [])
-  if (!settings[0]?.value?.includes('compact')) return
+  if (!(await isCompacted(remote, topic))) return
   const message = `topic ${topic} is compacted, so a waiting job can be deleted when a later job has the same key`
   warn(new MoldauError('ERR_CONFIG', `${message}; set cleanup.policy=delete to run every job`))
 }

@@ -6,6 +6,7 @@ import { incrementalAlterConfigs } from '../../protocol/messages/incremental-alt
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import { ResponseError } from '../cluster/errors.ts'
+import { unlessDenied } from './denied.ts'
 import type { Requests } from './remote.ts'
 
 /** ConfigResource.Type in Kafka. */
@@ -128,6 +129,12 @@ export async function alterSettings(
     ...unset.map(name => ({ name, value: null, configOperation: CONFIG_OPERATIONS.delete }))
   ]
   await alter(remote, resource, configs, validateOnly)
+}
+
+/** Undefined if the user may not read the topic's settings. */
+export async function isCompacted(remote: Requests, topic: string): Promise<boolean | undefined> {
+  const [settings] = await unlessDenied(settingsOf(remote, [ofTopic(topic)], ['cleanup.policy']), [])
+  return settings?.some(each => each.value?.includes('compact'))
 }
 
 /** Changes a list without overwriting the entries that another client adds at the same time. */

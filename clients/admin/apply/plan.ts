@@ -1,8 +1,7 @@
 // What `moldau apply` has to do for one list of its file. Planning only reads. A real run makes the changes of the plan,
 // and a dry run checks and describes the same changes.
-import { AclOperation } from '../../../protocol/acls.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
+import { isAllowedOnCluster } from '../../remote/denied.ts'
 import { type Remote, ResponseError } from '../../remote/remote.ts'
 
 export interface Change {
@@ -37,9 +36,6 @@ export async function runPlan(plan: Plan, report: Report, { dryRun = false } = {
 
 /** The check for users, ACLs and nodes, whose requests have no validate-only form. */
 export async function checkMayAlterCluster(remote: Remote, what: string): Promise<void> {
-  const { clusterAuthorizedOperations } = await remote.any(describeCluster, {
-    includeClusterAuthorizedOperations: true
-  })
-  if ((clusterAuthorizedOperations & (1 << AclOperation.ALTER)) !== 0) return
+  if (await isAllowedOnCluster(remote, 'ALTER')) return
   throw new ResponseError(ErrorCode.CLUSTER_AUTHORIZATION_FAILED, what, null, 'ALTER')
 }

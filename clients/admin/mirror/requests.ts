@@ -1,6 +1,5 @@
 // Asks brokers about mirrors. Each broker knows only its own share of a mirror's work, so a survey asks all of them.
 
-import { AclOperation } from '../../../protocol/acls.ts'
 import {
   type BrokerMirrors,
   type MirrorReports,
@@ -14,6 +13,7 @@ import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { pause } from '../../pause.ts'
+import { isAllowedOnCluster } from '../../remote/denied.ts'
 import { type Requests, ResponseError } from '../../remote/remote.ts'
 import type { Survey } from './status.ts'
 
@@ -59,9 +59,7 @@ export async function askAny<R extends MirrorRequest>(remote: Pick<Requests, 'an
 /** The mirror of each read-only topic. Empty if this user or this broker cannot tell. */
 export async function mirrorsOfTopics(remote: Pick<Requests, 'any'>): Promise<ReadonlyMap<string, string>> {
   try {
-    // A denied request would be logged and counted, though the user has only asked about topics.
-    const permissions = await remote.any(describeCluster, { includeClusterAuthorizedOperations: true })
-    if ((permissions.clusterAuthorizedOperations & (1 << AclOperation.DESCRIBE)) === 0) return new Map()
+    if (!(await isAllowedOnCluster(remote, 'DESCRIBE'))) return new Map()
     const { mirrors } = await askAny(remote, { action: 'status', name: null })
     const running = mirrors.filter(each => each.mirror.promotedMs < 0)
     return new Map(
