@@ -1,8 +1,5 @@
-// Finds out whether the user lacks a permission: from a response, or by asking.
-import { AclOperation } from '../../protocol/acls.ts'
-import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
+// Recognizes responses which say that the user lacks a permission.
 import { DENIED_RESOURCES, ResponseError } from '../cluster/errors.ts'
-import type { Requests } from '../cluster/requests.ts'
 
 export function isDenied(error: unknown): boolean {
   return error instanceof ResponseError && error.errorCode in DENIED_RESOURCES
@@ -16,13 +13,4 @@ export async function unlessDenied<T, U>(part: Promise<T>, otherwise: U): Promis
     if (isDenied(error)) return otherwise
     throw error
   }
-}
-
-/** Unlike a denied request, this one is neither logged nor counted by the broker. */
-export async function isAllowedOnCluster(
-  remote: Pick<Requests, 'any'>,
-  operation: keyof typeof AclOperation
-): Promise<boolean> {
-  const response = await remote.any(describeCluster, { includeClusterAuthorizedOperations: true })
-  return (response.clusterAuthorizedOperations & (1 << AclOperation[operation])) !== 0
 }

@@ -25,8 +25,9 @@ const COPIES = new Map([
   ...HOOKED.map(file => [file, `${TRACED}/${file}`] as const)
 ])
 
-/** The bundler keeps those of class members. With them, the installation would exceed 5 MB. */
-const DOC_COMMENTS = /^ +\/\*\* (?:(?!\*\/).)*\*\/\n/gms
+/** The bundler keeps the comments of class members, and adds each module's path. With them, the installation would
+ *  exceed 5 MB. */
+const COMMENTS = /^ +\/\*\* (?:(?!\*\/).)*\*\/\n|^\n\/\/ \S+\.js\n/gms
 
 /** Node.js finds the names for `import` by following the last of these assignments. */
 const ENTRY = `// The exports pass through the main file of exactly one directory named kafkajs, where tracers wrap them.
@@ -71,7 +72,7 @@ export function writeClientPackage(folder: string): void {
   for (const [file, copy] of COPIES) write(copy, relocated(join(stock, file), copy))
   write(`${TRACED}/index.js`, "module.exports = require('../../../client.js')\n")
   write(`${TRACED}/package.json`, JSON.stringify({ name: 'kafkajs', version: require('kafkajs/package.json').version }))
-  write('client.js', relocated(join(root, 'build/bin/kafkajs.cjs'), 'client.js').replace(DOC_COMMENTS, ''))
+  write('client.js', relocated(join(root, 'build/bin/kafkajs.cjs'), 'client.js').replace(COMMENTS, ''))
   write('index.js', ENTRY)
   write('register.js', read(root, 'build/bin/register.cjs').replace("'kafkajs.cjs'", "'client.js'"))
   write('register.d.ts', read(root, 'build/bin/register.d.cts'))

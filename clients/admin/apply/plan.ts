@@ -1,7 +1,7 @@
 // What `moldau apply` has to do for one list of its file. Planning only reads. A real run makes the changes of the plan,
 // and a dry run checks and describes the same changes.
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { isAllowedOnCluster } from '../../remote/denied.ts'
+import { isAllowedOnCluster } from '../../remote/cluster-permissions.ts'
 import { type Remote, ResponseError } from '../../remote/remote.ts'
 
 export interface Change {

@@ -13,7 +13,7 @@ import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { pause } from '../../pause.ts'
-import { isAllowedOnCluster } from '../../remote/denied.ts'
+import { isAllowedOnCluster } from '../../remote/cluster-permissions.ts'
 import { type Requests, ResponseError } from '../../remote/remote.ts'
 import type { Survey } from './status.ts'
 
