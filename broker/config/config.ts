@@ -31,8 +31,7 @@ import {
   type Sources,
   underlyingKey,
   unknownReason,
-  withOrigin,
-  withoutSingleNodeDefaults
+  withOrigin
 } from './sources/sources.ts'
 import { refuseUnhonoured } from './unhonoured.ts'
 import { bootstrapServersOf, checkVoters, namesOtherNodes, type VoterAddress, votersOf } from './voters.ts'
@@ -65,8 +64,7 @@ export function loadConfig(sources: Sources = {}, facts: MemoryFacts = memoryFac
   const heapBytes = Number(given.get('moldau.heap.bytes')?.text)
   const memory = heapBytes > 0 ? { ...found, heapBytes } : found
   const values = withDefaultsFor(memory, given)
-  const alone = new BrokerConfig(values, memory)
-  const config = alone.hasOtherNodes ? new BrokerConfig(withoutSingleNodeDefaults(values), memory) : alone
+  const config = new BrokerConfig(values, memory)
   refuseUnhonoured(config, given, unused)
   const prefixes = config.listeners.concat(config.outgoingListener ?? []).map(({ name }) => namesFor(name, '')[0]!)
   const strays = config.prefixedKeys.filter(key => /[A-Z]/.test(key) || !prefixes.some(each => key.startsWith(each)))

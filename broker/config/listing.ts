@@ -1,8 +1,8 @@
 // Formats the table of all settings, for the command `moldau config` and for docs/reference/settings.md.
 
 import type { Setting } from './settings/setting.ts'
-import { AREAS, SCOPES, type Scope, settingOf } from './settings/table.ts'
-import { WHERE_ALONE, WITHOUT_FILE } from './sources/sources.ts'
+import { AREAS, SCOPES, type Scope } from './settings/table.ts'
+import { WITHOUT_FILE } from './sources/sources.ts'
 
 interface Row {
   readonly name: string
@@ -152,10 +152,6 @@ The file may be in UTF-8, UTF-16 or Latin-1. \`KAFKA_CFG_LOG_DIRS\`, the form of
 Without a settings file, the broker uses defaults for local development:
 
 ${asLines(Object.entries(WITHOUT_FILE))}
-
-If the settings specify a controller on another node, these settings keep Kafka's defaults:
-
-${asLines(Object.keys(WHERE_ALONE).map(key => [key, settingOf('broker', key)?.defaultText ?? '']))}
 `
 
 function asLines(rows: readonly (readonly [string, string])[]): string {

@@ -57,25 +57,12 @@ export function withOrigin(origin: string, message: string): string {
   return origin === REPORTED ? message : `${origin}: ${message}`
 }
 
-/**
- * The settings in WITHOUT_FILE that suit only a single-node cluster. A larger cluster uses Kafka's defaults for these
- * settings.
- */
-export const WHERE_ALONE: Readonly<Record<string, string>> = {
-  'offsets.topic.replication.factor': '1',
-  'transaction.state.log.replication.factor': '1',
-  'transaction.state.log.min.isr': '1',
-  'share.coordinator.state.topic.replication.factor': '1',
-  'share.coordinator.state.topic.min.isr': '1'
-}
-
 /** The settings of a broker that starts without a file. Only clients on the same machine can reach it. */
 export const WITHOUT_FILE: Readonly<Record<string, string>> = {
   'node.id': '1',
   'process.roles': 'broker,controller',
   listeners: 'PLAINTEXT://localhost:9092',
   'log.dirs': './moldau-data',
-  ...WHERE_ALONE,
   'group.initial.rebalance.delay.ms': '0',
   'moldau.http.listener': 'localhost:9094'
 }
@@ -149,10 +136,6 @@ export function mayBeSecret(key: string): boolean {
  */
 export function shownKey(key: string): string {
   return /^[\w+/]{24,}$|["']/.test(key) ? '[hidden]' : key
-}
-
-export function withoutSingleNodeDefaults(values: ReadonlyMap<string, Given>): ReadonlyMap<string, Given> {
-  return new Map([...values].filter(([key, { origin }]) => origin !== BUILT_IN || !(key in WHERE_ALONE)))
 }
 
 /** Throws if the file contains no known setting. The file is then probably damaged, or is not a settings file. If the

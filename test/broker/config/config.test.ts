@@ -162,8 +162,8 @@ test("a broker uses development defaults without a settings file, and Kafka's de
     return REPLICATION.map(key => config.get(key))
   }
   const two = ['node.id=1', 'controller.quorum.voters=1@a:9093,2@b:9093']
-  t.strictSame(copies(), [1, 1, 1, 1, 1])
-  t.strictSame(copies('controller.quorum.voters=1@a:9093'), [1, 1, 1, 1, 1])
+  t.strictSame(copies(), [3, 3, 2, 3, 2], 'a single node may get other machines later')
+  t.strictSame(copies('controller.quorum.voters=1@a:9093'), [3, 3, 2, 3, 2])
   t.strictSame(
     copies(...two),
     [3, 3, 2, 3, 2],

@@ -38,7 +38,7 @@ test('a mounted file counts at each place of the other images', async t => {
       { files: { [path]: Buffer.from(`\ufeff${CLOSED}`.replaceAll('\n', '\r\n'), 'utf16le') } }
     )
     t.strictSame(listenersOf(loaded), ['SSL SSL :9093'], path)
-    t.equal(loaded.config.get('offsets.topic.replication.factor'), 1, 'the defaults of a single node stay')
+    t.equal(loaded.config.get('group.initial.rebalance.delay.ms'), 0, 'the defaults of a single node stay')
   }
   const partitions = async (path: string) =>
     (await load({ KAFKA_NUM_PARTITIONS: '2' }, { files: { [path]: 'num.partitions=3' } })).config.get('num.partitions')
