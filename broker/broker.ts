@@ -275,7 +275,7 @@ async function enter(
   if (guardsDirectory) checkRegisteredLogins(config, controller.metadata.image, catalog)
   running.services.authorizer.loaded()
   await security.loaded()
-  tellMinInsyncReplicas(config, logger)
+  tellMinInsyncReplicas(config, controller.raisesMinIsr, logger)
   const node = { nodeId: config.nodeId, clusterId: catalog.clusterId, directory: catalog.directory }
   if (!config.isBroker) {
     // A controller-only node has no broker epoch, but writes the epoch file anyway. If the metadata log is lost later,

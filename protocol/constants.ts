@@ -23,6 +23,8 @@ export const TRANSACTION_STATE = '__transaction_state'
 export const SHARE_GROUP_STATE = '__share_group_state'
 /** Topics that the broker writes. Clients may read them, and only admin tools may change them. */
 export const INTERNAL_TOPICS: ReadonlySet<string> = new Set([CONSUMER_OFFSETS, TRANSACTION_STATE, SHARE_GROUP_STATE])
+/** A topic whose replication factor nobody has chosen has a replica on each machine, up to this number. */
+export const DEFAULT_REPLICAS = 3
 /** The name of the metadata log. No topic may have this name. */
 export const METADATA_TOPIC = '__cluster_metadata'
 /** Uuid.METADATA_TOPIC_ID: the 128-bit number 1. */

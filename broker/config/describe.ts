@@ -1,5 +1,7 @@
 // Describes settings for the responses to DescribeConfigs and CreateTopics: the value, its source, and all sources that
 // have a value (KIP-226, KIP-569; core/.../ConfigHelper.scala).
+import type { MetadataImage } from '../../replication/metadata/image.ts'
+import { MIN_ISR, minIsrOf, type Replicas } from '../../replication/metadata/min-isr.ts'
 import type { BrokerConfig, Origin } from './config.ts'
 import { inheritedText, synonymsOf } from './log-settings.ts'
 import { GROUP_SYNONYMS } from './settings/resources.ts'
@@ -79,6 +81,25 @@ export function topicDescriber(config: BrokerConfig): (own: ReadonlyMap<string, 
       if (!own.has(name)) known.set(name, result)
       return result
     })
+}
+
+/** Replaces the value of a setting whose default depends on the cluster. */
+export function withDefault(all: DescribedConfig[], name: string, value: number): DescribedConfig[] {
+  const synonyms = [{ name, value: String(value), source: ConfigSource.DEFAULT }]
+  return all.map(each =>
+    each.name === name ? { ...each, value: String(value), configSource: ConfigSource.DEFAULT, synonyms } : each
+  )
+}
+
+/** Tools compare the in-sync replicas with min.insync.replicas, so they get the default for this number of replicas. */
+export function withMinIsr(
+  all: DescribedConfig[],
+  image: MetadataImage,
+  own: ReadonlyMap<string, string>,
+  partitions: readonly Replicas[]
+): DescribedConfig[] {
+  const minIsr = partitions.reduce((max, each) => Math.max(max, minIsrOf(image, own, each, 1)), 1)
+  return minIsr > 1 ? withDefault(all, MIN_ISR, minIsr) : all
 }
 
 /** All settings of this broker. */

@@ -1,7 +1,9 @@
 // Applies dynamic broker settings as soon as they are committed to the metadata log (KIP-226). The dynamic settings of
 // topics are applied in broker/partitions.
+
 import { ResourceType } from '../../protocol/constants.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import { MIN_ISR } from '../../replication/metadata/min-isr.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { BrokerConfig } from './config.ts'
 
@@ -29,21 +31,19 @@ export function followDynamicConfig(
   })
 }
 
-/**
- * Warns if min.insync.replicas in this node's file differs from the value of the cluster. With eligible leader
- * replicas, the whole cluster has only one value (KIP-966), and the value in the file is used only at the first start
- * of the cluster. Call this once, after the metadata has been read.
- */
-export function tellMinInsyncReplicas(config: BrokerConfig, logger: Logger): void {
-  const key = 'min.insync.replicas'
-  const asked = config
-    .sourcesOf(key)
-    .find(({ origin }) => origin === 'static')
-    ?.text.trim()
-  const holds = config.clusterDefaults.get(key)?.trim()
-  if (asked === undefined || holds === undefined || Number(asked) === Number(holds)) return
+/** The min.insync.replicas in this node's file, environment or flags, or 0. */
+export function givenMinIsr(config: BrokerConfig): number {
+  return Number(config.sourcesOf(MIN_ISR).find(({ origin }) => origin === 'static')?.text ?? 0)
+}
+
+/** With eligible leader replicas, the whole cluster has one min.insync.replicas (KIP-966). The registration of a node
+ *  raises it to the node's own value, and never lowers it. Call this once, after the metadata has been read. */
+export function tellMinInsyncReplicas(config: BrokerConfig, mayRaise: boolean, logger: Logger): void {
+  const asked = givenMinIsr(config)
+  const holds = Number(config.clusterDefaults.get(MIN_ISR) ?? asked)
+  if (asked === 0 || asked === holds || (asked > holds && mayRaise)) return
   const warning =
-    `${key}=${asked} has no effect: the cluster-wide setting is ${holds}; ` +
-    `to change it: moldau config set broker ${key}=${asked}`
+    `${MIN_ISR}=${asked} has no effect: the cluster-wide setting is ${holds}; ` +
+    `to change it: moldau config set broker ${MIN_ISR}=${asked}`
   logger.warn({ warning }, 'settings')
 }

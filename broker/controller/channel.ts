@@ -166,12 +166,12 @@ export class Channel implements ControllerChannel {
   }
 
   async autoCreate(names: readonly string[], onCreation?: OnCreation): Promise<ReadonlyMap<string, number>> {
-    const { controller, autoCreation, settled, requestTimeoutMs } = this.#o
+    const { autoCreation, settled, requestTimeoutMs } = this.#o
     try {
       const response = await this.#call({
         api: createTopics,
         version: CREATE_TOPICS_VERSION,
-        request: { topics: autoTopics(controller.metadata.image, names, autoCreation()), timeoutMs: AUTO_CREATE_MS },
+        request: { topics: autoTopics(names, autoCreation()), timeoutMs: AUTO_CREATE_MS },
         local: whole => this.#createHere(whole),
         lane: 'auto-creation',
         timeoutMs: Math.min(requestTimeoutMs(), AUTO_CREATE_MS),

@@ -10,11 +10,11 @@ import type { brokerHeartbeat } from '../../protocol/messages/broker-heartbeat.t
 import type { brokerRegistration } from '../../protocol/messages/broker-registration.ts'
 import type { controllerRegistration } from '../../protocol/messages/controller-registration.ts'
 import type { createPartitions } from '../../protocol/messages/create-partitions.ts'
-import type { createTopics } from '../../protocol/messages/create-topics.ts'
 import type { deleteTopics } from '../../protocol/messages/delete-topics.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import {
+  awaitedVoters,
   type ControllerFacts,
   clusterIdOf,
   decideActivation,
@@ -47,7 +47,9 @@ import {
 } from '../../replication/controller/topics/topics.ts'
 import type { Broker, MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import { givenMinIsrOf } from '../../replication/metadata/min-isr.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
+import { pause } from '../../storage/files/pause.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Address, Network } from '../net/network.ts'
 import type { MetadataLog } from '../quorum/metadata-log.ts'
@@ -61,6 +63,7 @@ import { BrokerSessions, type Caller, interBrokerAddress } from './broker-sessio
 import { LeaderlessElections } from './leaderless-elections.ts'
 import { listEnds } from './listed-ends.ts'
 import { MetadataLimit } from './metadata-limit.ts'
+import { ReplicaGrowth } from './replica-growth.ts'
 import { rulesOf } from './rules.ts'
 import { TimedElections } from './timed-elections.ts'
 
@@ -88,6 +91,9 @@ export interface ControllerOptions {
 
 /** The longest time that a response is delayed so that the other brokers can fetch the metadata change. */
 const KNOWN_MS = 1000
+/** For this long after an election, the creation of a topic waits for the brokers of voters that have never registered. */
+const VOTERS_MS = 3000
+const VOTERS_CHECK_MS = 20
 /** Clients do not wait for the disk of a controller, so it gets this many times moldau.progress.timeout.ms. */
 const SYNC_LAG_FACTOR = 3
 
@@ -107,7 +113,9 @@ export class Controller implements MachineState<MetadataRecord> {
   #bootstrap: readonly MetadataRecord[] = []
   #machine: Machine<MetadataRecord> | null = null
   #health: BrokerHealth | null = null
+  #growth: ReplicaGrowth | null = null
   #demotedFor = ''
+  #activatedMs = 0
 
   constructor(o: ControllerOptions) {
     const { metadataLog, clock, stalls, logger, config, probe } = o
@@ -165,6 +173,12 @@ export class Controller implements MachineState<MetadataRecord> {
     return this.#machine !== null
   }
 
+  /** False if the active controller is one of Apache Kafka or of an older release. */
+  get raisesMinIsr(): boolean {
+    const active = this.metadata.image.controllers.get(this.activeControllerId)
+    return this.isActive || active === undefined || givenMinIsrOf(active) !== null
+  }
+
   /** Calls the listener whenever this node becomes the active controller. Returns a function to unsubscribe. */
   onActivation(listener: () => void): () => void {
     this.#onActivation.add(listener)
@@ -192,6 +206,8 @@ export class Controller implements MachineState<MetadataRecord> {
     this.#newest = this.metadata.image.copy()
     this.#machine = new Machine(this.metadataLog, this)
     this.#health = this.#watchHealth()
+    this.#growth = new ReplicaGrowth({ decide: decide => this.decide(decide), logger: this.#o.logger })
+    this.#activatedMs = this.#o.clock.monotonicMs()
     const minInsyncReplicas = config.get('min.insync.replicas')
     const facts = {
       ...self,
@@ -217,6 +233,7 @@ export class Controller implements MachineState<MetadataRecord> {
     const machine = this.#machine
     this.#machine = null
     this.#health = null
+    this.#growth = null
     machine?.close(reason ?? notController())
     this.#newest = this.metadata.image
   }
@@ -339,10 +356,8 @@ export class Controller implements MachineState<MetadataRecord> {
 
   // Topics.
 
-  async createTopics(
-    request: Pick<RequestOf<typeof createTopics>, 'topics' | 'validateOnly'>,
-    admits?: AdmitsPartitions
-  ) {
+  async createTopics(request: Parameters<typeof decideCreateTopics>[1], admits?: AdmitsPartitions) {
+    while (this.#expectsVoters()) await pause(this.#o.clock, VOTERS_CHECK_MS)
     const response = await this.decideAndShow((image, rules) => decideCreateTopics(image, request, rules, admits))
     for (const { name, topicId, partitionCount, errorCode } of response) {
       if (errorCode === ErrorCode.NONE && !request.validateOnly) {
@@ -350,6 +365,13 @@ export class Controller implements MachineState<MetadataRecord> {
       }
     }
     return response
+  }
+
+  /** The brokers of a new cluster register one after the other. A topic that is created in between would accept its
+   *  first records with fewer replicas than it is about to get. */
+  #expectsVoters(): boolean {
+    if (!this.isActive || this.#o.clock.monotonicMs() - this.#activatedMs >= VOTERS_MS) return false
+    return awaitedVoters(this.#newest, this.#rules()).length > 0
   }
 
   async deleteTopics(
@@ -453,6 +475,8 @@ export class Controller implements MachineState<MetadataRecord> {
       if (shouldShutDown) this.#sessions.remove(brokerId)
       return decision
     })
+    if (response.errorCode === ErrorCode.NONE)
+      this.#growth?.reported(brokerId, request, this.#newest, this.metadataLog.logEndOffset)
     if (mayHaveMissedElections) this.#leaderless.electWherePossible()
     if (response.errorCode === ErrorCode.NONE && response.isFenced !== wasFenced) {
       logger.info({ brokerId }, response.isFenced ? 'broker-fenced' : 'broker-unfenced')

@@ -5,8 +5,13 @@ import type { BrokerId } from '../../protocol/types.ts'
 import { combinedVoters } from '../../replication/controller/activation.ts'
 import { mayHaveOlderNodes } from '../../replication/controller/features/features.ts'
 import { machineCount } from '../../replication/controller/partitions/placement.ts'
+import {
+  type AutoCreation,
+  internalReplication,
+  type Replication
+} from '../../replication/controller/topics/auto-create.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import type { BrokerConfig } from '../config/config.ts'
+import type { BrokerConfig, BrokerKey } from '../config/config.ts'
 import type { Address, Network, NodeHost } from '../net/network.ts'
 import { PeerLink, probe } from '../net/peers.ts'
 import type { Clock } from '../runtime/clock.ts'
@@ -30,20 +35,7 @@ export function openChannel(
   return new Channel({
     ...rest,
     nodeId: config.nodeId,
-    autoCreation: () => ({
-      offsetsPartitions: config.get('offsets.topic.num.partitions'),
-      offsetsReplicationFactor: config.get('offsets.topic.replication.factor'),
-      offsetsSegmentBytes: config.get('offsets.topic.segment.bytes'),
-      transactionPartitions: config.get('transaction.state.log.num.partitions'),
-      transactionReplicationFactor: config.get('transaction.state.log.replication.factor'),
-      transactionMinIsr: config.get('transaction.state.log.min.isr'),
-      transactionSegmentBytes: config.get('transaction.state.log.segment.bytes'),
-      sharePartitions: config.get('share.coordinator.state.topic.num.partitions'),
-      shareReplicationFactor: config.get('share.coordinator.state.topic.replication.factor'),
-      shareMinIsr: config.get('share.coordinator.state.topic.min.isr'),
-      shareSegmentBytes: config.get('share.coordinator.state.topic.segment.bytes'),
-      expectedMachines: expectedMachines(o.controller, config)
-    }),
+    autoCreation: () => autoCreation(o.controller, config),
     requestTimeoutMs: () => config.get('request.timeout.ms'),
     sessionTimeoutMs: () => config.get('broker.session.timeout.ms')
   })
@@ -63,11 +55,33 @@ function expectedMachines({ metadata, metadataLog }: Controller, config: BrokerC
   return machineCount(image.brokers, [...combined, ...image.brokers.keys()])
 }
 
-/** As many replicas as the topic of the groups' offsets gets. */
-export function internalReplicationFactor(controller: Controller, config: BrokerConfig): number {
+/** By default, that of the topic of the groups' offsets. */
+export function replicationOfInternal(
+  controller: Controller,
+  config: BrokerConfig,
+  key: Extract<BrokerKey, `${string}.replication.factor`> = 'offsets.topic.replication.factor'
+): Replication {
   const { brokers } = controller.metadata.image
   const machines = Math.max(1, machineCount(brokers, brokers.keys()), expectedMachines(controller, config))
-  return Math.min(config.get('offsets.topic.replication.factor'), machines)
+  return internalReplication(config.get(key), config.isGiven(key), machines)
+}
+
+function autoCreation(controller: Controller, config: BrokerConfig): AutoCreation {
+  const stateTopic = (prefix: 'transaction.state.log' | 'share.coordinator.state.topic') => ({
+    ...replicationOfInternal(controller, config, `${prefix}.replication.factor`),
+    numPartitions: config.get(`${prefix}.num.partitions`),
+    segmentBytes: config.get(`${prefix}.segment.bytes`),
+    minIsr: config.isGiven(`${prefix}.min.isr`) ? config.get(`${prefix}.min.isr`) : null
+  })
+  return {
+    offsets: {
+      ...replicationOfInternal(controller, config),
+      numPartitions: config.get('offsets.topic.num.partitions'),
+      segmentBytes: config.get('offsets.topic.segment.bytes')
+    },
+    transactions: stateTopic('transaction.state.log'),
+    shares: stateTopic('share.coordinator.state.topic')
+  }
 }
 
 /** The address of a broker's inter-broker listener in the current metadata. */

@@ -16,6 +16,7 @@ import { LOCK_DIRECTORY, parseDirectoryName } from '../../storage/catalog/direct
 import type { Files } from '../../storage/files/files.ts'
 import type { LogConfig } from '../../storage/log/segments/config.ts'
 import type { BrokerConfig } from '../config/config.ts'
+import { givenMinIsr } from '../config/dynamic-config.ts'
 import type { Address, Network } from '../net/network.ts'
 import { probe, probeProcess } from '../net/peers.ts'
 import { MetadataLog } from '../quorum/metadata-log.ts'
@@ -61,7 +62,13 @@ export async function openController(parts: ControllerParts): Promise<Controller
   const { toBrokers, nodeId, config, clock, stalls, random, logger } = parts
   const metadataLog = await openMetadataLog(parts)
   const { incarnationId, controllerEndPoints, settled } = parts
-  const self = { nodeId, incarnationId, controllerEndPoints, isBroker: config.isBroker }
+  const self = {
+    nodeId,
+    incarnationId,
+    controllerEndPoints,
+    isBroker: config.isBroker,
+    givenMinIsr: givenMinIsr(config)
+  }
   const newClusterId = (): Uuid => metadataLog.namedClusterId ?? random.uuid()
   // A controller-only node lacks the security settings of the brokers' listeners, so its probe can only test whether a
   // broker's port accepts connections. The node learns from heartbeats which brokers are alive.

@@ -13,9 +13,11 @@ import type { BrokerId, Offset, Uuid } from '../../protocol/types.ts'
 import { controllerFeatures, type Endpoint, OWN_FEATURES } from '../../replication/controller/activation.ts'
 import { CHECKS_SCHEMAS } from '../../replication/controller/configs/schema-checks.ts'
 import { type TieringFacts, tieringMarks } from '../../replication/controller/object-store/tiering-checks.ts'
+import type { GrowthReport } from '../../replication/controller/partitions/added-replicas.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import { minIsrMark } from '../../replication/metadata/min-isr.ts'
 import { NO_LEADER } from '../../replication/metadata/partition.ts'
 import {
   CHECKS_STAMPS,
@@ -97,6 +99,10 @@ export interface RegistrationOptions {
   /** Full disks and unreadable replicas of this broker. The controller moves the leaderships of the affected partitions
    *  to other brokers. */
   readonly sickness: () => Sickness
+  /** Absent: this broker gets no replicas of the topics that lack some. */
+  readonly growth?: () => GrowthReport | null
+  /** The min.insync.replicas in this node's own settings. Absent or 0: none. */
+  readonly givenMinIsr?: number
   /** Where the logs end that the controller has asked about. Absent: the controller has to ask with ListOffsets. */
   readonly logEndsOf?: (asked: AskedLogEnds) => LogEnds
   /** Absent: the controller does not compare this broker with the others. */
@@ -201,7 +207,7 @@ export class Registration {
   /** Registers this node's controller (KIP-919). */
   async registerController(): Promise<void> {
     const { channel, nodeId, incarnationId, controllerEndPoints, logger } = this.#o
-    const features = controllerFeatures(this.#o.isBroker)
+    const features = controllerFeatures(this.#o.isBroker, this.#o.givenMinIsr)
     const self = { controllerId: nodeId, incarnationId, listeners: [...controllerEndPoints], features }
     while (!this.#isStopping) {
       const level = this.#metadata?.image.metadataVersion
@@ -359,7 +365,7 @@ export class Registration {
       machine,
       isMigratingZkBroker: false,
       listeners: [...endpoints],
-      features: [...OWN_FEATURES, ...marks, ...tieringMarks(this.#o.tiering)],
+      features: [...OWN_FEATURES, ...marks, ...tieringMarks(this.#o.tiering), minIsrMark(this.#o.givenMinIsr ?? 0)],
       logDirs: directories.registered
     }
   }
@@ -372,6 +378,7 @@ export class Registration {
       metadataBytesMax: this.#o.metadataBytesMax ?? 0,
       logEnds: this.#o.logEndsOf?.(this.#askedLogEnds) ?? null,
       ...health?.verdict,
+      ...this.#o.growth?.(),
       wantFence: false,
       wantShutDown,
       offlineLogDirs: directories.offline,

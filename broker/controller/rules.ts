@@ -34,7 +34,9 @@ export function rulesOf(
     badPeersOf: brokerId => degraded?.peersOf(brokerId) ?? [],
     loadOf: brokerId => reports.loadOf(brokerId),
     numPartitions: config.get('num.partitions'),
-    defaultReplicationFactor: config.get('default.replication.factor'),
+    defaultReplicationFactor: config.isGiven('default.replication.factor')
+      ? config.get('default.replication.factor')
+      : null,
     deleteTopicEnable: config.get('delete.topic.enable'),
     minInsyncReplicas: overrides => Number(overrides.get('min.insync.replicas') ?? config.get('min.insync.replicas')),
     mayElectUnclean(overrides) {

@@ -1,5 +1,6 @@
 // Counts the partitions in each state. All partitions are examined whenever /metrics is read, because no counters are
 // kept. The states are defined as in Kafka (Partition.scala, isUnderReplicated, isUnderMinIsr, isAtMinIsr).
+import { minIsrOf } from '../../replication/metadata/min-isr.ts'
 import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
 import type { Services } from '../handlers/base/services.ts'
 import type { Partition } from '../partitions/partition/partition.ts'
@@ -67,7 +68,7 @@ export class Replicas {
   }
 
   #look(topic: Topic, index: number): void {
-    const { nodeId, partitions } = this.#broker
+    const { nodeId, partitions, metadata } = this.#broker
     const registered = topic.partitions[index] as Topic['partitions'][number]
     const { leader, isr, replicas, addingReplicas } = registered
     this.partitions++
@@ -78,7 +79,11 @@ export class Replicas {
     const isLed = leader === nodeId
     // Replicas that are being added need not be in sync yet.
     const meant = addingReplicas.length === 0 ? replicas.length : replicas.length - addingReplicas.length
-    const minIsr = Math.min(open?.log.config.minInsyncReplicas ?? 1, replicas.length)
+    const setting = open?.log.config.minInsyncReplicas ?? 1
+    const minIsr = Math.min(
+      minIsrOf(metadata.image, metadata.topicConfigs(topic.name), registered, setting),
+      replicas.length
+    )
     const replica: Replica = {
       labels: labelsOf(topic, index),
       registered,

@@ -7,6 +7,7 @@ import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import { STORE_STATE } from '../../replication/metadata/feature-state.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import { isMinIsrUnset } from '../../replication/metadata/min-isr.ts'
 import { haveMirrorsChanged, topicsAmong } from '../../replication/metadata/mirror-state.ts'
 import type { Topic } from '../../replication/metadata/partition.ts'
 import { areReadsPaused, havePausesChanged } from '../../replication/metadata/replacements.ts'
@@ -58,6 +59,7 @@ export class OpenPartitions {
   readonly #shared: Omit<PartitionOptions, 'topicId' | 'log' | 'highWatermark'>
   /** The settings of a topic, parsed once for all of its partitions. */
   #parsed = new WeakMap<ReadonlyMap<string, string>, LogConfig>()
+  #wasMinIsrUnset: boolean | null = null
 
   constructor(o: OpenPartitionsOptions) {
     const { nodeId, catalog, clock, logger, lagMs, isrUpdates } = o
@@ -181,6 +183,7 @@ export class OpenPartitions {
   configureTopics(delta: MetadataDelta): void {
     const { configs } = delta
     const { metadata } = this.#o
+    if (isMinIsrUnset(metadata.image) !== this.#wasMinIsrUnset) this.configureAll()
     for (const { resourceType, resourceName } of configs) {
       const topic = resourceType === ResourceType.TOPIC ? metadata.image.topicsByName.get(resourceName) : undefined
       if (topic === undefined) continue
@@ -202,6 +205,7 @@ export class OpenPartitions {
   /** Updates all topics, because a changed broker setting affects every topic that does not override it. */
   configureAll(): void {
     this.#parsed = new WeakMap()
+    this.#wasMinIsrUnset = isMinIsrUnset(this.#o.metadata.image)
     for (const partition of this.all()) this.#configure(partition)
   }
 

@@ -8,6 +8,7 @@ import { type LeaderEpoch, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import { minIsrOf } from '../../replication/metadata/min-isr.ts'
 import { NO_LEADER, type Topic } from '../../replication/metadata/partition.ts'
 import {
   existsOrIsSoftDeleted,
@@ -488,7 +489,14 @@ export class Partitions {
     if (leaderEpoch < partition.leaderEpoch) return
     partition.log.keepsTombstones = registered.replicas.some(id => !registered.isr.includes(id))
     if (this.#hasEntered && leader !== NO_LEADER && registered.isr.includes(nodeId)) partition.wasInSync = true
-    const waits = this.#damaged.awaitsReplacement(topic, index, partition.log.config.minInsyncReplicas)
+    const { metadata } = this.#options
+    const minIsr = minIsrOf(
+      metadata.image,
+      metadata.topicConfigs(topic.name),
+      registered,
+      partition.log.config.minInsyncReplicas
+    )
+    const waits = this.#damaged.awaitsReplacement(topic, index, minIsr)
     if (!this.#hasEntered && !this.#mayLeadAlone()) this.#roles.resign(partition, leaderEpoch, leader)
     else if (leader === nodeId) return this.#roles.lead(partition, registered)
     else if (leader === NO_LEADER || !replication || waits) this.#roles.resign(partition, leaderEpoch, leader)

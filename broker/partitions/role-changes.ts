@@ -87,7 +87,7 @@ export class RoleChanges {
   leadIfPrepared(partition: Partition, registered: Topic['partitions'][number]): boolean {
     const { config, metadata, preparations } = this.#o
     this.#o.fullIsr.update(partition.topicPartition, registered)
-    const role = leaderRole(registered, metadata.image, config.get('replica.lag.time.max.ms'))
+    const role = leaderRole(partition.topicPartition.topic, registered, metadata, config.get('replica.lag.time.max.ms'))
     const isNew = !partition.isLeader || partition.leaderEpoch !== role.leaderEpoch
     if (isNew && preparations.isNeeded(partition, role)) {
       this.resign(partition, role.leaderEpoch, registered.leader)

@@ -1,8 +1,9 @@
 // Limits the rate at which replicas catch up (KIP-73). A broker has one throttle for what it sends as a leader, and one
 // for what it fetches as a follower. Each throttle has two limits. The operator sets the first limit, which applies to
 // the replicas that topic settings list as throttled. The second limit is set by `moldau cluster balance`, and applies
-// to the replicas that this command is adding. In-sync replicas are neither limited nor counted, so the traffic of
+// to the replicas that this command or the controller is adding. In-sync replicas are neither limited nor counted, so the traffic of
 // clients cannot use up a limit.
+import { DEFAULT_MOVE_RATE } from '../../protocol/move-schedule.ts'
 import type { BrokerId, TopicPartition } from '../../protocol/types.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { pause } from '../../storage/files/pause.ts'
@@ -131,9 +132,12 @@ export class ReplicationThrottle {
     const { config } = this.#o
     const rate = config.throttles.get(`${this.#side}.replication.throttled.rate`)
     this.#ofOperator.perSecond = Number(rate ?? Number.POSITIVE_INFINITY)
-    this.#ofBalance.perSecond = config.get('moldau.balance.rate')
-    this.isActive = rate !== undefined || Number.isFinite(this.#ofBalance.perSecond)
     this.#balanced = new Set(config.get('moldau.balance.partitions'))
+    // Without a command's run, the partitions are those to which the controller adds replicas.
+    const isDefault =
+      this.#balanced.size > 0 && !config.isGiven('moldau.balance.run') && !config.isGiven('moldau.balance.rate')
+    this.#ofBalance.perSecond = isDefault ? DEFAULT_MOVE_RATE : config.get('moldau.balance.rate')
+    this.isActive = rate !== undefined || Number.isFinite(this.#ofBalance.perSecond)
     this.#listed.clear()
   }
 }

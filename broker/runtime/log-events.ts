@@ -208,6 +208,9 @@ export type LogEvent =
   | 'broker-fenced'
   | 'broker-unfenced'
   | 'broker-waits-for-others'
+  // The controller copies these `partitions` to further machines, or gives the reason why it cannot.
+  | 'replicas-adding'
+  | 'replicas-not-added'
   // The controller rejected a broker. The line gives the reason, such as a node id that is in use.
   | 'broker-registration-refused'
   // This node's clock is `offsetMs` ahead of most brokers' clocks, so the node [uses their

@@ -7,18 +7,19 @@ import { nameRulesOf } from '../../storage/files/name-rules.ts'
 import { AuditLog } from '../audit/audit-log.ts'
 import { advertised, advertisedControllers, type BoundListener, ownAddress } from '../config/broker-settings.ts'
 import type { BrokerConfig } from '../config/config.ts'
-import { followDynamicConfig } from '../config/dynamic-config.ts'
+import { followDynamicConfig, givenMinIsr } from '../config/dynamic-config.ts'
 import { threadHeapMb } from '../config/process-memory.ts'
 import { forgetIfSuspect, previousBrokerEpoch, storeBrokerEpoch } from '../controller/broker-epoch.ts'
 import type { Channel } from '../controller/channel.ts'
 import type { Controller } from '../controller/controller.ts'
 import { keepUpCredentials } from '../controller/credential-upkeep.ts'
 import { writeIdleRecords } from '../controller/idle-records.ts'
-import { internalReplicationFactor, isWithoutQuorum, linkTo, openChannel, pingLinkTo } from '../controller/links.ts'
+import { isWithoutQuorum, linkTo, openChannel, pingLinkTo, replicationOfInternal } from '../controller/links.ts'
 import { openController } from '../controller/open.ts'
 import { ProducerIds } from '../controller/producer-ids.ts'
 import { finishRecovery } from '../controller/recovery-upkeep.ts'
 import { Registration, type RegistrationOptions } from '../controller/registration.ts'
+import { growthReporter } from '../controller/replica-growth.ts'
 import { Backup } from '../features/backup/backup.ts'
 import type { Surroundings } from '../features/kafkajs/clients/surroundings.ts'
 import { RequestBatches } from '../features/kafkajs/forwarding/request-batches.ts'
@@ -257,7 +258,7 @@ function copiesOf(
       ...all,
       openLink: brokerId => linkTo(brokerId, { metadata, network, clock, config }, 'mirror'),
       voters: () => controller.metadataLog.voters,
-      defaultReplicationFactor: () => internalReplicationFactor(controller, config)
+      defaultReplication: () => replicationOfInternal(controller, config)
     })
   }
 }
@@ -317,6 +318,8 @@ function registrationOf(
     load: recentLoad(measures, clock),
     directories: partitions.directories,
     sickness: () => partitions.sickness,
+    growth: growthReporter({ config, metadata, catalog, partitions }),
+    givenMinIsr: givenMinIsr(config),
     logEndsOf: asked => logEndsOf(partitions, metadata.image, asked),
     health,
     metadataEndOffset: () => metadata.endOffset,
@@ -358,7 +361,7 @@ function servicesOf(
     address: () => ownAddress(config, bound),
     clusterId: () => catalog.clusterId ?? '',
     clockOffsetMs: () => parts.health.clusterClock.offsetMs,
-    replicationFactor: () => internalReplicationFactor(controller, config)
+    replication: () => replicationOfInternal(controller, config)
   })
   return {
     nodeId,

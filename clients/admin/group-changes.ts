@@ -174,7 +174,9 @@ async function prepareTopic(remote: Remote, name: string, group: string, given?:
   const replicas = Math.min(DEAD_LETTER_REPLICAS, (await remote.metadata([])).brokers.length)
   const read = given ?? (await shareOffsets(remote, group).catch(ignoreFailure))?.map(each => each.topic) ?? []
   const settings = [...TOPIC_SETTINGS, ...(await limitsFor(remote, name, read, topics))]
-  const [created] = await createEach(remote, [{ name, partitions: 1, replicas, settings }])
+  const [created] = await createEach(remote, [
+    { name, partitions: 1, replicas, replicationGoal: DEAD_LETTER_REPLICAS, settings }
+  ])
   // Workers that start together all try to create the topic.
   if (created?.error && created.error.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS) throw created.error
   await whenKnown(remote, name)

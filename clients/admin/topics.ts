@@ -13,6 +13,8 @@ export interface TopicDraft {
   readonly partitions?: number
   /** If this is -1 or missing, default.replication.factor of the cluster is used. */
   readonly replicas?: number
+  /** See CreateTopics. */
+  readonly replicationGoal?: number
   readonly settings?: readonly { readonly name: string; readonly value: string | null }[]
 }
 
@@ -38,8 +40,8 @@ export async function createEach(
   drafts: readonly TopicDraft[],
   { validateOnly = false } = {}
 ): Promise<readonly TopicOutcome[]> {
-  const topics = drafts.map(({ name, partitions = -1, replicas = -1, settings = [] }) => {
-    return { name, numPartitions: partitions, replicationFactor: replicas, configs: settings }
+  const topics = drafts.map(({ name, partitions = -1, replicas = -1, replicationGoal = 0, settings = [] }) => {
+    return { name, numPartitions: partitions, replicationFactor: replicas, replicationGoal, configs: settings }
   })
   const results = await requestCreation(remote, { topics, timeoutMs: TIMEOUT_MS, validateOnly })
   return results.map(({ name, errorCode, errorMessage, numPartitions }) => {

@@ -22,7 +22,10 @@ export const createTopics = api({
       configs: array({
         name: text,
         value: text.orNull()
-      })
+      }),
+      /** moldau's own. If positive, the topic gets a replica on each machine up to this number, also on machines that
+       *  join later. `replicationFactor` is then only for controllers that cannot do that. */
+      replicationGoal: i16.tag(1000, 5)
     }),
     timeoutMs: i32.default(60000),
     validateOnly: bool

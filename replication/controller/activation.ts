@@ -7,7 +7,9 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { controllerRegistration } from '../../protocol/messages/controller-registration.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
+import { REPLICA_STATE } from '../metadata/feature-state.ts'
 import type { MetadataImage } from '../metadata/image.ts'
+import { givenMinIsrOf, MIN_ISR, minIsrMark } from '../metadata/min-isr.ts'
 import { droppedStoreEntries, kafkaJoinRefusal } from '../metadata/own-features.ts'
 import {
   KEEPS_TOPICS,
@@ -20,7 +22,7 @@ import {
   runsKafka
 } from '../metadata/programs.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
-import { type Decision, DONE, type Outcome, refused } from './decision.ts'
+import { type Decision, DONE, type Outcome, type Rules, refused } from './decision.ts'
 import { droppedSoftDeletedEntries } from './deletions/soft-deleted-entries.ts'
 import { FEATURES, initialFeatureRecords, LEVEL_WITH_CONTROLLERS, upToLevel } from './features/features.ts'
 import { KNOWS_TIERING } from './object-store/tiering-checks.ts'
@@ -41,6 +43,8 @@ export interface ControllerFacts {
   readonly nodeId: BrokerId
   readonly incarnationId: Uuid
   readonly isBroker: boolean
+  /** The min.insync.replicas in the node's own settings. Absent or 0: none. */
+  readonly givenMinIsr?: number
   readonly controllerEndPoints: readonly Endpoint[]
 }
 
@@ -87,7 +91,11 @@ export function decideActivation(image: MetadataImage, facts: ActivationFacts): 
   if (clusterIdOf(image) === null) setForAll(CLUSTER_ID, facts.newClusterId())
   const { nodeId, incarnationId, controllerEndPoints } = facts
   if (level >= LEVEL_WITH_CONTROLLERS && image.controllers.get(nodeId)?.incarnationId !== incarnationId) {
-    records.push(registered(level, nodeId, incarnationId, controllerEndPoints, controllerFeatures(facts.isBroker)))
+    const features = controllerFeatures(facts.isBroker, facts.givenMinIsr)
+    records.push(
+      ...raisedMinIsr(image, { features }),
+      registered(level, nodeId, incarnationId, controllerEndPoints, features)
+    )
   }
   return { records, response: null }
 }
@@ -104,10 +112,25 @@ export function decideRegisterController(
   }
   if (image.controllers.get(controllerId)?.incarnationId === incarnationId) return { records: [], response: DONE }
   const record = registered(image.metadataVersion, controllerId, incarnationId, listeners, features)
-  if (!runsKafka(request)) return { records: [record], response: DONE }
+  if (!runsKafka(request)) return { records: [...raisedMinIsr(image, request), record], response: DONE }
   const refusal = kafkaJoinRefusal(image, controllerId)
   if (refusal !== null) return { records: [], response: refused(ErrorCode.UNSUPPORTED_VERSION, refusal) }
-  return { records: [...droppedStoreEntries(image).concat(droppedSoftDeletedEntries(image)), record], response: DONE }
+  return { records: [...droppedForKafka(image), record], response: DONE }
+}
+
+/** Removes the entries that the snapshots of a registering node of Kafka would lack. */
+export function droppedForKafka(image: MetadataImage): MetadataRecord[] {
+  return droppedStoreEntries(image).concat(droppedSoftDeletedEntries(image), REPLICA_STATE.allRemovals(image))
+}
+
+/** For the first registration of a process: raises the cluster's min.insync.replicas to the value in the node's own
+ *  settings. A higher value leaves the eligible leader replicas valid. A lower one might be that of a forgotten file. */
+export function raisedMinIsr(image: MetadataImage, registration: Pick<Registration, 'features'>): MetadataRecord[] {
+  const given = givenMinIsrOf(registration) ?? 0
+  const stored = image.configs(ResourceType.BROKER, '').get(MIN_ISR)
+  if (stored === undefined || given <= Number(stored)) return []
+  const setting = { resourceType: ResourceType.BROKER, resourceName: '', name: MIN_ISR, value: String(given) }
+  return [recordAt(image.metadataVersion, 'ConfigRecord', setting)]
 }
 
 /** Unregisters a controller that is permanently gone (KIP-1312; ClusterControlManager.unregisterController). */
@@ -141,7 +164,7 @@ export const OWN_FEATURES: Registration['features'] = FEATURES.map(({ name, minV
 /** Marks a controller-only node. ControllerRegistration has no field for roles, and Kafka ignores unknown features. */
 const WITHOUT_BROKER = { name: 'moldau.without.broker', minSupportedVersion: 0, maxSupportedVersion: 1 }
 
-export function controllerFeatures(isBroker: boolean): Registration['features'] {
+export function controllerFeatures(isBroker: boolean, givenMinIsr = 0): Registration['features'] {
   return [
     ...OWN_FEATURES,
     KNOWS_TIERING,
@@ -152,7 +175,8 @@ export function controllerFeatures(isBroker: boolean): Registration['features'] 
     ORDERS_QUEUES,
     REPLACES_TOPICS,
     LISTS_QUEUE_TOPICS,
-    ...(isBroker ? [] : [WITHOUT_BROKER])
+    ...(isBroker ? [] : [WITHOUT_BROKER]),
+    minIsrMark(givenMinIsr)
   ]
 }
 
@@ -166,6 +190,14 @@ function hasBrokerRole(image: MetadataImage, controllerId: BrokerId): boolean | 
 export function combinedVoters(image: MetadataImage, voters: readonly BrokerId[], isCombined: boolean): BrokerId[] {
   const isExpected = isCombined || voters.some(id => hasBrokerRole(image, id))
   return voters.filter(id => hasBrokerRole(image, id) ?? isExpected)
+}
+
+/** The voters whose brokers are expected, and have not registered yet. */
+export function awaitedVoters(
+  image: MetadataImage,
+  { voters, isCombined }: Pick<Rules, 'voters' | 'isCombined'>
+): BrokerId[] {
+  return combinedVoters(image, voters, isCombined).filter(id => !image.brokers.has(id))
 }
 
 function registered(

@@ -36,7 +36,8 @@ export interface Chance {
 export interface Rules {
   readonly random: Chance & { uuid(): Uuid }
   readonly numPartitions: number
-  readonly defaultReplicationFactor: number
+  /** Null if default.replication.factor is not set. */
+  readonly defaultReplicationFactor: number | null
   readonly deleteTopicEnable: boolean
   /** The voters of the metadata quorum. */
   readonly voters: readonly BrokerId[]

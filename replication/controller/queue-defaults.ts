@@ -127,18 +127,15 @@ function isOfAnotherGroup(image: MetadataImage, topic: string, groupId: string):
   )
 }
 
-/** The topic gets fewer replicas if too few brokers can take one. */
 function decideCreation(
   image: MetadataImage,
   name: string,
   configs: { name: string; value: string }[],
   rules: Rules
 ): Decision<Outcome> {
-  for (let replicationFactor = DEAD_LETTER_REPLICAS; ; replicationFactor--) {
-    const topics = [{ name, numPartitions: 1, replicationFactor, assignments: [], configs }]
-    const { records, response } = decideCreateTopics(image, { topics, validateOnly: false }, rules)
-    const { errorCode, errorMessage } = response[0]!
-    if (errorCode !== ErrorCode.INVALID_REPLICATION_FACTOR || replicationFactor === 1)
-      return { records, response: { errorCode, errorMessage } }
-  }
+  const replication = { replicationFactor: -1, replicationGoal: DEAD_LETTER_REPLICAS }
+  const topics = [{ name, numPartitions: 1, ...replication, assignments: [], configs }]
+  const { records, response } = decideCreateTopics(image, { topics, validateOnly: false }, rules)
+  const { errorCode, errorMessage } = response[0]!
+  return { records, response: { errorCode, errorMessage } }
 }

@@ -1,11 +1,13 @@
 // Derives the metadata with which one node continues a cluster that has lost the majority of its voters. Pure.
 // The lost majority may have gone on without this node. So every counter skips what they can have used: nodes and
 // clients then take the recovered state for the newer one, and a returning replica finds where its log differs.
+
 import assert from 'node:assert/strict'
 import { ResourceType } from '../../protocol/constants.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import type { SnapshotId } from '../metadata/batches.ts'
 import type { MetadataImage } from '../metadata/image.ts'
+import { MIN_ISR, minIsrOf } from '../metadata/min-isr.ts'
 import {
   AS_UNCLEAN_EPOCH,
   isDirectoryOnline,
@@ -31,7 +33,6 @@ const SKIPPED_PARTITION_EPOCHS = 1_000_000
  *  the recovery. */
 const SKIPPED_LEADER_EPOCHS = 4000
 const SKIPPED_PRODUCER_IDS = 100_000_000
-const MIN_ISR = 'min.insync.replicas'
 
 export interface RecoveryFacts {
   readonly nodeId: BrokerId
@@ -134,8 +135,10 @@ function withoutLeader(partition: Partition, { state, brokers }: BestReplicas, h
 
 /** Below min.insync.replicas the high watermark does not advance, so not even the coordinators could load their state. */
 function loweringOf(image: MetadataImage, topic: Topic, facts: RecoveryFacts): LoweredMinIsr | null {
-  const setting = image.configs(ResourceType.TOPIC, topic.name).get(MIN_ISR) ?? null
-  const from = Number(setting ?? image.configs(ResourceType.BROKER, '').get(MIN_ISR) ?? facts.defaultMinIsr)
+  const configs = image.configs(ResourceType.TOPIC, topic.name)
+  const setting = configs.get(MIN_ISR) ?? null
+  const given = Number(setting ?? image.configs(ResourceType.BROKER, '').get(MIN_ISR) ?? facts.defaultMinIsr)
+  const from = topic.partitions.reduce((max, each) => Math.max(max, minIsrOf(image, configs, each, given)), given)
   let to = from
   for (const partition of topic.partitions) {
     const { length } = survivorsOf(image, partition, facts)

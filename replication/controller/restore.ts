@@ -10,6 +10,7 @@ import type { TimestampMs, Uuid } from '../../protocol/types.ts'
 import { STORE_STATE } from '../metadata/feature-state.ts'
 import { type MetadataImage, quotaKeyOf } from '../metadata/image.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
+import { type ReplicationGoal, replicationGoals } from '../metadata/replication-goals.ts'
 import { isSoftDeleted } from '../metadata/soft-deleted-topics.ts'
 import { storeDeletionOf } from '../metadata/store-deletions.ts'
 import {
@@ -55,6 +56,7 @@ export interface RestoredTopic {
   readonly topicId: Uuid
   readonly partitionCount: number
   readonly replicationFactor: number
+  readonly replicationGoal?: ReplicationGoal
   readonly leaderEpoch: number
   readonly settings: Readonly<Record<string, string>>
   /** If it becomes the registry's topic: ids may have been given between its backup snapshot and this time. */
@@ -196,10 +198,11 @@ function createTopic(image: MetadataImage, topic: RestoredTopic, rules: Rules): 
   const withEpoch = (each: MetadataRecord): MetadataRecord =>
     each.type === 'PartitionRecord' ? { ...each, record: { ...each.record, leaderEpoch } } : each
   const [reason] = response.flatMap(reasonsOf)
+  const goal = topic.replicationGoal ? [replicationGoals.entry(topicId).record(image, topic.replicationGoal)] : []
   const takeover = restoreOf(image) === null ? takeoverRecords(image, topic, leaderEpoch, rules.voters) : []
   return reason === undefined
     ? {
-        records: [...takeover, ...records.map(withEpoch), ...cancelled, ...failoverRecords(image, topic)],
+        records: [...takeover, ...records.map(withEpoch), ...goal, ...cancelled, ...failoverRecords(image, topic)],
         response: []
       }
     : refuse(`topic ${name}: ${reason}`)

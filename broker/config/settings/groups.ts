@@ -54,10 +54,8 @@ export const groupsSettings = {
   'offsets.topic.num.partitions': int(50, 'The number of partitions with which the offsets topic is created.', {
     min: 1
   }),
-  'offsets.topic.replication.factor': short(
-    3,
-    'The number of replicas with which the offsets topic is created. It is capped at the number of machines with brokers.',
-    { min: 1 }
-  ),
+  'offsets.topic.replication.factor': short(3, 'Replicas of the offsets topic, at most one on each machine.', {
+    min: 1
+  }),
   'offsets.topic.segment.bytes': int(104857600, 'Size of a segment of the offsets topic.', { min: 1 })
 }

@@ -1,4 +1,5 @@
 // The identity and the roles of this node. Names, types, defaults and bounds are Kafka's.
+import { DEFAULT_REPLICAS } from '../../../protocol/constants.ts'
 import { boolean, className, int, LATER, list, long, NEVER, text } from './setting.ts'
 
 const NO_POLICIES = 'there is no JVM, so the broker does not start if a policy is set'
@@ -44,7 +45,10 @@ export const nodeSettings = {
   'auto.create.topics.enable': boolean(true, 'Create a topic when a client asks for one that does not exist.'),
   'delete.topic.enable': boolean(true, 'Whether topics can be deleted.'),
   'num.partitions': int(1, 'The number of partitions of a new topic if the request does not specify it.', { min: 1 }),
-  'default.replication.factor': int(1, 'The number of replicas of a new topic if the request does not specify it.'),
+  'default.replication.factor': int(
+    DEFAULT_REPLICAS,
+    "The replicas of a new topic if the request names none. Unless set, capped at the number of machines, also of those that join later. Kafka's default is 1; one lost disk then loses records."
+  ),
   'create.topic.policy.class.name': className(null, 'A Java class that can reject new topics.', {
     ignored: NO_POLICIES
   }),

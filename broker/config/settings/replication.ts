@@ -11,7 +11,7 @@ export function selectsReplicas(selector: string | null): boolean {
 export const replicationSettings = {
   'min.insync.replicas': int(
     1,
-    'The number of replicas that must have a record before a produce request with acks=all is acknowledged. The value from a file, the environment or a flag is used only at the first start of the cluster. After that, the cluster-wide setting applies (KIP-966, as in Kafka); change it with moldau config set broker min.insync.replicas=N.',
+    'The replicas that must have a record before acks=all is answered. Unless this is set, 2 for partitions with three or more replicas. The cluster has one value (KIP-966), which a starting node raises to its own. To lower it: moldau config set broker min.insync.replicas=N.',
     { update: 'cluster-wide', min: 1 }
   ),
   'unclean.leader.election.enable': boolean(

@@ -137,7 +137,11 @@ export const sharesSettings = {
   'share.coordinator.state.topic.compression.codec': int(0, 'The compression of the state topic, as a number.', {
     ignored: 'the records are small, and old ones are deleted'
   }),
-  'share.coordinator.state.topic.min.isr': short(2, 'The min.insync.replicas of the state topic.', { min: 1 }),
+  'share.coordinator.state.topic.min.isr': short(
+    2,
+    'The min.insync.replicas of the state topic. Unless set, 1 below three replicas.',
+    { min: 1 }
+  ),
   'share.coordinator.state.topic.num.partitions': int(50, 'Partitions of the state topic.', { min: 1 }),
   'share.coordinator.state.topic.prune.interval.ms': int(300000, 'How often old state is deleted.', {
     min: 1,

@@ -82,7 +82,7 @@ export const topicSettings = {
   'min.compaction.lag.ms': long(0, 'The minimum time before a record is compacted.', { min: 0 }),
   'min.insync.replicas': int(
     1,
-    'The number of replicas that must have a record before a produce request with acks=all is acknowledged.',
+    'The replicas that must have a record before acks=all is answered. Unless set here or for the brokers, 2 with three or more replicas.',
     { min: 1 }
   ),
   'moldau.remote.backup.enable': word(

@@ -35,7 +35,11 @@ export const transactionsSettings = {
     'The number of bytes in one read while the coordinator loads its state.',
     { min: 1, ignored: 'the size of reads is chosen automatically' }
   ),
-  'transaction.state.log.min.isr': int(2, 'The min.insync.replicas of the transaction topic.', { min: 1 }),
+  'transaction.state.log.min.isr': int(
+    2,
+    'The min.insync.replicas of the transaction topic. Unless set, 1 below three replicas.',
+    { min: 1 }
+  ),
   'transaction.state.log.num.partitions': int(50, 'Partitions of the transaction topic.', { min: 1 }),
   'transaction.state.log.replication.factor': short(3, 'Replicas of the transaction topic.', { min: 1 }),
   'transaction.state.log.segment.bytes': int(104857600, 'Size of a segment of the transaction topic.', { min: 1 }),

@@ -1,6 +1,7 @@
 // What the mirrors use of their broker.
 
 import type { BrokerId } from '../../../protocol/types.ts'
+import type { Replication } from '../../../replication/controller/topics/auto-create.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { ControllerChannel } from '../../controller/controller-channel.ts'
@@ -35,5 +36,5 @@ export interface MirrorParts {
   readonly channel: ControllerChannel
   readonly producerIds: ProducerIds
   readonly voters: () => readonly BrokerId[]
-  readonly defaultReplicationFactor: () => number
+  readonly defaultReplication: () => Replication
 }

@@ -1,8 +1,11 @@
 // Decides what stands in the way of a rollback, from what one broker knows. A feature that stores or promises something
 // that the previous release does not understand needs a rule here, unless a setting or a feature level turns it on.
-import { INTERNAL_TOPICS, ResourceType, TRANSACTION_STATE } from '../../../protocol/constants.ts'
+
+import { DEFAULT_REPLICAS, INTERNAL_TOPICS, ResourceType, TRANSACTION_STATE } from '../../../protocol/constants.ts'
 import { isTiered } from '../../../replication/controller/object-store/tiering-checks.ts'
+import { usableMachines } from '../../../replication/controller/partitions/placement.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
+import { isMinIsrUnset, MIN_ISR } from '../../../replication/metadata/min-isr.ts'
 import { isPromoted, mirrorsOf, promotedTopicsOf } from '../../../replication/metadata/mirror-state.ts'
 import { loweredMinIsrsOf, recoveryOffsetOf } from '../../../replication/metadata/recovery-state.ts'
 import { areReadsPaused, areWritesPaused } from '../../../replication/metadata/replacements.ts'
@@ -60,7 +63,8 @@ const RULES: Readonly<Record<string, readonly Rule[]>> = {
   '0.3.0': [tiering, schemas, clusterId],
   '0.4.0': [deletedTopics, mirrors],
   '0.5.0': [recovery, replacements, queues, uncleanStart],
-  '0.6.0': [queueJobs, redrives]
+  '0.6.0': [queueJobs, redrives],
+  '0.8.0': [defaultReplication]
 }
 
 /** In the order of the commands. Settings come last, because removing one may reduce what the backup covers. */
@@ -106,6 +110,22 @@ function* backup({ image, config }: RollbackFacts, target: Release): Iterable<Ro
     text: 'backups are on, and 0.3.0 would erase the backup of every topic that is neither compacted nor tiered',
     advice: 'take a last snapshot, and turn backups off',
     commands: [['store backup'], ['config set', [scope, `${BACKUP_INTERVAL}=-1`]]]
+  }
+}
+
+function* defaultReplication({ image, config }: RollbackFacts, target: Release): Iterable<RollbackFinding> {
+  const machines = usableMachines(image)
+  const lost = [
+    ...(machines > 1 && !config.isGiven('default.replication.factor')
+      ? [`default.replication.factor=${Math.min(DEFAULT_REPLICAS, machines)} in the settings files`]
+      : []),
+    ...(machines >= DEFAULT_REPLICAS && isMinIsrUnset(image) ? [`${MIN_ISR}=2 with 'moldau config set broker'`] : [])
+  ]
+  if (lost.length === 0) return
+  yield {
+    level: 'note',
+    text: `by default, ${target} gives a new topic one replica, and lets one replica answer acks=all`,
+    advice: `first set ${lost.join(', and ')}`
   }
 }
 

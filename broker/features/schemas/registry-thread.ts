@@ -1,6 +1,8 @@
 // The broker's way to its schema registry, which runs in a thread so that no schema delays a produce request. The first
 // request starts the thread, and nothing of the registry is loaded before.
+
 import { isFailure } from '../../../protocol/failure.ts'
+import type { Replication } from '../../../replication/controller/topics/auto-create.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import type { AuditLog, Change, Sender } from '../../audit/audit-log.ts'
 import type { BrokerConfig } from '../../config/config.ts'
@@ -28,7 +30,7 @@ export interface RegistryThreadOptions {
   /** Where a client on this machine reaches the inter-broker listener. */
   readonly address: () => Address
   readonly clusterId: () => string
-  readonly replicationFactor: () => number
+  readonly replication: () => Replication
   /** How far the clock of this machine is ahead of the cluster's. */
   readonly clockOffsetMs?: () => number
 }
@@ -141,11 +143,11 @@ export class RegistryThread {
   }
 
   #tellWhatHasChanged(): void {
-    const { config, metadata, authorizer, security, replicationFactor } = this.#o
+    const { config, metadata, authorizer, security, replication } = this.#o
     if (!this.#thread.isRunning || performance.now() - this.#toldMs > REFRESH_MS) {
       const properties = [...security.interBrokerProperties()]
       const clockOffsetMs = this.#o.clockOffsetMs?.() ?? 0
-      this.#thread.post({ kind: 'cluster', properties, replicationFactor: replicationFactor(), clockOffsetMs })
+      this.#thread.post({ kind: 'cluster', properties, replication: replication(), clockOffsetMs })
       this.#toldMs = performance.now()
     }
     if (!authorizer.isEnabled) return

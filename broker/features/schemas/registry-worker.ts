@@ -1,9 +1,11 @@
 // The program that runs in the thread of registry-thread.ts.
+
 import { parentPort, workerData } from 'node:worker_threads'
 import type { Acl } from '../../../protocol/acls.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import { MemoryLimit } from '../../../protocol/memory-limit.ts'
 import { loadFormat } from '../../../protocol/schema-formats/formats.ts'
+import type { Replication } from '../../../replication/controller/topics/auto-create.ts'
 import type { Change } from '../../audit/audit-log.ts'
 import type { Network } from '../../net/network.ts'
 import type { Caller } from '../../net/request-context.ts'
@@ -39,7 +41,7 @@ export type ToRegistry =
   | {
       readonly kind: 'cluster'
       readonly properties: [string, string][]
-      readonly replicationFactor: number
+      readonly replication: Replication
       readonly clockOffsetMs: number
     }
 
@@ -66,7 +68,7 @@ let network: Network
 /** Requests wait until the login is known. */
 let loggedIn: Promise<unknown> = Promise.resolve()
 let loggedInWith = ''
-let replicationFactor = 1
+let replication: Replication = { replicationFactor: 1, replicationGoal: 0 }
 let clockOffsetMs = 0
 let failoverMs = -1
 let acls = new DecisionCache(policyOf([], '', false))
@@ -97,7 +99,7 @@ const registry = new Registry({
   clock: { ...systemClock, nowMs: () => systemClock.nowMs() - clockOffsetMs },
   random: systemRandom,
   loadFormat,
-  replicationFactor: () => replicationFactor,
+  replication: () => replication,
   onChange: mayHaveRemoved => post({ kind: 'changed', mayHaveRemoved }),
   failoverMs: () => failoverMs,
   onSkipped: records => post({ kind: 'skipped', records }),
@@ -140,7 +142,7 @@ port.on('message', (message: ToRegistry) => {
     const policy = policyOf(message.acls, message.superUsers, message.allowsIfNoAcl)
     acls = new DecisionCache(policy, new MemoryLimit(() => ACL_CACHE_BYTES))
   } else {
-    replicationFactor = message.replicationFactor
+    replication = message.replication
     clockOffsetMs = message.clockOffsetMs
     const properties = JSON.stringify(message.properties)
     if (properties === loggedInWith) return

@@ -3,6 +3,7 @@
 
 import type { ArgumentOf } from '../../../protocol/calls/calls.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { minIsrOf } from '../../../replication/metadata/min-isr.ts'
 import type { Partition as Registered } from '../../../replication/metadata/partition.ts'
 import { runsKafka } from '../../../replication/metadata/programs.ts'
 import type { Log } from '../../../storage/log/log.ts'
@@ -43,13 +44,19 @@ function refused(refusal: string): Part {
 }
 
 /** Refuses what the controller would leave waiting. Safety does not depend on this check. */
-function refusalOf({ isr, replicas }: Registered, log: Log, { nodeId, metadata, controller }: Services): string | null {
+function refusalOf(registered: Registered, log: Log, { nodeId, metadata, controller }: Services): string | null {
   const active = metadata.image.controllers.get(controller.activeControllerId)
   if (active !== undefined && runsKafka(active)) {
     return "the active controller runs Apache Kafka; move the replica with 'moldau topic move'"
   }
+  const { isr, replicas } = registered
   const others = isr.filter(id => id !== nodeId).length
-  const needed = log.config.minInsyncReplicas
+  const needed = minIsrOf(
+    metadata.image,
+    metadata.topicConfigs(log.topicPartition.topic),
+    registered,
+    log.config.minInsyncReplicas
+  )
   if (others >= needed) return null
   const advice =
     needed < replicas.length

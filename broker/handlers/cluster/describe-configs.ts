@@ -1,11 +1,13 @@
 // DescribeConfigs, versions 1-4: returns settings of topics, this broker, groups and client metrics subscriptions, and
 // log levels. If the list of keys is empty or null, all settings are returned. Version 3 adds documentation and types
 // (KIP-569).
+
 import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { describeConfigs, EXPIRY_SETTINGS } from '../../../protocol/messages/describe-configs.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import { topicNameRefusal } from '../../../protocol/topic-names.ts'
+import { usableMachines } from '../../../replication/controller/partitions/placement.ts'
 import {
   ConfigSource,
   type DescribedConfig,
@@ -13,7 +15,9 @@ import {
   describeClientMetrics,
   describeClusterDefaults,
   describeGroup,
-  topicDescriber
+  topicDescriber,
+  withDefault,
+  withMinIsr
 } from '../../config/describe.ts'
 import { ResponseEntries } from '../../limits/response-entries.ts'
 import { divide, on } from '../base/check.ts'
@@ -94,14 +98,15 @@ function configsOf(
     case ResourceType.TOPIC: {
       const reason = topicNameRefusal(resourceName)
       if (reason !== null) return refusal(ErrorCode.INVALID_TOPIC_EXCEPTION, reason)
-      return metadata.image.topicsByName.has(resourceName)
-        ? describeTopic(own)
+      const topic = metadata.image.topicsByName.get(resourceName)
+      return topic
+        ? withMinIsr(describeTopic(own), metadata.image, own, topic.partitions)
         : refusal(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
     }
     case ResourceType.BROKER:
       if (resourceName === '') return describeClusterDefaults(config)
       return resourceName === String(nodeId)
-        ? describeBroker(config)
+        ? brokerSettings(services)
         : invalid(`this is broker ${nodeId}; ask broker '${resourceName}' for its own settings`)
     case ResourceType.BROKER_LOGGER:
       return resourceName === String(nodeId)
@@ -114,6 +119,14 @@ function configsOf(
     default:
       return invalid(`resource type ${resourceType} has no settings`)
   }
+}
+
+/** Some tools create topics with the factor that they read here, so it is one that the cluster can give. */
+function brokerSettings({ config, metadata }: Needs): DescribedConfig[] {
+  const key = 'default.replication.factor'
+  if (config.isGiven(key)) return describeBroker(config)
+  const machines = Math.max(1, usableMachines(metadata.image))
+  return withDefault(describeBroker(config), key, Math.min(config.get(key), machines))
 }
 
 /** All loggers of the broker share one level (KIP-412). */

@@ -7,7 +7,7 @@ import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { refused } from '../../../replication/controller/decision.ts'
 import { isTiered } from '../../../replication/controller/object-store/tiering-checks.ts'
-import { topicDescriber } from '../../config/describe.ts'
+import { topicDescriber, withMinIsr } from '../../config/describe.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { mutationsFor } from '../../quotas/mutations.ts'
 import { divide, on } from '../base/check.ts'
@@ -65,7 +65,8 @@ async function create(request: Creation, context: RequestContext, services: Serv
     topics: topics.map(({ name, topicId, errorCode, errorMessage, partitionCount, replicationFactor, configs }) => {
       if (errorCode !== ErrorCode.NONE) return { name, errorCode, errorMessage }
       const made = { name, topicId, errorCode, errorMessage, numPartitions: partitionCount, replicationFactor }
-      return { ...made, configs: describeTopic(configs) }
+      const partition = { replicas: Array.from({ length: replicationFactor }, (_, id) => id), addingReplicas: [] }
+      return { ...made, configs: withMinIsr(describeTopic(configs), controller.metadata.image, configs, [partition]) }
     })
   }
 }

@@ -74,7 +74,7 @@ export class Partition {
   /** Counted since this process opened the partition. */
   readonly traffic: Traffic = { bytesIn: 0, bytesOut: 0, requests: 0 }
   readonly #o: PartitionOptions
-  #minIsrMax = Number.POSITIVE_INFINITY
+  #minIsrFor: LeaderRole['minIsrFor'] | null = null
   #leader: Leader | null = null
   #following: Following | null = null
   /** Resolves when a truncation that began in an earlier leader epoch is finished. */
@@ -294,7 +294,7 @@ export class Partition {
     assert(role.leaderEpoch >= this.#leaderEpoch, 'leader epochs never decrease')
     if (this.#isHalted) return
     const nowMs = this.#o.lagMs()
-    this.#minIsrMax = role.minIsrMax
+    this.#minIsrFor = role.minIsrFor
     if (this.#leader !== null && this.#leaderEpoch === role.leaderEpoch) {
       this.#configureLeader(role.replicaLagTimeMaxMs)
       const { isr, partitionEpoch, replicas, isRecovering = false } = role
@@ -318,7 +318,7 @@ export class Partition {
     this.log.isLed = true
     this.#leader = lead({
       nodeId: this.#o.nodeId,
-      minInsyncReplicas: Math.min(this.log.config.minInsyncReplicas, role.minIsrMax),
+      minInsyncReplicas: role.minIsrFor(this.log.config.minInsyncReplicas),
       logStartOffset: this.log.logStartOffset,
       logEndOffset: this.log.logEndOffset,
       syncedEndOffset: this.log.syncedEndOffset,
@@ -420,7 +420,7 @@ export class Partition {
   }
 
   #configureLeader(replicaLagTimeMaxMs: number): void {
-    const minInsyncReplicas = Math.min(this.log.config.minInsyncReplicas, this.#minIsrMax)
+    const minInsyncReplicas = this.#minIsrFor?.(this.log.config.minInsyncReplicas) ?? 1
     this.#step({ kind: 'configured', minInsyncReplicas, replicaLagTimeMaxMs })
   }
 

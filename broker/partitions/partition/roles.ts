@@ -1,7 +1,10 @@
 // The role of this broker in one partition according to the committed metadata.
+
 import type { BrokerId, LeaderEpoch, Offset } from '../../../protocol/types.ts'
 import { isActive } from '../../../replication/controller/decision.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
+import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
+import { minIsrOf } from '../../../replication/metadata/min-isr.ts'
 import { type Partition, RECOVERING } from '../../../replication/metadata/partition.ts'
 
 /** The metadata of a partition that this broker leads. */
@@ -12,8 +15,8 @@ export interface LeaderRole {
   readonly isr: readonly number[]
   readonly eligible: ReadonlyMap<number, number>
   readonly replicaLagTimeMaxMs: number
-  /** The upper bound of the effective min.insync.replicas. */
-  readonly minIsrMax: number
+  /** The effective min.insync.replicas, given the value in the log's settings. */
+  readonly minIsrFor: (setting: number) => number
   /** True if this broker was elected without being in sync (LeaderRecoveryState). */
   readonly isRecovering?: boolean
 }
@@ -29,12 +32,23 @@ export interface FollowerRole {
   readonly restoredEnd?: Offset
 }
 
-export function leaderRole(registered: Partition, image: MetadataImage, replicaLagTimeMaxMs: number): LeaderRole {
-  const { leaderEpoch, partitionEpoch, replicas, isr, leaderRecoveryState } = registered
+export function leaderRole(
+  topic: string,
+  registered: Partition,
+  metadata: Pick<MetadataCache, 'image' | 'topicConfigs'>,
+  replicaLagTimeMaxMs: number
+): LeaderRole {
+  const { leaderEpoch, partitionEpoch, replicas, isr, elr, leaderRecoveryState } = registered
   const isRecovering = leaderRecoveryState === RECOVERING
-  const eligible = eligibleBrokers(image)
-  const minIsrMax = minIsrMaxOf(registered)
-  return { leaderEpoch, partitionEpoch, replicas, isr, eligible, replicaLagTimeMaxMs, minIsrMax, isRecovering }
+  const eligible = eligibleBrokers(metadata.image)
+  // The default ends without a change of the partition, for example when a node is rolled back. With the in-sync set
+  // [1] and the eligible leader replica 2, broker 1 must still not commit alone, or 2 could lead without those records.
+  const lowest = elr.length > 0 ? 2 : 1
+  const minIsrFor = (setting: number): number => {
+    const wanted = minIsrOf(metadata.image, metadata.topicConfigs(topic), registered, setting)
+    return Math.min(Math.max(wanted, lowest), minIsrMaxOf(registered))
+  }
+  return { leaderEpoch, partitionEpoch, replicas, isr, eligible, replicaLagTimeMaxMs, minIsrFor, isRecovering }
 }
 
 /** The upper bound of the effective min.insync.replicas: the number of replicas, not counting replicas that a

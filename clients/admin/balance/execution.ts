@@ -1,11 +1,11 @@
 // Carries out planned moves: begins their reassignments a few at a time, and elects the planned leaders afterwards.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { addedBy, nextMoves } from '../../../protocol/move-schedule.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { reassign, reassignmentsOf, requestElections } from '../../remote/reassignments.ts'
-import { addedBy, bytesToCopy, type Move, nameOf } from './layout.ts'
+import { bytesToCopy, type Move, nameOf } from './layout.ts'
 import { addPartitions, removePartitions } from './run-state.ts'
-import { nextMoves } from './schedule.ts'
 import { type ClusterAccess, disksOf } from './survey.ts'
 
 export interface MoveProgress {

@@ -1,8 +1,9 @@
 // The figures of a plan that the commands and the console show before it is carried out.
 
 import { groupedBy } from '../../../protocol/grouped.ts'
+import { addedBy } from '../../../protocol/move-schedule.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
-import { addedBy, type Layout, type Move, nameOf, type PartitionFacts } from './layout.ts'
+import { type Layout, type Move, nameOf, type PartitionFacts } from './layout.ts'
 
 export interface Share {
   readonly leaders: number

@@ -1,6 +1,7 @@
 // The planner's input (the current replica assignment and the goal) and its output (the moves).
 
 import { listed } from '../../../protocol/listing.ts'
+import { addedBy } from '../../../protocol/move-schedule.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
 
 export interface BrokerFacts {
@@ -60,10 +61,6 @@ export function moveOf(
 export function leavingOf(goal: Goal): readonly BrokerId[] {
   if (goal.kind === 'balance' || goal.kind === 'move') return []
   return goal.kind === 'drain' ? goal.nodes : [goal.old]
-}
-
-export function addedBy({ from, to }: Move): readonly BrokerId[] {
-  return to.filter(id => !from.includes(id))
 }
 
 export function bytesToCopy(moves: readonly Move[]): number {

@@ -1,12 +1,13 @@
 // Plans the moves that reach a goal, without any I/O. In several rounds, the planner takes each partition in turn and
 // places it on the brokers where it costs least (imbalance.ts). Spreading replicas over machines, and then over racks,
 // takes precedence over any cost.
+
 import { MoldauError } from '../../../protocol/failure.ts'
+import { addedBy } from '../../../protocol/move-schedule.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { bytesText, plural } from '../quantities.ts'
 import { Imbalance, type ReplicaCosts } from './imbalance.ts'
 import {
-  addedBy,
   type BrokerFacts,
   type Goal,
   type Layout,

@@ -1,9 +1,11 @@
 // The throttle of moves, as people type it.
+
 import { plainBytes } from '../../../broker/config/units.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { DEFAULT_MOVE_RATE } from '../../../protocol/move-schedule.ts'
 
 /** The default. */
-export const THROTTLE = '50MB'
+export const THROTTLE = `${DEFAULT_MOVE_RATE / 1024 ** 2}MB`
 const RATE_MIN = 1024
 
 /** Returns bytes per second, or Infinity for `off`. */

@@ -167,7 +167,7 @@ function partitionFindings({ all, behind, topics, minimum, nodes, full, machines
     findings.push({
       level: 'warning',
       text: `${plural(single.length, 'topic')} with a single replica, so one failed disk loses data: ${listed(single.map(each => each.name))}`,
-      advice: `run 'moldau cluster balance --replication-factor ${factor}', and set default.replication.factor=${factor}`
+      advice: `run 'moldau cluster balance --replication-factor ${factor}'`
     })
   }
   return findings

@@ -1,9 +1,10 @@
 // Prints the plan of moldau cluster balance, drain and replace.
 
 import { andMore } from '../../../protocol/listing.ts'
+import { addedBy } from '../../../protocol/move-schedule.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { busiestBytes, endlessMoves, partitionsAfter, shareOf } from '../../admin/balance/figures.ts'
-import { addedBy, bytesToCopy, namesText, type PartitionFacts } from '../../admin/balance/layout.ts'
+import { bytesToCopy, namesText, type PartitionFacts } from '../../admin/balance/layout.ts'
 import type { Plan } from '../../admin/balance/run.ts'
 import { ageText, bytesText, plural } from '../../admin/quantities.ts'
 import { note, printable, printLine, printTable } from '../base/print.ts'

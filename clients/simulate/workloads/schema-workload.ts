@@ -212,7 +212,7 @@ export class SchemaWorkload {
         clock,
         random: process.random,
         loadFormat: () => Promise.resolve(avro),
-        replicationFactor: () => world.layout.replicationFactor,
+        replication: () => ({ replicationFactor: world.layout.replicationFactor, replicationGoal: 0 }),
         onChange: () => {},
         compare: null,
         onSkipped: records => {

@@ -12,10 +12,11 @@ import type { RequestOf } from '../../../protocol/schema.ts'
 import { type BrokerId, type Offset, type Uuid, ZERO_UUID } from '../../../protocol/types.ts'
 import type { Broker, MetadataImage } from '../../metadata/image.ts'
 import { isPromoted, mirrorsOf } from '../../metadata/mirror-state.ts'
-import { droppedStoreEntries, kafkaJoinRefusal } from '../../metadata/own-features.ts'
+import { kafkaJoinRefusal } from '../../metadata/own-features.ts'
 import { directoryOf, isDirectoryOnline, NO_LEADER } from '../../metadata/partition.ts'
 import { hasMark, KNOWS_MIRRORS, runsKafka } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
+import { droppedForKafka, raisedMinIsr } from '../activation.ts'
 import {
   brokerEpochRefusal,
   type Decision,
@@ -27,11 +28,12 @@ import {
   recordFor,
   refused
 } from '../decision.ts'
-import { droppedSoftDeletedEntries, uncleanReturnRecords } from '../deletions/soft-deleted-entries.ts'
+import { uncleanReturnRecords } from '../deletions/soft-deleted-entries.ts'
 import { isrAfterDeparture } from '../elections/isr-departure.ts'
 import { featureRefusal } from '../features/features.ts'
 import { decideSickReplicas } from '../health/sick-replicas.ts'
 import { KNOWS_TIERING, tieredTopics } from '../object-store/tiering-checks.ts'
+import type { GrowthReport } from '../partitions/added-replicas.ts'
 import { changeAllPartitions } from '../partitions/all-partitions.ts'
 
 export interface Registered extends Outcome {
@@ -63,11 +65,10 @@ export function decideRegisterBroker(
   // Call decideReturn for every new process, even if the broker has no registration: after a broker was unregistered,
   // partitions may still list its id and its old directory.
   const returned = isSameIncarnation ? [] : decideReturn(image, brokerId, { isClean, logDirs: request.logDirs }, rules)
-  const records = runsKafka(request)
-    ? droppedStoreEntries(image).concat(droppedSoftDeletedEntries(image), returned)
-    : returned
+  const records = runsKafka(request) ? droppedForKafka(image).concat(returned) : returned
   const mayHaveLostRecords = !isSameIncarnation && request.previousBrokerEpoch !== existing?.brokerEpoch
   if (mayHaveLostRecords && !runsKafka(request)) records.push(...uncleanReturnRecords(image, brokerId))
+  if (!isSameIncarnation) records.push(...raisedMinIsr(image, request))
   const brokerEpoch = isSameIncarnation ? existing.brokerEpoch : o.endOffset + records.length
   records.push(
     recordFor(image)('RegisterBrokerRecord', {
@@ -178,7 +179,7 @@ export interface Heartbeat extends Outcome {
  *  broker a leader, so the stopping broker may exit. */
 export function decideHeartbeat(
   image: MetadataImage,
-  request: Omit<RequestOf<typeof brokerHeartbeat>, 'health' | 'degraded' | 'controllerEpoch'>,
+  request: Omit<RequestOf<typeof brokerHeartbeat>, 'health' | 'degraded' | 'controllerEpoch' | keyof GrowthReport>,
   o: { readonly othersOffset: Offset; readonly shutdownOffset: Offset | null },
   rules: Rules
 ): Decision<Heartbeat> {

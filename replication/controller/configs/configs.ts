@@ -6,7 +6,9 @@ import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { configResourceKey } from '../../metadata/delta.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
+import { chosenOneEntry, MIN_ISR } from '../../metadata/min-isr.ts'
 import { ownSettingRefusal, queueSettingRefusal } from '../../metadata/own-features.ts'
+import { kafkaNodes } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { CLUSTER_ID } from '../activation.ts'
 import { type Decision, DONE, isElrEnabled, type Outcome, type Rules, recordFor, refused } from '../decision.ts'
@@ -42,8 +44,6 @@ export interface AlteredConfig extends Outcome {
 
 type Changes = Map<string, string | null>
 
-const MIN_ISR = 'min.insync.replicas'
-
 export function decideIncrementalAlterConfigs(
   image: MetadataImage,
   resources: readonly ConfigAlteration[],
@@ -62,7 +62,7 @@ export function decideAlterConfigs(
   return decideEach(image, resources, validateOnly, rules, resource => replacement(image, resource))
 }
 
-function decideEach<R extends { readonly resourceType: number; readonly resourceName: string }>(
+function decideEach<R extends ConfigAlteration | ConfigReplacement>(
   image: MetadataImage,
   resources: readonly R[],
   validateOnly: boolean,
@@ -79,9 +79,23 @@ function decideEach<R extends { readonly resourceType: number; readonly resource
     const outcome = isTwice
       ? refused(ErrorCode.INVALID_REQUEST, 'Each resource must appear at most once.')
       : changeOne(image, resourceType, resourceName, changesOf(resource), records, rules)
+    if (outcome === DONE && choosesOne(image, resource, rules)) records.push(chosenOneEntry.record(image, true))
     return { resourceType, resourceName, ...outcome }
   })
   return { records: validateOnly ? [] : records.concat(clearOutdatedElr(image, records, rules)), response }
+}
+
+/** Whether the request sets the cluster's min.insync.replicas to 1. The legacy request has to repeat the stored value
+ *  to change any other setting, which is no choice. Kafka's snapshots would lack the entry. */
+function choosesOne(image: MetadataImage, resource: ConfigAlteration | ConfigReplacement, rules: Rules): boolean {
+  const { resourceType, resourceName, configs } = resource
+  const setting = configs.find(each => each.name === MIN_ISR)
+  if (resourceType !== ResourceType.BROKER || resourceName !== '' || Number(setting?.value) !== 1) return false
+  const isChoice =
+    'configOperation' in setting!
+      ? setting.configOperation === ConfigOperation.SET
+      : Number(image.configs(resourceType, '').get(MIN_ISR)) !== 1
+  return isChoice && kafkaNodes(image, rules.voters).length === 0
 }
 
 function changeOne(

@@ -33,7 +33,7 @@ export function createTopics(
   image: MetadataImage,
   mirror: Mirror,
   wanted: readonly CopiedTopic[],
-  replicationFactor: number,
+  { replicationFactor, replicationGoal = 0 }: { readonly replicationFactor: number; readonly replicationGoal?: number },
   rules: Rules
 ): Taken {
   const isCopied = ({ name }: CopiedTopic): boolean => {
@@ -49,6 +49,7 @@ export function createTopics(
     name,
     numPartitions: partitionCount,
     replicationFactor,
+    replicationGoal,
     assignments: [],
     configs: Object.entries(settings).map(([name, value]) => ({ name, value }))
   }))

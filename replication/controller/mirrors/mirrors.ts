@@ -42,7 +42,12 @@ export interface Login extends Pick<Mirror, 'security'> {
 
 export type MirrorChange =
   | { readonly kind: 'update'; readonly settings: Partial<MirrorSettings>; readonly login: Login | null }
-  | { readonly kind: 'create-topics'; readonly topics: readonly CopiedTopic[]; readonly replicationFactor: number }
+  | {
+      readonly kind: 'create-topics'
+      readonly topics: readonly CopiedTopic[]
+      readonly replicationFactor: number
+      readonly replicationGoal?: number
+    }
   | { readonly kind: 'follow-topic'; readonly topicId: Uuid; readonly topic: CopiedTopic }
   | { readonly kind: 'acls'; readonly added: readonly (Acl & { id: Uuid })[]; readonly removed: readonly Uuid[] }
   | {
@@ -88,7 +93,7 @@ export function decideMirrorStep(image: MetadataImage, step: MirrorStep, rules: 
       return accept(step.login ? [changed, ...secrets(step.login.secrets)] : [changed])
     }
     case 'create-topics':
-      return createTopics(image, mirror, step.topics, step.replicationFactor, rules)
+      return createTopics(image, mirror, step.topics, step, rules)
     case 'follow-topic':
       return followTopic(image, mirror, step.topicId, step.topic, rules)
     case 'reverse-topic':

@@ -2,8 +2,10 @@
 // metadata/.../PartitionChangeBuilder.java). Pure: takes a partition and the desired change, and returns the fields of
 // a PartitionChangeRecord, or null if nothing changes. Elections are clean unless the topic allows unclean ones.
 // Of several replicas, only an in-sync one takes over directly from a leader. Any other is chosen by leaderless.ts.
+
 import assert from 'node:assert/strict'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'
+import { defaultMinIsrOf } from '../../metadata/min-isr.ts'
 import { AS_UNCLEAN_EPOCH, NO_LEADER, type Partition, RECOVERED, RECOVERING } from '../../metadata/partition.ts'
 
 /** preferred: elect the first replica, if possible. online: keep the current leader, if possible. unclean: like online,
@@ -38,8 +40,10 @@ export interface DesiredChange {
 export interface ClusterFacts {
   /** Registered, unfenced and not shutting down, with the partition's directory online. */
   readonly mayLead: (brokerId: BrokerId) => boolean
-  /** min.insync.replicas, limited to the number of replicas. */
+  /** min.insync.replicas, which may exceed the number of replicas. */
   readonly minIsr: number
+  /** Whether nobody has set it, so that it depends on the number of replicas (min-isr.ts). */
+  readonly isMinIsrUnset?: boolean
   /** True if eligible.leader.replicas.version is 1. */
   readonly elrEnabled: boolean
   /** The directory for a new replica; null if the records do not contain directories (before KIP-858). */
@@ -169,29 +173,30 @@ function completed(target: Assignment, cluster: ClusterFacts): Assignment {
   const isShrinking = addingReplicas.length < removingReplicas.length
   const awaited = isShrinking ? replicas : addingReplicas.filter(stays)
   if (isr.length === 0 || !awaited.every(id => isr.includes(id))) return target
-  if (mayCommit(target, cluster) && !mayCommit({ isr, replicas }, cluster)) return target
+  if (mayCommit(target, cluster) && !mayCommit({ isr, replicas, addingReplicas: [] }, cluster)) return target
   return { isr, replicas, addingReplicas: [], removingReplicas: [] }
 }
 
 /** Whether the in-sync set is large enough to commit. If so, replicas outside of the set will soon lack committed
  *  records. */
 function mayCommit(
-  { isr, replicas }: Pick<Assignment, 'isr' | 'replicas'>,
-  { minIsr }: Pick<ClusterFacts, 'minIsr'>
+  target: Omit<Assignment, 'removingReplicas'>,
+  { minIsr, isMinIsrUnset }: Pick<ClusterFacts, 'minIsr' | 'isMinIsrUnset'>
 ): boolean {
-  return isr.length >= Math.min(minIsr, replicas.length)
+  const needed = isMinIsrUnset ? Math.max(minIsr, defaultMinIsrOf(target)) : minIsr
+  return target.isr.length >= Math.min(needed, target.replicas.length)
 }
 
 /** Returns the new eligible leader replicas. When the in-sync set becomes smaller than min.insync.replicas, nothing
  *  more is committed. So the replicas that leave the set at that moment have all committed records. */
 export function eligible(
   partition: Pick<Partition, 'isr' | 'elr'>,
-  { isr, replicas }: Assignment,
+  { isr, replicas, addingReplicas }: Assignment,
   desired: DesiredChange,
-  cluster: Pick<ClusterFacts, 'minIsr' | 'elrEnabled'>
+  cluster: Pick<ClusterFacts, 'minIsr' | 'isMinIsrUnset' | 'elrEnabled'>
 ): readonly BrokerId[] {
   if (!cluster.elrEnabled) return partition.elr
-  if (mayCommit({ isr, replicas }, cluster)) return []
+  if (mayCommit({ isr, replicas, addingReplicas }, cluster)) return []
   const candidates = new Set([...partition.elr, ...partition.isr])
   // A replica that was removed from the partition is not eligible, because it could return with outdated records.
   return [...candidates]

@@ -1,9 +1,11 @@
 // Creates the record for a desired change of a partition. Determines from the current state of the cluster which
 // brokers may lead, the effective min.insync.replicas, whether unclean elections are allowed, and the directories of
 // new replicas.
+
 import { LOST_DIRECTORY, ResourceType } from '../../../protocol/constants.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
+import { isMinIsrUnset, MIN_ISR, minIsrOf } from '../../metadata/min-isr.ts'
 import { directoryOf, isDirectoryOnline, type Partition, RECOVERING, type Topic } from '../../metadata/partition.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { defaultDirectory, isActive, isElrEnabled, type Rules, recordFor } from '../decision.ts'
@@ -11,7 +13,6 @@ import { changePartition, type DesiredChange, eligible } from './election.ts'
 
 export type PartitionChangeRecord = Extract<MetadataRecord, { type: 'PartitionChangeRecord' }>
 
-const MIN_ISR = 'min.insync.replicas'
 /** Records contain directories since 3.7-IV2 (KIP-858). */
 export const LEVEL_WITH_DIRECTORIES = 17
 
@@ -41,7 +42,8 @@ export function partitionChange(
     { ...whole, election, candidates },
     {
       mayLead: id => isLive(id) && isOnline(image, assigned, id) && !rules.isRefused(id, topic.topicId, partitionId),
-      minIsr: minIsrOf(image, configs, rules),
+      minIsr: minIsrSetting(image, configs, rules),
+      isMinIsrUnset: !configs.has(MIN_ISR) && isMinIsrUnset(image),
       elrEnabled: isElrEnabled(image),
       directoryOf: image.metadataVersion >= LEVEL_WITH_DIRECTORIES ? id => defaultDirectory(image, id) : null
     }
@@ -84,7 +86,11 @@ export function withFirstElr(
   partitions: readonly Partition[],
   rules: Rules
 ): readonly Partition[] {
-  const cluster = { minIsr: minIsrOf(image, configs, rules), elrEnabled: isElrEnabled(image) }
+  const cluster = {
+    minIsr: minIsrSetting(image, configs, rules),
+    isMinIsrUnset: !configs.has(MIN_ISR) && isMinIsrUnset(image),
+    elrEnabled: isElrEnabled(image)
+  }
   return partitions.map(partition => {
     const allInSync = { isr: partition.replicas, elr: [] }
     const elr = eligible(allInSync, partition, {}, cluster)
@@ -135,13 +141,14 @@ function* withoutIsr(image: MetadataImage, topicName: string) {
 /** The min.insync.replicas of a partition, but at most its number of replicas. */
 export function effectiveMinIsr(image: MetadataImage, topic: Topic, partition: Partition, rules: Rules): number {
   const configs = image.configs(ResourceType.TOPIC, topic.name)
-  return Math.min(minIsrOf(image, configs, rules), partition.replicas.length)
+  const minIsr = minIsrOf(image, configs, partition, minIsrSetting(image, configs, rules))
+  return Math.min(minIsr, partition.replicas.length)
 }
 
 /** The min.insync.replicas of a topic. The value comes from the controller's newest image, so a change applies even
  *  before it is committed. With the old value, the controller could mark replicas as eligible leaders although the
  *  leader goes on to commit records without them (KIP-966). */
-function minIsrOf(image: MetadataImage, configs: ReadonlyMap<string, string>, rules: Rules): number {
+function minIsrSetting(image: MetadataImage, configs: ReadonlyMap<string, string>, rules: Rules): number {
   const ofCluster = image.configs(ResourceType.BROKER, '').get(MIN_ISR)
   const isOwn = configs.has(MIN_ISR) || ofCluster === undefined
   return rules.minInsyncReplicas(isOwn ? configs : new Map([[MIN_ISR, ofCluster]]))

@@ -3,9 +3,10 @@
 // brokers, the one with the fewest leaderships and the least load becomes the leader, and those with the fewest
 // replicas become followers.
 
+import { ResourceType } from '../../../protocol/constants.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
-import type { Broker } from '../../metadata/image.ts'
+import type { Broker, MetadataImage } from '../../metadata/image.ts'
 import { type Chance, isCordoned } from '../decision.ts'
 
 export interface UsableBroker {
@@ -177,6 +178,21 @@ function domainOf(domains: Map<unknown, Domain>, key: unknown): Domain {
   const domain = domains.get(key) ?? { replicas: 0, leaders: 0 }
   domains.set(key, domain)
   return domain
+}
+
+/** The brokers that may get new replicas, running or not. A broker in controlled shutdown is among them, just like a dead
+ *  one, because both may come back. Kafka excludes it, which can make topic creation fail during a rolling restart. */
+export function placeableBrokers(image: MetadataImage): Broker[] {
+  // The registration shows cordoned directories only after the broker's next heartbeat. Without a look at the setting,
+  // a broker that has just been drained could get new replicas.
+  const isDrained = ({ brokerId }: Broker): boolean =>
+    image.configs(ResourceType.BROKER, String(brokerId)).get('cordoned.log.dirs') === '*'
+  return [...image.brokers.values()].filter(one => !isCordoned(one) && !isDrained(one))
+}
+
+/** The number of machines that may get new replicas. */
+export function usableMachines(image: MetadataImage): number {
+  return new Set(placeableBrokers(image).map(machineOf)).size
 }
 
 /** A key for the broker's machine: brokers on the same machine have the same key. */

@@ -3,15 +3,17 @@
 // in the partition, marked as removing, until the new replicas are in sync. Then one record removes the old replicas
 // (election.ts). So the partition contains the whole state of the reassignment, and a new controller can continue or
 // cancel the reassignment.
+
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import type { listPartitionReassignments } from '../../../protocol/messages/list-partition-reassignments.ts'
 import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
-import type { BrokerId } from '../../../protocol/types.ts'
+import type { BrokerId, Uuid } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
 import type { Partition, Topic } from '../../metadata/partition.ts'
 import { RECOVERING } from '../../metadata/partition.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
+import { goalRemoval } from '../../metadata/replication-goals.ts'
 import { type Decision, DONE, isElrEnabled, type Outcome, RECORDS_MAX, type Rules, refused } from '../decision.ts'
 import { type DesiredChange, isReassigning } from './election.ts'
 import { partitionChange } from './partition-change.ts'
@@ -29,6 +31,8 @@ export function decideAlterPartitionReassignments(
   const { allowReplicationFactorChange } = request
   const records: MetadataRecord[] = []
   const seen = new Set<string>()
+  /** The topics whose replication factor this request sets. */
+  const chosen = new Set<Uuid>()
   const responses = request.topics.map(({ name, partitions }) => ({
     name,
     partitions: partitions.map(({ partitionIndex, replicas }) => {
@@ -37,9 +41,18 @@ export function decideAlterPartitionReassignments(
         ? refused(ErrorCode.INVALID_REQUEST, 'Duplicate partition.')
         : reassignOne(image, name, partitionIndex, replicas, allowReplicationFactorChange, records, rules)
       seen.add(key)
+      const topic = image.topicsByName.get(name)
+      if (
+        outcome === DONE &&
+        replicas !== null &&
+        topic &&
+        replicas.length !== factorOf(topic.partitions[partitionIndex]!)
+      )
+        chosen.add(topic.topicId)
       return { partitionIndex, ...outcome }
     })
   }))
+  for (const topicId of chosen) records.push(...goalRemoval(image, topicId))
   return { records, response: { allowReplicationFactorChange, responses } }
 }
 
@@ -81,8 +94,7 @@ function moved(
   const refusal = replicasRefusal(image.brokers, target, partition.replicas)
   if (refusal !== null) return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, refusal)
   if (!allowReplicationFactorChange) {
-    // The current replication factor. Replicas that a running reassignment is removing do not count.
-    const present = partition.replicas.filter(id => !partition.removingReplicas.includes(id)).length
+    const present = factorOf(partition)
     if (present !== target.length) {
       const message = `This request may not change the replication factor from ${present} to ${target.length}`
       return refused(ErrorCode.INVALID_REPLICATION_FACTOR, message)
@@ -137,6 +149,11 @@ function cancelled(
   // If eligible leader replicas are disabled, the first replica becomes the leader, even if it lacks records
   // (PartitionReassignmentRevert.java).
   return isElrEnabled(image) ? { ...desired, isr: [] } : { ...desired, isr: [first], leaderRecoveryState: RECOVERING }
+}
+
+/** Replicas that a running reassignment is removing do not count. */
+function factorOf({ replicas, removingReplicas }: Partition): number {
+  return replicas.filter(id => !removingReplicas.includes(id)).length
 }
 
 function withoutAdding({ replicas, addingReplicas }: Partition): BrokerId[] {

@@ -16,15 +16,16 @@ import type { MetadataImage } from '../../metadata/image.ts'
 import { readOnlyMessage, topicResource, writingMirrorOf } from '../../metadata/mirror-state.ts'
 import { ownSettingRefusal } from '../../metadata/own-features.ts'
 import { type Partition, recordFieldsOf, type Topic } from '../../metadata/partition.ts'
+import { kafkaNodes } from '../../metadata/programs.ts'
 import { type MetadataRecord, partitionRecordAt } from '../../metadata/records.ts'
-import { combinedVoters } from '../activation.ts'
+import { factorOfGoal, type ReplicationGoal, replicationGoals } from '../../metadata/replication-goals.ts'
+import { awaitedVoters } from '../activation.ts'
 import { schemaChecksRefusal } from '../configs/schema-checks.ts'
 import {
   type Decision,
   DONE,
   defaultDirectory,
   isActive,
-  isCordoned,
   type Outcome,
   RECORDS_MAX,
   type Rules,
@@ -42,10 +43,11 @@ import { storeDeletionRecords } from '../deletions/store-deletions.ts'
 import { tieredTopicRefusal } from '../object-store/tiering-checks.ts'
 import { newPartition } from '../partitions/election.ts'
 import { withFirstElr } from '../partitions/partition-change.ts'
-import { machineCount, Placement, replicasRefusal } from '../partitions/placement.ts'
+import { machineCount, Placement, placeableBrokers, replicasRefusal, usableMachines } from '../partitions/placement.ts'
 import { DirectoryNames } from './directory-names.ts'
 
-type CreatableTopic = RequestOf<typeof createTopics>['topics'][number]
+type RequestedTopic = RequestOf<typeof createTopics>['topics'][number]
+type CreatableTopic = Omit<RequestedTopic, 'replicationGoal'> & { readonly replicationGoal?: number }
 
 /** Called once for each valid topic of a request, with the number of partitions that are created or deleted. Returns
  *  false if the client has exceeded its controller_mutation_rate. */
@@ -70,7 +72,7 @@ interface TakenNames {
 
 export function decideCreateTopics(
   image: MetadataImage,
-  request: Pick<RequestOf<typeof createTopics>, 'topics' | 'validateOnly'>,
+  request: { readonly topics: readonly CreatableTopic[]; readonly validateOnly: boolean },
   rules: Rules,
   admits: AdmitsPartitions = ALWAYS
 ): Decision<CreatedTopic[]> {
@@ -124,7 +126,9 @@ function createOne(
     schemaChecksRefusal(image, configs) ??
     tieredTopicRefusal(image, topic.name, configs, rules.voters)
   if (configRefusal !== null) return refused(ErrorCode.INVALID_CONFIG, configRefusal)
-  const partitions = partitionsOf(image, topic, recordsMax - 1 - configs.size, rules, place)
+  const { factor, goal } = replicationOf(image, topic, rules)
+  const countMax = recordsMax - 1 - configs.size - Number(goal !== null)
+  const partitions = partitionsOf(image, { ...topic, replicationFactor: factor }, countMax, rules, place)
   if ('errorCode' in partitions) return partitions
 
   const topicId = rules.random.uuid()
@@ -136,9 +140,29 @@ function createOne(
   for (const [id, partition] of withFirstElr(image, configs, partitions, rules).entries()) {
     records.push(partitionRecordAt(image.metadataVersion, recordFieldsOf(topicId, id, partition)))
   }
+  if (goal !== null) records.push(replicationGoals.entry(topicId).record(image, goal))
   const replicationFactor = partitions[0]!.replicas.length
   const created = { name: topic.name, topicId, partitionCount: partitions.length, replicationFactor, configs, ...DONE }
   return { records, created }
+}
+
+/** The replication factor of a new topic, and its goal if it is to get more replicas later. Machines that are down
+ *  count, and those that have never registered get their replicas when they do. */
+function replicationOf(
+  image: MetadataImage,
+  { replicationFactor: asked, replicationGoal = 0, assignments }: CreatableTopic,
+  { defaultReplicationFactor, voters }: Rules
+): { readonly factor: number; readonly goal: ReplicationGoal | null } {
+  if (assignments.length > 0) return { factor: asked, goal: null }
+  // Kafka's snapshots would lack the goal.
+  const mayGrow = (): boolean => kafkaNodes(image, voters).length === 0
+  const hasGoal = replicationGoal > 0 && (asked === -1 || mayGrow())
+  if (!hasGoal && asked !== -1) return { factor: asked, goal: null }
+  if (!hasGoal && defaultReplicationFactor !== null) return { factor: defaultReplicationFactor, goal: null }
+  const goal = hasGoal ? replicationGoal : 'default'
+  const machines = Math.max(1, usableMachines(image))
+  const wanted = factorOfGoal(goal, null)
+  return { factor: Math.min(wanted, machines), goal: machines < wanted && mayGrow() ? goal : null }
 }
 
 /** Why an undeleted topic cannot have this name, or null. */
@@ -172,7 +196,7 @@ function partitionsOf(
 ): Outcome | Partition[] {
   if (topic.assignments.length > countMax) return TOO_MANY
   if (topic.assignments.length > 0) return assignedPartitions(image, topic, rules)
-  if (topic.replicationFactor < -1 || topic.replicationFactor === 0) {
+  if (topic.replicationFactor < 1) {
     const message = 'Replication factor must be larger than 0, or -1 to use the default value.'
     return refused(ErrorCode.INVALID_REPLICATION_FACTOR, message)
   }
@@ -181,8 +205,7 @@ function partitionsOf(
   }
   const count = topic.numPartitions === -1 ? rules.numPartitions : topic.numPartitions
   if (count > countMax) return TOO_MANY
-  const factor = topic.replicationFactor === -1 ? rules.defaultReplicationFactor : topic.replicationFactor
-  return place(count, factor, [])
+  return place(count, topic.replicationFactor, [])
 }
 
 /** Creates `count` new partitions for a topic. `present` are the topic's existing partitions. */
@@ -204,23 +227,20 @@ function placerOf(image: MetadataImage, rules: Rules): Place {
 
 /** Returns why a topic has to wait for machines that have not started yet, or null. With several brokers per machine,
  *  the first machines have enough brokers for all replicas, but would then hold several replicas of each partition. */
-function missingMachines(image: MetadataImage, factor: number, { voters, isCombined }: Rules): string | null {
-  const missing = combinedVoters(image, voters, isCombined).filter(id => !image.brokers.has(id))
+function missingMachines(image: MetadataImage, factor: number, rules: Rules): string | null {
+  const missing = awaitedVoters(image, rules)
   const machines = machineCount(image.brokers, image.brokers.keys())
   if (missing.length === 0 || machines >= factor) return null
   return `The brokers run on only ${machines} machine(s), and the broker of voter ${missing.join(', ')} is not registered.`
 }
 
 function placementOf(image: MetadataImage, rules: Rules): Placement {
-  // A broker in controlled shutdown can get replicas, just like a dead broker, because both may come back. Kafka
-  // excludes brokers in controlled shutdown, which can make topic creation fail during a rolling restart.
   const takesRecords = writableAmong(image, [...image.brokers.keys()], rules)
-  const brokers = [...image.brokers.values()]
-    .filter(one => !isCordoned(one))
-    // Check the cordoned.log.dirs setting too, because the registration shows cordoned directories only after the
-    // broker's next heartbeat. Otherwise a broker that has just been drained could get new replicas.
-    .filter(one => image.configs(ResourceType.BROKER, String(one.brokerId)).get('cordoned.log.dirs') !== '*')
-    .map(one => ({ ...one, fenced: !takesRecords.includes(one.brokerId), load: rules.loadOf(one.brokerId) }))
+  const brokers = placeableBrokers(image).map(one => ({
+    ...one,
+    fenced: !takesRecords.includes(one.brokerId),
+    load: rules.loadOf(one.brokerId)
+  }))
   // With one broker there is no choice, so the existing topics are not counted.
   return new Placement(brokers, brokers.length > 1 ? image.topicsById.values() : [], rules.random)
 }

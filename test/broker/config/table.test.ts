@@ -24,6 +24,7 @@ const DIFFERENT: Record<string, string> = {
   'broker|broker.heartbeat.interval.ms': 'more frequent, because the session timeout is shorter',
   'broker|broker.session.timeout.ms': 'shorter, but still twelve heartbeat intervals',
   'broker|controller.listener.names': 'not required: a single node needs no listener for its controller',
+  'broker|default.replication.factor': 'a topic survives a lost disk',
   'broker|listeners': 'not dynamic yet',
   'broker|listener.security.protocol.map': 'not dynamic yet',
   'group|share.isolation.level': 'a queue must not run the jobs of aborted transactions'
@@ -124,7 +125,7 @@ test('the table has every setting of Kafka with its type, default, bounds, and u
   const ours = rows.filter(
     row => row.scope === 'broker' && (settingOf('broker', row.name)?.defaultText ?? '-') !== row.text
   )
-  t.equal(ours.length, 5)
+  t.equal(ours.length, 6)
   t.strictSame(
     ours
       .filter(

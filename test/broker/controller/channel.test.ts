@@ -57,7 +57,7 @@ async function forwarding(t: Test) {
   const peer = await controllerPeer()
   t.teardown(peer.stop)
   const clock = new RealTurnsClock()
-  const settings = { offsetsPartitions: 1, offsetsReplicationFactor: 1, offsetsSegmentBytes: 1, expectedMachines: 3 }
+  const settings = { offsets: { numPartitions: 1, replicationFactor: 1, replicationGoal: 0, segmentBytes: 1 } }
   let onChange = (): void => {}
   const onLeaderChange = (listener: () => void) => {
     onChange = listener

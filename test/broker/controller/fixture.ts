@@ -228,6 +228,8 @@ export function signOfLife(
     metadataBytesMax: 0,
     logEnds: [],
     clockMs: 0,
+    spareBytes: 0,
+    shortPartitions: [],
     health: [],
     degraded: [],
     controllerEpoch: 0,

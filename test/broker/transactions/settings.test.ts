@@ -5,7 +5,7 @@ import { shows } from '../../harness/shows.ts'
 import { eventually } from '../../harness/waiting.ts'
 import { committedIn, producerOn, worldWithTopics } from './fixture.ts'
 
-test('the replication factor and minimum ISR of __transaction_state are lowered to fit the cluster', async t => {
+test('the replication factor of __transaction_state is lowered to fit the cluster, and its minimum ISR is kept', async t => {
   const world = await worldWithTopics(
     t,
     'transaction.state.log.num.partitions=3',
@@ -20,7 +20,7 @@ test('the replication factor and minimum ISR of __transaction_state are lowered 
     [[1], [1], [1]]
   )
   const { partition } = world.broker.services.partitions.locate('__transaction_state', null, 0)
-  shows(t, partition?.log.config, { compacts: true, deletes: false, minInsyncReplicas: 1, segmentBytes: 2_000_000 })
+  shows(t, partition?.log.config, { compacts: true, deletes: false, minInsyncReplicas: 2, segmentBytes: 2_000_000 })
 })
 
 test('a transaction is aborted after its timeout, and an unused transactional id expires', async t => {

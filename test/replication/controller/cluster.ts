@@ -13,7 +13,7 @@ import { decideCreateTopics } from '../../../replication/controller/topics/topic
 import { MetadataImage } from '../../../replication/metadata/image.ts'
 import { seededRandom } from '../../harness/random.ts'
 
-const CLUSTER_ID = 'cluster-of-this-test-00'
+export const CLUSTER_ID = 'cluster-of-this-test-00'
 
 export interface ControllerState {
   readonly image: MetadataImage

@@ -206,7 +206,12 @@ test('one record clears the eligible leader replicas of very many topics', async
       partitions: [partition(on)]
     })
   }
-  shows(t, lower('1').records, [{ type: 'ConfigRecord' }, { type: 'ClearElrRecord', record: { topicName: '' } }])
+  const chosen = { type: 'ConfigRecord', record: { name: 'is-one-chosen' } }
+  shows(t, lower('1').records, [
+    { type: 'ConfigRecord' },
+    chosen,
+    { type: 'ClearElrRecord', record: { topicName: '' } }
+  ])
 })
 
 /** Creates a partition without in-sync replicas. Either both replicas are eligible leader replicas, or both brokers

@@ -62,7 +62,7 @@ test('a mirror that adds a partition and lowers min.insync.replicas in one step 
   const on = clusterWithout(3)
   const mirror = { name: 'm', createdMs: 0 } as Mirror
   const copied = { name: 'a', sourceTopicId: idOf('source'), partitionCount: 1, settings: { [MIN_ISR]: '3' } }
-  run(on, createTopics(on.image, mirror, [copied], 3, on.rules))
+  run(on, createTopics(on.image, mirror, [copied], { replicationFactor: 3 }, on.rules))
   const { topicId } = on.image.topicsByName.get('a')!
   // A broker that returns after a crash is not eligible, so the lower value finds nothing to clear.
   register(on, 3, { incarnationId: idOf('second life') })

@@ -4,7 +4,7 @@ import { test } from 'tap'
 import { errorName } from '../../../protocol/errors.ts'
 import { topicNameRefusal } from '../../../protocol/topic-names.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
-import { autoTopics } from '../../../replication/controller/topics/auto-create.ts'
+import { autoTopics, internalReplication } from '../../../replication/controller/topics/auto-create.ts'
 import {
   decideCreatePartitions,
   decideCreateTopics,
@@ -239,23 +239,12 @@ test('partitions can be added to a topic, and not removed', async t => {
 
 test("the broker's internal topics are created with as many replicas as a small cluster allows", async t => {
   const on = cluster([1])
-  const settings = {
-    offsetsPartitions: 50,
-    offsetsReplicationFactor: 3,
-    offsetsSegmentBytes: 104857600,
-    sharePartitions: 50,
-    shareReplicationFactor: 3,
-    shareMinIsr: 2,
-    shareSegmentBytes: 104857600,
-    transactionPartitions: 50,
-    transactionReplicationFactor: 3,
-    transactionMinIsr: 2,
-    transactionSegmentBytes: 104857600,
-    expectedMachines: 0
-  }
+  const offsetsTopic = { ...internalReplication(3, false, 1), numPartitions: 50, segmentBytes: 104857600 }
+  const stateTopic = { ...offsetsTopic, minIsr: null }
+  const settings = { offsets: offsetsTopic, transactions: stateTopic, shares: stateTopic }
   const names = ['__consumer_offsets', 'clicks', 'no way']
   const auto = () => {
-    const topics = [...(autoTopics(on.image, names, settings) ?? [])] as never
+    const topics = [...(autoTopics(names, settings) ?? [])] as never
     const made = run(on, decideCreateTopics(on.image, { topics, validateOnly: false }, on.rules))
     return made.map(({ errorCode }) => errorName(errorCode))
   }
@@ -274,9 +263,19 @@ test("the broker's internal topics are created with as many replicas as a small 
     ['TOPIC_ALREADY_EXISTS', 'TOPIC_ALREADY_EXISTS', 'INVALID_TOPIC_EXCEPTION'],
     'the topics are created once'
   )
-  const [meant] = autoTopics(cluster([1]).image, ['__consumer_offsets'], { ...settings, expectedMachines: 3 }) ?? []
-  t.equal(meant?.replicationFactor, 3, 'replicas are planned for brokers that have not started yet')
+  t.strictSame(internalReplication(3, false, 3), { replicationFactor: 3, replicationGoal: 3 })
+  t.strictSame(internalReplication(3, true, 2), { replicationFactor: 2, replicationGoal: 3 })
+  t.strictSame(internalReplication(3, true, 3), { replicationFactor: 3, replicationGoal: 0 }, 'a set factor is awaited')
   const twoMachines = cluster([1, 2, 3, 4])
   for (const id of [1, 2, 3]) register(twoMachines, id, { machine: 'large' })
-  shows(t, autoTopics(twoMachines.image, ['__consumer_offsets'], settings), [{ replicationFactor: 2 }])
+  const topics = autoTopics(['__consumer_offsets'], settings) as never
+  const created = decideCreateTopics(twoMachines.image, { topics, validateOnly: false }, twoMachines.rules)
+  shows(t, created.response, [{ replicationFactor: 2 }])
+  const minIsrOf = (replicationFactor: number, minIsr: number | null) => {
+    const transactions = { ...stateTopic, replicationFactor, minIsr }
+    const [topic] = autoTopics(['__transaction_state'], { ...settings, transactions }) ?? []
+    return topic?.configs?.find(each => each.name === 'min.insync.replicas')?.value
+  }
+  t.strictSame([minIsrOf(1, null), minIsrOf(2, null), minIsrOf(3, null)], [undefined, undefined, '2'])
+  t.strictSame([minIsrOf(1, 2), minIsrOf(3, 1)], ['2', '1'], 'a set minimum holds when the topic has grown')
 })

@@ -148,9 +148,19 @@ function planTopic(found: FoundTopic, cluster: SavedCluster, context: Context): 
     (max, each) => Math.max(max, each.uploaderEpoch + EPOCH_MARGIN),
     context.firstEpoch
   )
+  const isLowered = replicationFactor < found.replicationFactor && !found.isUnknown
+  const replicationGoal = found.replicationGoal ?? (isLowered ? found.replicationFactor : undefined)
   return {
     found,
-    restored: { name, topicId, partitionCount, replicationFactor, leaderEpoch, settings },
+    restored: {
+      name,
+      topicId,
+      partitionCount,
+      replicationFactor,
+      leaderEpoch,
+      settings,
+      ...(replicationGoal && { replicationGoal })
+    },
     coverage: { name, topicId, source: isCopied ? 'copied' : (kind ?? 'none'), replicationFactor, partitions }
   }
 }

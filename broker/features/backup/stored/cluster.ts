@@ -1,5 +1,6 @@
 // The document with the metadata of a cluster. It has nothing that belongs to single brokers or to
 // the store, and no secret except the salted keys of SCRAM users.
+
 import type { Acl } from '../../../../protocol/acls.ts'
 import { INTERNAL_TOPICS, ResourceType } from '../../../../protocol/constants.ts'
 import type { Offset, Uuid } from '../../../../protocol/types.ts'
@@ -7,6 +8,7 @@ import { CLUSTER_ID, clusterIdOf } from '../../../../replication/controller/acti
 import type { RestoredQuota, RestoredUser } from '../../../../replication/controller/restore.ts'
 import type { MetadataImage } from '../../../../replication/metadata/image.ts'
 import type { Topic } from '../../../../replication/metadata/partition.ts'
+import { type ReplicationGoal, replicationGoals } from '../../../../replication/metadata/replication-goals.ts'
 import { storeDeletions } from '../../../../replication/metadata/store-deletions.ts'
 import { partitionsAmong } from '../../../../replication/metadata/store-state.ts'
 import { type BrokerTexts, inheritedText } from '../../../config/log-settings.ts'
@@ -28,6 +30,8 @@ export interface SavedTopic {
   readonly topicId: Uuid
   readonly partitionCount: number
   readonly replicationFactor: number
+  /** Only if the topic gets more replicas when machines join. */
+  readonly replicationGoal?: ReplicationGoal
   /** The highest of its partitions. */
   readonly leaderEpoch: number
   readonly settings: Settings
@@ -123,10 +127,12 @@ function savedTopic(image: MetadataImage, { name, topicId, partitions }: Topic):
     return entries.map(each => [each.sequence, each.startOffset, each.endOffset])
   }
   const settings = [...image.configs(ResourceType.TOPIC, name)].filter(([key]) => !OF_THESE_NODES.test(key))
+  const replicationGoal = replicationGoals.entry(topicId).read(image)
   return {
     name,
     topicId,
     partitionCount: partitions.length,
+    ...(replicationGoal !== null && { replicationGoal }),
     replicationFactor: partitions.reduce(
       (max, each) => Math.max(max, each.replicas.length - each.removingReplicas.length),
       1

@@ -5,6 +5,7 @@ import type { Mirror, MirrorSettings } from '../../../../protocol/calls/mirror-d
 import { ErrorCode, errorName } from '../../../../protocol/errors.ts'
 import { type Offset, type Uuid, ZERO_UUID } from '../../../../protocol/types.ts'
 import type { CopiedTopic } from '../../../../replication/controller/mirrors/mirror-topics.ts'
+import type { Replication } from '../../../../replication/controller/topics/auto-create.ts'
 import { isPromotedName, writingMirrorOf } from '../../../../replication/metadata/mirror-state.ts'
 import type { Topic } from '../../../../replication/metadata/partition.ts'
 import type { OwnTopic } from '../context.ts'
@@ -166,7 +167,7 @@ class Planner {
     }
     const { settings, notes } = copiedSettings(described, {
       broker: key => parts.config.textOf(key),
-      replicationFactor: copy ? fewestReplicasOf(copy.topic) : replicationFactorOf(parts, mirror.settings),
+      replicationFactor: copy ? fewestReplicasOf(copy.topic) : replicationOf(parts, mirror.settings).replicationFactor,
       copiesSchemas: mirror.settings.copiesSchemas,
       isTiered: Boolean(parts.config.logConfig(parts.metadata.topicConfigs(name)).tiering)
     })
@@ -204,8 +205,8 @@ function fewestReplicasOf({ partitions }: Topic): number {
   return partitions.reduce((min, each) => Math.min(min, each.replicas.length - each.addingReplicas.length), Infinity)
 }
 
-export function replicationFactorOf(parts: MirrorParts, { replicationFactor }: MirrorSettings): number {
-  return replicationFactor > 0 ? replicationFactor : parts.defaultReplicationFactor()
+export function replicationOf(parts: MirrorParts, { replicationFactor }: MirrorSettings): Replication {
+  return replicationFactor > 0 ? { replicationFactor, replicationGoal: 0 } : parts.defaultReplication()
 }
 
 export function registryTopic({ config }: MirrorParts): string {

@@ -9,7 +9,7 @@ import { followAcls } from './acls.ts'
 import { followGroupSettings } from './group-settings.ts'
 import { KnownSettings } from './known-settings.ts'
 import { type Findings, NO_FINDINGS, obstaclesOf } from './rounds.ts'
-import { planTopics, replicationFactorOf } from './topic-plan.ts'
+import { planTopics, replicationOf } from './topic-plan.ts'
 
 /** Keep a step far below the size limit of a batch of the metadata log. */
 const TOPICS_PER_STEP = 100
@@ -73,9 +73,9 @@ export async function followTopics(
     plan.created.map(each => each.name)
   )
   const obstacles = [...plan.obstacles, ...acls.obstacles]
-  const replicationFactor = replicationFactorOf(parts, mirror.settings)
+  const replication = replicationOf(parts, mirror.settings)
   for (const topics of acls.obstacles.length > 0 ? [] : stepsOf(plan.created)) {
-    const refusals = await change(parts, mirror, { kind: 'create-topics', topics, replicationFactor })
+    const refusals = await change(parts, mirror, { kind: 'create-topics', topics, ...replication })
     const made = context.topics()
     obstacles.push(...obstaclesOf(topics.find(each => !made.has(each.name))?.name ?? null, refusals))
     for (const { name, partitionCount } of topics.filter(each => made.has(each.name)))

@@ -1,6 +1,8 @@
 // One node's registry: brings the state up to date for a request, runs its route, and commits what the route decides.
+
 import { backoffMs } from '../../../../protocol/backoff.ts'
 import { ignoreFailure, isFailure, MoldauError } from '../../../../protocol/failure.ts'
+import type { Replication } from '../../../../replication/controller/topics/auto-create.ts'
 import { pause } from '../../../../storage/files/pause.ts'
 import type { Random } from '../../../runtime/clock.ts'
 import type { RegistryRequest, RegistryResponse } from '../registry/calls.ts'
@@ -34,7 +36,7 @@ export interface RegistryOptions
   readonly random: Random
   readonly failoverMs?: () => number
   /** The number of replicas for a new topic. */
-  readonly replicationFactor: () => number
+  readonly replication: () => Replication
 }
 
 /** Longer than the failover after a hang, and shorter than the time limits of the clients. */
@@ -169,7 +171,7 @@ export class Registry {
       throw error
     }
     if (this.#reader.leader !== null) return
-    await this.#writer.createTopic(this.#o.replicationFactor())
+    await this.#writer.createTopic(this.#o.replication())
     await this.#reader.catchUp()
     if (this.#reader.leader === null) throw new MoldauError('ERR_NOT_LEADER', `topic ${this.#o.topic} is being created`)
   }

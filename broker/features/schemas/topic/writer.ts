@@ -1,5 +1,6 @@
 // Appends the registry's changes to its topic. Any node may write: the leader takes a batch only at the offset up to
 // which its writer has read, so each change is decided on all the changes before it.
+
 import { ResourceType } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
@@ -9,6 +10,7 @@ import { listGroups } from '../../../../protocol/messages/list-groups.ts'
 import { produce } from '../../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
 import type { BrokerId } from '../../../../protocol/types.ts'
+import type { Replication } from '../../../../replication/controller/topics/auto-create.ts'
 import { baseOffsetFor } from '../../../partitions/conditional-appends.ts'
 import type { Clock, Random } from '../../../runtime/clock.ts'
 import { sharedRuns } from '../../../runtime/waiting.ts'
@@ -46,17 +48,17 @@ export class TopicWriter {
     this.#o = options
   }
 
-  async createTopic(replicationFactor: number): Promise<void> {
+  async createTopic({ replicationFactor, replicationGoal }: Replication): Promise<void> {
     const { brokers } = this.#o
     const settings = {
       'cleanup.policy': 'compact',
-      // A small cluster's topic follows the cluster's setting, which is raised when the cluster grows.
+      // A small cluster's topic has no value of its own, so that the default rises with its replicas.
       ...(replicationFactor >= 3 && { 'min.insync.replicas': String(Math.floor(replicationFactor / 2) + 1) }),
       'unclean.leader.election.enable': 'false'
     }
     const configs = Object.entries(settings).map(([name, value]) => ({ name, value }))
     const request = {
-      topics: [{ name: brokers.topic, numPartitions: 1, replicationFactor, configs }],
+      topics: [{ name: brokers.topic, numPartitions: 1, replicationFactor, replicationGoal, configs }],
       timeoutMs: ASK_MS
     }
     const [result] = (await brokers.link(brokers.own, 'write').send(createTopics, 7, request, 2 * ASK_MS)).topics

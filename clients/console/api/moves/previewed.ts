@@ -1,7 +1,9 @@
 // Keeps a run to the moves that its preview has shown. Planning again would give other moves, because sizes and loads
 // change all the time.
+
 import { Refusal } from '../../../../broker/http/access.ts'
-import { addedBy, type Goal, type Layout, leavingOf, type Move, moveOf, nameOf } from '../../../admin/balance/layout.ts'
+import { addedBy } from '../../../../protocol/move-schedule.ts'
+import { type Goal, type Layout, leavingOf, type Move, moveOf, nameOf } from '../../../admin/balance/layout.ts'
 
 export function changedSincePreview(how: string): Refusal {
   return new Refusal(409, `the cluster has changed since the preview: ${how}; make a new preview`)

@@ -1,4 +1,5 @@
 // For each rule of `moldau cluster can-roll-back`, the releases to which it applies.
+
 import { test } from 'tap'
 import { loadConfig } from '../../../../broker/config/config.ts'
 import { RELEASES, type Release } from '../../../../broker/features/rollback/releases.ts'
@@ -7,6 +8,7 @@ import { stagedName } from '../../../../protocol/calls/replacement.ts'
 import { ResourceType, TRANSACTION_STATE } from '../../../../protocol/constants.ts'
 import { MIRROR_STATE, STORE_STATE, UNDELETE_STATE } from '../../../../replication/metadata/feature-state.ts'
 import { MetadataImage } from '../../../../replication/metadata/image.ts'
+import { MIN_ISR, minIsrMark } from '../../../../replication/metadata/min-isr.ts'
 import { OF_MIRRORS, promotedResource } from '../../../../replication/metadata/mirror-state.ts'
 import { type MetadataRecord, recordAt } from '../../../../replication/metadata/records.ts'
 import { LOWERED_MIN_ISR, RECOVERY, RECOVERY_OFFSET } from '../../../../replication/metadata/recovery-state.ts'
@@ -38,6 +40,19 @@ function levelsOf(text: RegExp, records: readonly MetadataRecord[], more: Partia
 
 test('an ordinary cluster gets only the note about shutting down', async t => {
   t.equal(levelsOf(/^(?!each node must shut down)/, [topic()]), '- - - -')
+})
+
+test('a cluster that relies on the default replication is told what to set', async t => {
+  const brokers = (count: number) =>
+    Array.from({ length: count }, (_, brokerId) =>
+      recordAt(30, 'RegisterBrokerRecord', { brokerId, features: [minIsrMark(0)] })
+    )
+  const { config } = loadConfig({ set: ['default.replication.factor=3'] })
+  const minIsr = entry(ResourceType.BROKER, '', MIN_ISR, 2)
+  t.equal(levelsOf(/one replica/, brokers(1)), '- - - -')
+  t.equal(levelsOf(/one replica/, brokers(2)), 'note note note note')
+  t.equal(levelsOf(/one replica/, brokers(3), { config }), 'note note note note')
+  t.equal(levelsOf(/one replica/, [...brokers(3), minIsr], { config }), '- - - -')
 })
 
 test('what 0.1.0 and 0.2.0 lack', async t => {

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { test } from 'tap'
 import {
-  addedBy,
   type BrokerFacts,
   type Goal,
   type Layout,
@@ -13,7 +12,7 @@ import {
   type PartitionFacts
 } from '../../../../clients/admin/balance/layout.ts'
 import { planMoves } from '../../../../clients/admin/balance/plan.ts'
-import { nextMoves } from '../../../../clients/admin/balance/schedule.ts'
+import { addedBy, nextMoves } from '../../../../protocol/move-schedule.ts'
 
 const BALANCE: Goal = { kind: 'balance' }
 const MB = 1024 ** 2

@@ -38,7 +38,7 @@ async function started(t: Test, brokers: number) {
       random: world.node(nodeId).process!.random,
       loadFormat: async () => avro,
       compare: null,
-      replicationFactor: () => 1,
+      replication: () => ({ replicationFactor: 1, replicationGoal: 0 }),
       onChange: () => {},
       onSkipped: () => {},
       onFailed: error => t.error(error),

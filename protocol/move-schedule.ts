@@ -1,11 +1,22 @@
 // Decides which moves run at the same time, without any I/O. Only a few large moves run at once, so that each finishes
 // soon and stopping the run discards little copied data.
-import type { BrokerId } from '../../../protocol/types.ts'
-import { addedBy, type Move } from './layout.ts'
+import type { BrokerId } from './types.ts'
+
+export interface ScheduledMove {
+  readonly leader: BrokerId
+  readonly from: readonly BrokerId[]
+  readonly to: readonly BrokerId[]
+  readonly bytes: number
+  /** The bytes appended per second. */
+  readonly bytesIn: number
+}
+
+/** The throttle in bytes per second, unless one is given. */
+export const DEFAULT_MOVE_RATE = 50 * 1024 ** 2
 
 /** The maximum number of concurrent moves. It limits how many logs the brokers open at once, and the length of
  *  moldau.balance.partitions. */
-const MOVES_MAX = 50
+export const MOVES_MAX = 50
 /** Limits the total size of the concurrent moves from and to one broker. The limit is the number of bytes that the
  *  throttle allows in this many seconds, clamped to the byte bounds below. A single move may exceed the limit. */
 const TOGETHER_SECONDS = 3
@@ -15,8 +26,16 @@ const TOGETHER_BYTES_MAX = 1024 ** 3
  *  would never catch up. */
 const NEW_RECORDS_SHARE = 0.5
 
+export function addedBy({ from, to }: ScheduledMove): readonly BrokerId[] {
+  return to.filter(id => !from.includes(id))
+}
+
 /** Chooses which of the waiting moves can start now. */
-export function nextMoves(waiting: Iterable<Move>, running: readonly Move[], rate: number): Move[] {
+export function nextMoves<Move extends ScheduledMove>(
+  waiting: Iterable<Move>,
+  running: readonly Move[],
+  rate: number
+): Move[] {
   const bytesMax = Math.min(TOGETHER_BYTES_MAX, Math.max(TOGETHER_BYTES_MIN, rate * TOGETHER_SECONDS))
   const used = new Map<BrokerId, number>()
   const shareOf = (move: Move): number =>

@@ -1,0 +1,207 @@
+// Adds replicas to the topics that have fewer than their goal (../../metadata/replication-goals.ts) when the cluster has
+// machines without one. These are ordinary reassignments. They are listed in moldau.balance.partitions, so the brokers
+// throttle them, and `moldau cluster balance` takes them over. Sizes and free space come with the brokers' heartbeats.
+
+import assert from 'node:assert/strict'
+import { isStagedName } from '../../../protocol/calls/replacement.ts'
+import { ResourceType } from '../../../protocol/constants.ts'
+import type { brokerHeartbeat } from '../../../protocol/messages/broker-heartbeat.ts'
+import { DEFAULT_MOVE_RATE, MOVES_MAX, nextMoves, type ScheduledMove } from '../../../protocol/move-schedule.ts'
+import type { RequestOf } from '../../../protocol/schema.ts'
+import type { BrokerId, Uuid } from '../../../protocol/types.ts'
+import type { Broker, MetadataImage } from '../../metadata/image.ts'
+import type { Partition, Topic } from '../../metadata/partition.ts'
+import type { MetadataRecord } from '../../metadata/records.ts'
+import { factorOfGoal, goalRemoval, replicationGoals } from '../../metadata/replication-goals.ts'
+import { isSoftDeleted } from '../../metadata/soft-deleted-topics.ts'
+import { isRestoring } from '../../metadata/store-state.ts'
+import { type Decision, isActive, isRunning, RECORDS_MAX, type Rules, recordFor } from '../decision.ts'
+import { isReassigning } from './election.ts'
+import { partitionChange } from './partition-change.ts'
+import { machineOf, placeableBrokers } from './placement.ts'
+
+export type GrowthReport = Pick<RequestOf<typeof brokerHeartbeat>, 'spareBytes' | 'shortPartitions'>
+
+export interface ShortPartition {
+  readonly topicId: Uuid
+  readonly partitionId: number
+  /** Whether its replicas are being added already. */
+  readonly isGrowing: boolean
+}
+
+interface Move extends ScheduledMove {
+  readonly topic: Topic
+  readonly partitionId: number
+}
+
+const RUN = 'moldau.balance.run'
+const PARTITIONS = 'moldau.balance.partitions'
+const RATE = 'moldau.balance.rate'
+/** Moves to a broker that has stopped stay listed. A value of the metadata log has room for this many names. */
+const LISTED_MAX = 2 * MOVES_MAX
+
+/** The partitions whose sizes this leader has to report. */
+export function shortPartitionsOf(image: MetadataImage, leader: BrokerId): ShortPartition[] {
+  const live = placeableBrokers(image).filter(isActive)
+  const found: ShortPartition[] = []
+  for (const [topicId, goal] of replicationGoals.read(image)) {
+    const topic = image.topicsById.get(topicId)
+    // A staged topic is still being filled, so its size says nothing.
+    if (topic === undefined || isStagedName(topic.name)) continue
+    for (const [partitionId, partition] of topic.partitions.entries()) {
+      if (partition.leader !== leader) continue
+      const isGrowing = isReassigning(partition)
+      const isShort = partition.replicas.length < factorOfGoal(goal, null)
+      if (isGrowing || (isShort && onOtherMachines(image, live, partition.replicas).length > 0))
+        found.push({ topicId, partitionId, isGrowing })
+    }
+  }
+  return found
+}
+
+/** Starts the next reassignments, and removes the state of those that have ended. `reports` are the last heartbeats.
+ *  Returns the partitions that get replicas, as topic:partition. */
+export function decideAddedReplicas(
+  image: MetadataImage,
+  reports: ReadonlyMap<BrokerId, GrowthReport>,
+  rules: Rules
+): Decision<string[]> {
+  const settings = image.configs(ResourceType.BROKER, '')
+  // A command has its own plan for the partitions, and a restore fills the replicas that it has created.
+  if (settings.has(RUN) || isRestoring(image)) return { records: [], response: [] }
+  const listed = (settings.get(PARTITIONS) ?? '').split(',').filter(name => name !== '')
+  const unfinished = listed.filter(name => isUnfinished(image, name))
+  const rate = Number(settings.get(RATE) ?? DEFAULT_MOVE_RATE)
+  const moves = plannedMoves(image, reports, rate, rules).slice(0, Math.max(0, LISTED_MAX - unfinished.length))
+  const begun = moves.map(({ topic, partitionId }) => `${topic.name}:${partitionId}`)
+  const value = [...unfinished, ...begun].join(',')
+  const list = { resourceType: ResourceType.BROKER, resourceName: '', name: PARTITIONS, value: value || null }
+  const records = [
+    ...(value === listed.join(',') ? [] : [recordFor(image)('ConfigRecord', list)]),
+    ...moves.map(move => reassignment(image, move, rules)),
+    ...endedGoals(image, rules)
+  ]
+  return { records, response: begun }
+}
+
+function isUnfinished(image: MetadataImage, name: string): boolean {
+  const [topic = '', partitionId] = name.split(':')
+  const partition = image.topicsByName.get(topic)?.partitions[Number(partitionId)]
+  return partition !== undefined && isReassigning(partition)
+}
+
+/** A soft-deleted topic keeps its goal, because it may be undeleted. */
+function endedGoals(image: MetadataImage, rules: Rules): MetadataRecord[] {
+  const ended = [...replicationGoals.read(image)].filter(([topicId, goal]) => {
+    const factor = factorOfGoal(goal, rules.defaultReplicationFactor)
+    const isReached = (partition: Partition): boolean =>
+      partition.replicas.length >= factor && !isReassigning(partition)
+    return image.topicsById.get(topicId)?.partitions.every(isReached) ?? !isSoftDeleted(image, topicId)
+  })
+  return ended.slice(0, RECORDS_MAX / 2).flatMap(([topicId]) => goalRemoval(image, topicId))
+}
+
+function plannedMoves(
+  image: MetadataImage,
+  reports: ReadonlyMap<BrokerId, GrowthReport>,
+  rate: number,
+  rules: Rules
+): Move[] {
+  const running: Move[] = []
+  const short: Move[] = []
+  for (const [leader, { shortPartitions }] of reports) {
+    for (const { topicId, partitionId, bytes } of shortPartitions) {
+      const topic = image.topicsById.get(topicId)
+      const partition = topic?.partitions[partitionId]
+      if (topic === undefined || partition?.leader !== leader || !isRunning(image, leader, rules)) continue
+      const { replicas, addingReplicas, isr } = partition
+      const from = replicas.filter(id => !addingReplicas.includes(id) || isr.includes(id))
+      // A copy to a stopped broker uses none of the rate, and must not hold up the copies to other brokers.
+      const to = replicas.filter(id => from.includes(id) || isRunning(image, id, rules))
+      const move = { topic, partitionId, leader, bytes: Math.max(0, bytes), bytesIn: 0, from, to }
+      if (!isReassigning(partition)) short.push(move)
+      else if (to.length > from.length) running.push(move)
+    }
+  }
+  if (short.length === 0) return []
+  const targets = new Targets(image, reports, rules)
+  for (const move of running) targets.count(move)
+  const waiting = short.sort((a, b) => a.bytes - b.bytes).map(move => targets.extended(move))
+  return nextMoves(
+    waiting.filter(({ from, to }) => to.length > from.length),
+    running,
+    rate
+  )
+}
+
+function reassignment(image: MetadataImage, { topic, partitionId, from, to }: Move, rules: Rules): MetadataRecord {
+  assert.deepEqual(to.slice(0, from.length), topic.partitions[partitionId]?.replicas, 'no replica is removed')
+  const addingReplicas = to.slice(from.length).sort((a, b) => a - b)
+  const record = partitionChange(image, topic, partitionId, { election: 'online', replicas: to, addingReplicas }, rules)
+  assert(record !== null, 'added replicas change the partition')
+  return record
+}
+
+function onOtherMachines(image: MetadataImage, brokers: readonly Broker[], replicas: readonly BrokerId[]): Broker[] {
+  const used = replicas.map(brokerId => machineOf(image.brokers.get(brokerId) ?? { brokerId, machine: null }))
+  return brokers.filter(each => !used.includes(machineOf(each)))
+}
+
+/** Chooses the brokers for new replicas, by the order of placement.ts: other racks first, then the fewest replicas. */
+class Targets {
+  readonly #image: MetadataImage
+  readonly #reports: ReadonlyMap<BrokerId, GrowthReport>
+  readonly #rules: Rules
+  readonly #usable: readonly Broker[]
+  readonly #replicas = new Map<BrokerId, number>()
+  /** The bytes that are to be copied, by machine, whose brokers may share a disk. */
+  readonly #incoming = new Map<string | BrokerId, number>()
+
+  constructor(image: MetadataImage, reports: ReadonlyMap<BrokerId, GrowthReport>, rules: Rules) {
+    this.#image = image
+    this.#reports = reports
+    this.#rules = rules
+    this.#usable = placeableBrokers(image).filter(
+      ({ brokerId }) => isRunning(image, brokerId, rules) && rules.hasRoom(brokerId) && !rules.isDegraded(brokerId)
+    )
+    for (const { partitions } of image.topicsById.values()) {
+      for (const { replicas } of partitions) for (const id of replicas) this.#replicas.set(id, this.#replicasOn(id) + 1)
+    }
+  }
+
+  /** Reserves the room for a move. What a running one has copied already counts twice, which errs on the safe side. */
+  count({ from, to, bytes }: Move): void {
+    for (const broker of this.#usable) {
+      if (!to.includes(broker.brokerId) || from.includes(broker.brokerId)) continue
+      this.#incoming.set(machineOf(broker), (this.#incoming.get(machineOf(broker)) ?? 0) + bytes)
+    }
+  }
+
+  /** The move with as many of the missing replicas as there are machines with room. */
+  extended(move: Move): Move {
+    const goal = replicationGoals.entry(move.topic.topicId).read(this.#image)
+    const factor = goal === null ? 0 : factorOfGoal(goal, this.#rules.defaultReplicationFactor)
+    const withRoom = this.#usable.filter(each => move.bytes < this.#roomOn(each))
+    const to = [...move.from]
+    while (to.length < factor) {
+      const inRack = ({ rack }: Broker): number => to.filter(id => this.#image.brokers.get(id)?.rack === rack).length
+      const [best] = onOtherMachines(this.#image, withRoom, to).sort(
+        (a, b) => inRack(a) - inRack(b) || this.#replicasOn(a.brokerId) - this.#replicasOn(b.brokerId)
+      )
+      if (best === undefined) break
+      to.push(best.brokerId)
+      this.#replicas.set(best.brokerId, this.#replicasOn(best.brokerId) + 1)
+    }
+    this.count({ ...move, to })
+    return { ...move, to }
+  }
+
+  #replicasOn(brokerId: BrokerId): number {
+    return this.#replicas.get(brokerId) ?? 0
+  }
+
+  /** A broker that reports no free space, such as one of an older release, has no room. */
+  #roomOn(broker: Broker): number {
+    return (this.#reports.get(broker.brokerId)?.spareBytes ?? 0) - (this.#incoming.get(machineOf(broker)) ?? 0)
+  }
+}
