@@ -1,17 +1,7 @@
 {{/* The settings that are the same on all nodes. files/start.sh adds the others. */}}
 {{- define "moldau.serverSettings" -}}
-{{- $factor := min 3 (int .Values.replicas) -}}
-{{- $minimum := ternary 2 1 (eq (int $factor) 3) -}}
 {{- $protocol := ternary "SASL_SSL" "PLAINTEXT" .Values.security.enabled -}}
-{{- $defaults := dict
-  "default.replication.factor" $factor
-  "min.insync.replicas" $minimum
-  "offsets.topic.replication.factor" $factor
-  "transaction.state.log.replication.factor" $factor
-  "transaction.state.log.min.isr" $minimum
-  "share.coordinator.state.topic.replication.factor" $factor
-  "share.coordinator.state.topic.min.isr" $minimum
--}}
+{{- $defaults := dict -}}
 {{- $fixed := dict
   "controller.listener.names" "CONTROLLER"
   "inter.broker.listener.name" "BROKER"

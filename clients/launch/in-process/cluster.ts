@@ -223,16 +223,12 @@ interface NodeFacts {
 
 function settingsOf({ nodeId, brokers, ports, dataDirectory, more }: NodeFacts): string[] {
   const controllers = ports.slice(brokers)
-  const copies = Math.min(3, brokers)
   const settings = {
     'node.id': nodeId,
     'controller.quorum.voters': controllers.map((port, index) => `${index + 1}@${HOST}:${port}`).join(','),
     listeners: `PLAINTEXT://${HOST}:${ports[nodeId - 1]},CONTROLLER://${HOST}:${controllers[nodeId - 1]}`,
     'controller.listener.names': 'CONTROLLER',
     'log.dirs': dataDirectory,
-    'default.replication.factor': copies,
-    'min.insync.replicas': Math.max(1, copies - 1),
-    'offsets.topic.replication.factor': copies,
     'moldau.disk.shared': true,
     'group.initial.rebalance.delay.ms': 0,
     'moldau.http.listener': 'off',

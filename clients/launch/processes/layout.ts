@@ -124,7 +124,7 @@ export function nodesOf(
       directory: data,
       consolePort,
       file: join(directory, fileName(nodeId)),
-      text: propertiesOf(nodeId, brokers, consolePort, place, set),
+      text: propertiesOf(nodeId, consolePort, place, set),
       set: [...set, ...Object.entries(fixed).map(([key, value]) => `${key}=${value}`)]
     }
   })
@@ -156,17 +156,12 @@ function placeOf({ nodeId, port, controllerPort, directory, voters }: NodeFacts)
 
 function propertiesOf(
   nodeId: number,
-  brokers: number,
   consolePort: number | null,
   place: Readonly<Record<string, string>>,
   set: readonly string[]
 ): string {
-  const copies = Math.min(3, brokers)
   const lines = {
     ...place,
-    'default.replication.factor': copies,
-    'min.insync.replicas': Math.max(1, copies - 1),
-    'offsets.topic.replication.factor': copies,
     'group.initial.rebalance.delay.ms': 0,
     ...(consolePort === null ? {} : { [HTTP_LISTENER]: `localhost:${consolePort}` })
   }

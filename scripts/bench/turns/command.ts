@@ -1,7 +1,9 @@
 // `npm run bench -- turns`: the longest turn of the event loop during requests that take much work.
+
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere } from '../../../clients/launch/processes/layout.ts'
 import { pause } from '../../../clients/pause.ts'
+import { replicatedIn } from '../../harness/replicated.ts'
 import { ClusterAdmin } from '../client/preparation.ts'
 import { command, progress } from '../command.ts'
 import { lookAtTurns, turnMs } from '../load/turns.ts'
@@ -29,7 +31,7 @@ const PAUSE_MS = 500
 async function run(values: Values<typeof OPTIONS>): Promise<number> {
   const { brokers, partitions } = values
   const directory = freshDirectory(DEFAULT_DIRECTORY)
-  const set = ['log.cleaner.backoff.ms=500', 'moldau.disk.shared=true']
+  const set = ['log.cleaner.backoff.ms=500', 'moldau.disk.shared=true', ...replicatedIn(brokers)]
   const nodes = await layOutAnywhere({ directory, brokers, set, withConsole: true })
   const cleaned = new Set<number>()
   const cluster = new LocalCluster({

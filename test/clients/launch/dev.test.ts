@@ -58,7 +58,10 @@ test('moldau dev writes a valid settings file for each node, and all files have 
       )
       t.equal(config.advertisedListeners[0]?.port, port)
       t.equal(config.get('num.partitions'), 4)
-      t.equal(config.get('min.insync.replicas'), brokers < 3 ? 1 : 2)
+      t.strictSame(
+        ['min.insync.replicas', 'default.replication.factor'].filter(key => config.isGiven(key)),
+        []
+      )
     }
   }
 })

@@ -24,8 +24,10 @@ export async function playGrown(stage: Stage): Promise<void> {
     load = new Load(kafkaWith({ brokers: [release.bootstrap] }))
     await release.setValues({ replicas: 3 })
     assert.deepEqual(await release.voters(), [0, 1, 2])
-    await release.moldau('cluster balance --replication-factor 3 --measure 0s')
-    await release.moldau('config set broker min.insync.replicas=2')
+    await until('every partition has three in-sync replicas', WAIT_MS, async () => {
+      const text = await release.moldau('doctor').catch(() => '')
+      return (/all replicas of .* are in sync/.test(text) && !text.includes('single replica')) || undefined
+    })
     await load.checkNothingIsLost(release)
   })
   await release.scene('the first broker loses its volume, and founds no second cluster', async () => {

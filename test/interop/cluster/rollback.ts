@@ -6,6 +6,7 @@ import { pathToFileURL } from 'node:url'
 import type { RollbackReport } from '../../../clients/admin/rollback-check.ts'
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere } from '../../../clients/launch/processes/layout.ts'
+import { replicatedIn } from '../../../scripts/harness/replicated.ts'
 import { run } from '../../../scripts/kafka/process.ts'
 import { checkPartition, groupLag, readPartition } from '../../../scripts/soak/check.ts'
 import type { Notes } from '../../../scripts/soak/load.ts'
@@ -38,7 +39,7 @@ export async function expectRestored(program: string, directory: string, store: 
   const nodes = await layOutAnywhere({
     directory,
     brokers: 3,
-    set: [`moldau.remote.store=${ownStore}`]
+    set: [`moldau.remote.store=${ownStore}`, ...replicatedIn(3)]
   })
   const cluster = new LocalCluster({ nodes, command: [process.execPath, program] })
   try {
