@@ -138,6 +138,7 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
   const memory = memoryBudget(parts)
   const progress = new Progress<Running>()
   const listeners = openListeners(parts, gates, memory, () => progress.assembled?.services)
+  security.onCredentialsChange = () => listeners.endRevoked()
   try {
     if (parts.guardsDirectory) await checkSecuredDirectory(parts.config, parts.files)
     await security.open()

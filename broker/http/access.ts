@@ -2,7 +2,6 @@
 // the ACLs are those of the Kafka listeners.
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import { CLUSTER_NAME, type Operation, type ResourceKind } from '../../protocol/acls.ts'
-import { SCRAM } from '../../protocol/scram.ts'
 import type { Outside } from '../broker.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import type { Listener } from '../config/endpoints.ts'
@@ -71,8 +70,6 @@ export class Access {
   readonly #o: AccessOptions
   readonly #quiet: QuietPeriods
   readonly #sessions: Sessions
-  /** Counts how often the settings that contain the SASL PLAIN passwords have changed. */
-  #jaasChanges = 0
 
   constructor(options: AccessOptions) {
     const { config, clock, broker } = options
@@ -83,13 +80,7 @@ export class Access {
       clock,
       userOfPassword: (name, password) => broker.security.userOfPassword(name, password),
       userOfToken: token => broker.security.userOfToken(token),
-      passwordVersion: name => this.#passwordVersion(name),
       failureDelayMs: () => config.get('connection.failed.authentication.delay.ms')
-    })
-    config.onChange(changed => {
-      if (![...changed].some(key => /sasl\.(jaas\.config|enabled\.mechanisms)$/.test(key))) return
-      // Count the change only after the refresh, because the listeners accept the old passwords until then.
-      void broker.security.refresh().then(() => this.#jaasChanges++)
     })
   }
 
@@ -182,12 +173,6 @@ export class Access {
 
   #requireCertificate({ raw }: FastifyRequest): void {
     if (this.#o.https?.lacksCertificate(raw)) throw new Refusal(401, 'this broker needs a trusted client certificate')
-  }
-
-  #passwordVersion(name: string): string {
-    const credentials = this.#o.broker.assembled?.metadata.image.scramCredentials
-    const keys = Object.values(SCRAM).map(({ id }) => credentials?.get(`${id} ${name}`)?.storedKey.toString('base64'))
-    return [this.#jaasChanges, ...keys].join()
   }
 
   #endSession(request: FastifyRequest): void {

@@ -273,6 +273,13 @@ export class Connection extends PeerState {
     })
   }
 
+  /** Answers the requests in progress, such as a change of the own password. But a queued fetch would read later records. */
+  revoke(): void {
+    this.isRevoked = null
+    if (this.#deferred.isEmpty) void this.drain()
+    else this.destroy(null)
+  }
+
   /** Closes this side without answering the requests in progress. */
   endResponses(): void {
     this.#responsesLeft = 0

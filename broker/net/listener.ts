@@ -364,6 +364,19 @@ export class Listeners {
     for (const each of this.#connections) if (each.isIdle(idleMs)) each.destroy(null)
   }
 
+  /** Closes the connections whose password or token is no longer valid. */
+  endRevoked(): void {
+    const counts = new Map<string, number>()
+    for (const each of this.#connections) {
+      if (!each.isRevoked?.()) continue
+      const { principal } = each.proxy?.own ?? each.caller
+      counts.set(principal, (counts.get(principal) ?? 0) + 1)
+      each.revoke()
+    }
+    for (const [principal, connections] of counts)
+      this.#options.logger.info({ principal, connections }, 'login-revoked')
+  }
+
   /** Open connections are not affected. */
   closeClientPorts(): void {
     for (const each of this.#forClients.splice(0)) each.close()

@@ -133,6 +133,8 @@ export interface Network {
   connect(host: string, port: number): ByteStream
   /** Present if the connections use TLS or SASL. */
   loginAt?(address: Address): Login
+  /** Who logs in, if a client's settings name a user. */
+  readonly user?: { readonly name: string; readonly mechanism: string } | undefined
 }
 
 /** Moves an accepted connection to a new socket that receives into the shared buffer. A net.Server cannot create

@@ -9,6 +9,8 @@ export class PeerState {
   readonly localPort: number
   /** Anonymous until the client authenticates with a certificate or a SASL login. */
   caller: Caller
+  /** Whether the credential of the SASL login is no longer valid. Null without a login, and once it has been revoked. */
+  isRevoked: (() => boolean) | null = null
   /** Set if another broker sends the requests of its client on this connection. */
   forwardedFor: Caller | null = null
   proxy: ProxyCallers | null = null

@@ -121,6 +121,8 @@ export type LogEvent =
   // A TLS handshake or an authentication failed. Logged once a minute per address. Fix or block that client.
   | 'authentication-failed'
   | 'http-login-failed'
+  // Connections were closed, because their password or delegation token was changed or deleted.
+  | 'login-revoked'
   // This node cannot authenticate to another node, and keeps retrying. Compare their certificates and JAAS entries.
   | 'peer-login-failed'
   // The DNS lookup of a [host name](docs/reference/operating-systems-and-networks.md#host-names-and-firewalls) takes

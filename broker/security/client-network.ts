@@ -27,6 +27,8 @@ import { loadTlsMaterial, readTlsSources } from './tls/material.ts'
 export interface Credentials {
   readonly mechanism: string
   readonly client: SaslClient
+  /** Missing for OAuth. */
+  readonly name?: string
 }
 
 /** The functions are called for each connection, because a broker's certificates and passwords can change. */
@@ -57,7 +59,9 @@ export async function clientNetwork(
   const material = usesTls(protocol) ? await loadTlsMaterial(await readTlsSources(properties, files)) : null
   const tls = material && { ...material, asksForPriority: properties.get('client.id') === DOCTOR_CLIENT_ID }
   const credentials = usesSasl(protocol) ? credentialsOf(properties, files, clock) : null
-  return securedNetwork(plain, { tls: tls && (() => tls), credentials: credentials && (() => credentials) }, clock)
+  const security = { tls: tls && (() => tls), credentials: credentials && (() => credentials) }
+  const user = credentials?.name ? { name: credentials.name, mechanism: credentials.mechanism } : undefined
+  return { ...securedNetwork(plain, security, clock), user }
 }
 
 /** Throws ERR_CONFIG. */
@@ -81,6 +85,7 @@ export function credentialsOf(properties: Properties, files: FileReader, clock: 
   const isToken = jaas.get('tokenauth')?.toLowerCase() === 'true'
   return {
     mechanism,
+    name,
     client: isScram(mechanism) ? scramClient(mechanism, { name, password, isToken }) : plainClient(name, password)
   }
 }

@@ -28,8 +28,12 @@ export interface ListenerSasl {
 
 const JAAS = 'sasl.jaas.config'
 
-/** Throws ERR_CONFIG. */
-export async function openListenerSasl(listener: Listener, parts: SaslParts): Promise<ListenerSasl> {
+/** Throws ERR_CONFIG. `presentUsers` returns those of the setup that is in use, which may have replaced this one. */
+export async function openListenerSasl(
+  listener: Listener,
+  parts: SaslParts,
+  presentUsers: () => PlainUsers
+): Promise<ListenerSasl> {
   const { config } = parts
   if (listener.name === config.outgoingListener?.name) return await outgoingSasl(listener, parts)
   const enabled = config.ofListener(listener.name, 'sasl.enabled.mechanisms')
@@ -56,7 +60,7 @@ export async function openListenerSasl(listener: Listener, parts: SaslParts): Pr
           'settings'
         )
       }
-      server = () => plainServer(plainUsers)
+      server = () => plainServer(presentUsers)
     } else {
       validator = await openValidator(properties, module.options, parts)
       const { validate } = validator
@@ -77,7 +81,11 @@ async function outgoingSasl({ name }: Listener, parts: SaslParts): Promise<Liste
   const mechanism = parts.config.get(key)
   if (!MECHANISMS.includes(mechanism)) throw unsupportedMechanism(key, mechanism)
   const plainUsers: PlainUsers = new Map()
-  const own = { server: () => plainServer(plainUsers), maxSessionMs: 0, module: await moduleOf(name, mechanism, parts) }
+  const own = {
+    server: () => plainServer(() => plainUsers),
+    maxSessionMs: 0,
+    module: await moduleOf(name, mechanism, parts)
+  }
   return { mechanisms: new Map([[mechanism, own]]), plainUsers, validator: null }
 }
 

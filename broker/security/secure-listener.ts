@@ -15,6 +15,7 @@ import { type Credentials, credentialsOf, securedNetwork } from './client-networ
 import { type ListenerSasl, openListenerSasl, type SaslParts } from './listener-sasl.ts'
 import { jaasText } from './sasl/jaas.ts'
 import { LoginFailure } from './sasl/mechanism.ts'
+import type { PlainUsers } from './sasl/plain.ts'
 import { type LoginCounts, ServerSession } from './sasl/server-session.ts'
 import { ListenerTls, type TlsParts } from './tls/listener-tls.ts'
 
@@ -92,6 +93,8 @@ export class SecureListener {
       return reason
     }
   }
+
+  readonly plainUsers = (): PlainUsers => this.sasl?.plainUsers ?? new Map()
 
   get refusedChanges(): RefusedChanges {
     return { count: this.#refusedChanges, isWaiting: this.#lastRefusal !== null }
@@ -197,7 +200,7 @@ export class SecureListener {
   async #changedSasl(config: BrokerConfig): Promise<ListenerSasl | null> {
     const { name, protocol } = this.listener
     if (!usesSasl(protocol) || dynamicSaslSettings(config) === this.#saslSettings) return null
-    const sasl = await openListenerSasl(this.listener, { ...this.#o, config })
+    const sasl = await openListenerSasl(this.listener, { ...this.#o, config }, this.plainUsers)
     const mustLogIn = this.#o.isInCluster() && [config.interBrokerListener, config.controllerListener].includes(name)
     try {
       if (mustLogIn) credentialsOf(this.clientProperties(config, sasl), this.#o.files, this.#o.clock)

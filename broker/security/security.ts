@@ -8,9 +8,9 @@ import type { Endpoint } from '../net/listener.ts'
 import type { Network } from '../net/network.ts'
 import type { Timer } from '../runtime/clock.ts'
 import { subjectOf } from './certificates/distinguished-name.ts'
-import type { ListenerSasl, SaslParts } from './listener-sasl.ts'
-import type { ValidateToken } from './sasl/oauthbearer.ts'
-import { hasPlainPassword } from './sasl/plain.ts'
+import type { SaslParts } from './listener-sasl.ts'
+import type { Identity } from './sasl/mechanism.ts'
+import { plainIdentity } from './sasl/plain.ts'
 import { ScramAccounts } from './sasl/scram-accounts.ts'
 import type { LoginCounts } from './sasl/server-session.ts'
 import { type RefusedChanges, SecureListener } from './secure-listener.ts'
@@ -31,6 +31,8 @@ const DAY_MS = 86_400_000
 export const EXPIRY_WARNING_MS = 30 * DAY_MS
 
 export class Security {
+  /** Called whenever a password or a delegation token may have been changed or removed. */
+  onCredentialsChange = (): void => {}
   readonly #o: SecurityParts
   readonly #accounts: ScramAccounts
   readonly #listeners = new Map<string, SecureListener>()
@@ -72,8 +74,11 @@ export class Security {
     this.#afterRefresh()
   }
 
-  follow(metadata: Pick<MetadataCache, 'image'>): void {
+  follow(metadata: Pick<MetadataCache, 'image' | 'onChange'>): void {
     this.#metadata = metadata
+    metadata.onChange((_, delta) => {
+      if (delta.scramChanged || delta.delegationTokensChanged) this.onCredentialsChange()
+    })
   }
 
   /**
@@ -97,7 +102,11 @@ export class Security {
   refresh(): Promise<void> {
     if (this.#listeners.size === 0 || this.#state === 'closed') return this.#refreshed
     this.#refreshed = this.#refreshed.then(async () => {
-      for (const each of this.#listeners.values()) await each.refresh(this.#state === 'serving')
+      for (const each of this.#listeners.values()) {
+        const { sasl } = each
+        await each.refresh(this.#state === 'serving')
+        if (each.sasl !== sasl) this.onCredentialsChange()
+      }
       this.#afterRefresh()
     })
     return this.#refreshed
@@ -146,19 +155,27 @@ export class Security {
     return new Map([...this.#listeners].map(([name, each]) => [name, each.refusedChanges]))
   }
 
-  /** Returns the principal if a listener for clients would accept the password, otherwise null. */
-  async userOfPassword(name: string, password: string): Promise<string | null> {
-    const all = this.#saslOfClients()
-    const offered = SCRAM_MECHANISMS.filter(mechanism => all.some(each => each.mechanisms.has(mechanism)))
-    const isScramUser = await this.#accounts.hasPassword(name, password, offered)
-    return all.some(each => hasPlainPassword(each.plainUsers, name, password)) || isScramUser ? `User:${name}` : null
+  /** Returns the identity if a listener for clients would accept the password, otherwise null. */
+  async userOfPassword(name: string, password: string): Promise<Identity | null> {
+    const all = this.#ofUsers()
+    const isOffered = (mechanism: string): boolean => all.some(each => each.sasl?.mechanisms.has(mechanism))
+    const accepting = all.flatMap(each => plainIdentity(each.plainUsers, name, password) ?? [])
+    const offered = SCRAM_MECHANISMS.filter(isOffered)
+    for (const mechanism of offered) {
+      const identity = await this.#accounts.identityOf(mechanism, name, password)
+      if (identity !== null)
+        accepting.push({ ...identity, isRevoked: () => !isOffered(mechanism) || identity.isRevoked?.() === true })
+    }
+    if (accepting.length === 0) return null
+    return { principal: `User:${name}`, isRevoked: () => accepting.some(each => each.isRevoked?.()) }
   }
 
   /** Returns the identity if a listener for clients would accept the OAuth token, otherwise null. */
-  async userOfToken(token: string): Promise<Awaited<ReturnType<ValidateToken>> | null> {
-    for (const { validator } of this.#saslOfClients()) {
+  async userOfToken(token: string): Promise<Identity | null> {
+    for (const each of this.#ofUsers()) {
       try {
-        if (validator !== null) return await validator.validate(token)
+        const user = await each.sasl?.validator?.validate(token)
+        if (user) return { ...user, isRevoked: () => !each.sasl?.validator }
       } catch (error) {
         if (!isFailure(error)) throw error
       }
@@ -176,10 +193,8 @@ export class Security {
     )
   }
 
-  #saslOfClients(): ListenerSasl[] {
-    return [...this.#listeners.values()].flatMap(({ listener, sasl }) =>
-      this.#isForUsers(listener) ? (sasl ?? []) : []
-    )
+  #ofUsers(): SecureListener[] {
+    return [...this.#listeners.values()].filter(each => this.#isForUsers(each.listener))
   }
 
   /**

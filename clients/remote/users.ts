@@ -33,8 +33,12 @@ export function generatePassword(): string {
   return randomBytes(16).toString('hex')
 }
 
-export async function salted(mechanism: ScramMechanism, password: string, iterations = MIN_ITERATIONS) {
-  const salt = randomBytes(SALT_BYTES)
+export async function salted(
+  mechanism: ScramMechanism,
+  password: string,
+  iterations = MIN_ITERATIONS,
+  salt: Buffer = randomBytes(SALT_BYTES)
+) {
   return { salt, iterations, saltedPassword: await saltPassword(mechanism, password, salt, iterations) }
 }
 
@@ -70,9 +74,17 @@ export async function setPassword(
   { mechanisms = SCRAM_MECHANISMS, iterations }: PasswordOptions = {}
 ): Promise<void> {
   if (password === '') throw new MoldauError('ERR_USAGE', 'the password is empty')
-  for (const mechanism of mechanisms) await setCredential(remote, name, mechanism, password, iterations)
   const others = SCRAM_MECHANISMS.filter(each => !mechanisms.includes(each))
-  await deleteCredentials(remote, name, others)
+  for (const mechanism of ownLast(remote, name, [...mechanisms, ...others])) {
+    if (others.includes(mechanism)) await deleteCredentials(remote, name, [mechanism])
+    else await setCredential(remote, name, mechanism, password, iterations)
+  }
+}
+
+/** A change of the credential with which this client logs in closes its connections. */
+function ownLast({ network: { user } }: Remote, name: string, mechanisms: readonly ScramMechanism[]): ScramMechanism[] {
+  const isOwn = (mechanism: string): boolean => user?.name === name && user.mechanism === mechanism
+  return [...mechanisms.filter(each => !isOwn(each)), ...mechanisms.filter(isOwn)]
 }
 
 /** Sets the password for one mechanism. The user's credentials for other mechanisms remain. */
@@ -83,8 +95,15 @@ export async function setCredential(
   password: string,
   iterations?: number
 ): Promise<void> {
-  const upsertion = { name, mechanism: SCRAM[mechanism].id, ...(await salted(mechanism, password, iterations)) }
-  await alter(remote, { upsertions: [upsertion] })
+  const { id } = SCRAM[mechanism]
+  // With the present salt, an unchanged password gives the same credential, so its sessions and tokens remain. Apache
+  // Kafka does not tell the salt.
+  const { results } = await remote.persist(() =>
+    remote.any(describeUserScramCredentials, { users: [{ name }], wantsSalts: true })
+  )
+  const present = results[0]?.credentialInfos.find(each => each.mechanism === id && each.salt.length > 0)
+  const credential = await salted(mechanism, password, iterations ?? present?.iterations, present?.salt)
+  await alter(remote, { upsertions: [{ name, mechanism: id, ...credential }] })
 }
 
 /** Rejects with ERR_UNKNOWN_NAME if there is no such user. The ACLs and quotas of a deleted user remain. */
@@ -100,7 +119,7 @@ export async function deleteCredentials(
   mechanisms: readonly ScramMechanism[]
 ): Promise<boolean> {
   let hasDeleted = false
-  for (const mechanism of mechanisms) {
+  for (const mechanism of ownLast(remote, name, mechanisms)) {
     if (await alter(remote, { deletions: [{ name, mechanism: SCRAM[mechanism].id }] })) hasDeleted = true
   }
   return hasDeleted

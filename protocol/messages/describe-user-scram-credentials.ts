@@ -1,6 +1,6 @@
 // DescribeUserScramCredentials, API key 50 (KIP-554).
 
-import { api, array, i8, i16, i32, text } from '../schema.ts'
+import { api, array, bool, bytes, i8, i16, i32, text } from '../schema.ts'
 
 /** Lists which SCRAM credentials users have. */
 export const describeUserScramCredentials = api({
@@ -12,7 +12,9 @@ export const describeUserScramCredentials = api({
   request: {
     users: array({
       name: text
-    }).orNull()
+    }).orNull(),
+    /** Only moldau. A salt is no secret: the first response of each login contains it. */
+    wantsSalts: bool.tag(1000, 0)
   },
   response: {
     throttleTimeMs: i32,
@@ -24,7 +26,8 @@ export const describeUserScramCredentials = api({
       errorMessage: text.orNull().default(null),
       credentialInfos: array({
         mechanism: i8,
-        iterations: i32
+        iterations: i32,
+        salt: bytes.tag(1000, 0)
       })
     })
   }

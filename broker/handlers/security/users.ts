@@ -25,7 +25,7 @@ export const onDescribeUserScramCredentials = handler({
   api: describeUserScramCredentials,
   permissions: { cluster: on('CLUSTER', 'DESCRIBE') },
   guard: (request, check) => check.passOrRefuse(request, 'cluster', CLUSTER_NAME, refuseUserList),
-  handle: ({ users }, _context, services: Needs) => {
+  handle: ({ users, wantsSalts }, _context, services: Needs) => {
     const credentials = services.metadata.image.scramCredentials
     const asked = users === null || users.length === 0 ? null : users.map(each => each.name)
     const counts = new Map<string, number>()
@@ -38,7 +38,11 @@ export const onDescribeUserScramCredentials = handler({
       }
       const own = Object.values(SCRAM).flatMap(({ id }) => credentials.get(`${id} ${user}`) ?? [])
       if (own.length === 0) return refused(ErrorCode.RESOURCE_NOT_FOUND, `${user} has no SCRAM credentials`)
-      const credentialInfos = own.map(({ mechanism, iterations }) => ({ mechanism, iterations }))
+      const credentialInfos = own.map(({ mechanism, iterations, salt }) => ({
+        mechanism,
+        iterations,
+        ...(wantsSalts && { salt })
+      }))
       return { user, errorCode: ErrorCode.NONE, credentialInfos }
     })
     return { errorCode: ErrorCode.NONE, results }

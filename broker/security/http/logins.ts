@@ -3,6 +3,7 @@
 // are cached.
 import { createHmac, randomBytes } from 'node:crypto'
 import type { Clock } from '../../runtime/clock.ts'
+import type { Identity } from '../sasl/mechanism.ts'
 import type { Credentials } from './credentials.ts'
 
 export interface Login {
@@ -16,10 +17,8 @@ export type LoginResult = Login | 'wrong' | 'busy'
 
 export interface LoginSources {
   readonly clock: Clock
-  userOfPassword(name: string, password: string): Promise<string | null>
-  userOfToken(token: string): Promise<{ readonly principal: string; readonly expiresMs: number } | null>
-  /** A text that changes whenever the password of this user changes or the user is deleted. */
-  passwordVersion(name: string): string
+  userOfPassword(name: string, password: string): Promise<Identity | null>
+  userOfToken(token: string): Promise<Identity | null>
   failureDelayMs(): number
 }
 
@@ -65,10 +64,11 @@ export class Logins {
   }
 
   async #verify(credentials: Credentials, key: string): Promise<LoginResult> {
-    const login =
+    const identity =
       'token' in credentials
-        ? await this.#byToken(credentials.token)
+        ? await this.#sources.userOfToken(credentials.token)
         : await this.#byPassword(credentials.name, credentials.password)
+    const login = identity && this.#loginOf(identity)
     if (login === null || !login.isValid()) {
       this.counts.failed++
       return await this.#delayed('wrong')
@@ -80,23 +80,14 @@ export class Logins {
     return login
   }
 
-  async #byPassword(name: string, password: string): Promise<Login | null> {
-    // Read the password's version before the check, because the password may change during the check.
-    const isValid = this.#untilPasswordChanges(name)
+  #byPassword(name: string, password: string): Promise<Identity | null> {
     const checking = this.#lastPasswordCheck.then(() => this.#sources.userOfPassword(name, password))
     this.#lastPasswordCheck = Promise.allSettled([checking])
-    const principal = await checking
-    return principal === null ? null : { principal, isValid }
+    return checking
   }
 
-  #untilPasswordChanges(name: string): () => boolean {
-    const version = this.#sources.passwordVersion(name)
-    return () => this.#sources.passwordVersion(name) === version
-  }
-
-  async #byToken(token: string): Promise<Login | null> {
-    const user = await this.#sources.userOfToken(token)
-    return user && { principal: user.principal, isValid: () => this.#sources.clock.nowMs() < user.expiresMs }
+  #loginOf({ principal, isRevoked, expiresMs = Number.POSITIVE_INFINITY }: Identity): Login {
+    return { principal, isValid: () => !isRevoked?.() && this.#sources.clock.nowMs() < expiresMs }
   }
 
   #delayed(result: LoginResult): Promise<LoginResult> {

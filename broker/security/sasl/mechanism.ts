@@ -11,6 +11,8 @@ export interface Identity {
   /** The wall-clock time at which the token of the login expires. Passwords do not expire. */
   readonly expiresMs?: number
   readonly isDelegated?: boolean
+  /** True once the password or the delegation token of the login has been changed or removed. */
+  readonly isRevoked?: () => boolean
 }
 
 export interface ServerStep {

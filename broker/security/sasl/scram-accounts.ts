@@ -4,13 +4,12 @@ import {
   credentialOfPassword,
   MIN_ITERATIONS,
   SCRAM,
-  SCRAM_MECHANISMS,
   type ScramCredential,
   type ScramMechanism
 } from '../../../protocol/scram.ts'
 import { type DelegationToken, hmacOfToken } from '../../../replication/controller/security/delegation-tokens.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
-import { isSameSecret } from './mechanism.ts'
+import { type Identity, isSameSecret } from './mechanism.ts'
 import type { ScramAccount } from './scram.ts'
 
 export interface AccountSources {
@@ -36,8 +35,11 @@ export class ScramAccounts {
   ofUser(mechanism: ScramMechanism, name: string): ScramAccount {
     // The fake account is computed for existing users too, so that the timing does not reveal whether a user exists.
     const invented = this.#invented(mechanism, name)
-    const credential = this.#o.image()?.scramCredentials.get(`${SCRAM[mechanism].id} ${name}`)
-    return credential === undefined ? invented : { credential, identity: { principal: `User:${name}` } }
+    const present = () => this.#o.image()?.scramCredentials.get(`${SCRAM[mechanism].id} ${name}`)
+    const credential = present()
+    if (credential === undefined) return invented
+    const isRevoked = (): boolean => present()?.storedKey.equals(credential.storedKey) !== true
+    return { credential, identity: { principal: `User:${name}`, isRevoked } }
   }
 
   /** The password of a token is its HMAC in base64. */
@@ -52,20 +54,17 @@ export class ScramAccounts {
     this.#ofTokens.set(token, known)
     const password = hmacOfToken(tokenSecret, tokenId).toString('base64')
     known[mechanism] ??= credentialOfPassword(mechanism, password, createHash('sha256').update(tokenId).digest())
-    const identity = { principal: token.owner, expiresMs: token.expirationTimestamp, isDelegated: true }
+    const expiresMs = token.expirationTimestamp
+    const isRevoked = (): boolean => (image()?.delegationTokens.get(tokenId)?.expirationTimestamp ?? 0) < expiresMs
+    const identity = { principal: token.owner, expiresMs, isDelegated: true, isRevoked }
     return { credential: await known[mechanism], identity }
   }
 
-  /** Checks a password that was sent in the clear. Every mechanism is tried, whether or not the user has a credential
-   *  for that mechanism. */
-  async hasPassword(name: string, password: string, mechanisms = SCRAM_MECHANISMS): Promise<boolean> {
-    let isRight = false
-    for (const mechanism of mechanisms) {
-      const { credential, identity } = this.ofUser(mechanism, name)
-      const given = await credentialOfPassword(mechanism, password, credential.salt, credential.iterations)
-      if (isSameSecret(given.storedKey, credential.storedKey) && identity !== null) isRight = true
-    }
-    return isRight
+  /** Checks a password that was sent in the clear, and returns null if it is wrong. An unknown user takes as long. */
+  async identityOf(mechanism: ScramMechanism, name: string, password: string): Promise<Identity | null> {
+    const { credential, identity } = this.ofUser(mechanism, name)
+    const given = await credentialOfPassword(mechanism, password, credential.salt, credential.iterations)
+    return isSameSecret(given.storedKey, credential.storedKey) ? identity : null
   }
 
   /**

@@ -48,28 +48,27 @@ const newNonce = (): string => randomBytes(24).toString('base64url')
 const base64 = (text: string): string => Buffer.from(text).toString('base64')
 
 export function scramServer(mechanism: ScramMechanism, find: FindAccount): SaslServer {
-  let finish: ((text: string) => Promise<ServerStep>) | null = null
+  let finish: ((text: string) => ServerStep) | null = null
   return async message => {
-    if (finish !== null) return await finish(message.toString())
+    if (finish !== null) return finish(message.toString())
     const first = fieldsOf(CLIENT_FIRST, message.toString(), mechanism)
     const { header = '', actingAs, bare, name = '', extensions = '' } = first
     if (actingAs !== undefined && actingAs !== name) {
       throw new LoginFailure('Authentication failed: the authorization id differs from the user name')
     }
     if (/=(?!2C|3D)|\0/.test(name)) throw malformed(mechanism)
-    const account = (): Promise<ScramAccount> => find(unescapeName(name), TOKEN_EXTENSION.test(extensions))
-    const { salt, iterations } = (await account()).credential
+    const account = await find(unescapeName(name), TOKEN_EXTENSION.test(extensions))
+    const { salt, iterations } = account.credential
     const nonce = first.nonce + newNonce()
     const serverFirst = `r=${nonce},s=${salt.toString('base64')},i=${iterations}`
-    finish = async text => {
+    finish = text => {
       const withoutProof = text.slice(0, Math.max(0, text.lastIndexOf(PROOF)))
       const final = fieldsOf(CLIENT_FINAL, withoutProof, mechanism)
       // Compare only the end of the nonce, because librdkafka before 2.6.1 repeats the client nonce in front of the
       // combined nonce. The proof still covers this server's nonce.
       if (final.binding !== base64(header) || !final.nonce?.endsWith(nonce)) throw malformed(mechanism)
       const proof = Buffer.from(text.slice(withoutProof.length + PROOF.length), 'base64')
-      // The account is read again, because the user may have been deleted since the first message.
-      return verify(mechanism, await account(), `${bare},${serverFirst},${withoutProof}`, proof)
+      return verify(mechanism, account, `${bare},${serverFirst},${withoutProof}`, proof)
     }
     return { response: Buffer.from(serverFirst) }
   }

@@ -151,7 +151,7 @@ export class ServerSession {
 
   /** Begins the session, and returns its lifetime. 0 means that the session never expires. */
   #begin({ mechanism, maxSessionMs }: Attempt, identity: Identity, connection: Connection): number {
-    const { clock, counts, onLoggedIn } = this.#o
+    const { clock, counts, mechanisms, onLoggedIn } = this.#o
     const { principal, isDelegated, expiresMs = Number.POSITIVE_INFINITY } = identity
     const before = this.#current
     if (before === null) {
@@ -167,6 +167,10 @@ export class ServerSession {
     }
     const limitMs = maxSessionMs > 0 ? maxSessionMs : Number.POSITIVE_INFINITY
     const lifetimeMs = Math.max(1, Math.floor(Math.min(limitMs, expiresMs - clock.nowMs())))
+    connection.isRevoked = () => !mechanisms().has(mechanism) || identity.isRevoked?.() === true
+    // The credential has changed during the login, perhaps only in its salt. Clients do not retry a refused login, but
+    // they do reconnect. So this login succeeds, and the connection takes no request.
+    if (connection.isRevoked()) connection.revoke()
     this.#attempt = null
     this.#current = { mechanism, identity, endsMs: clock.monotonicMs() + lifetimeMs }
     return Number.isSafeInteger(lifetimeMs) ? lifetimeMs : 0

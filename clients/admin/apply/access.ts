@@ -25,15 +25,28 @@ export function planUsers(remote: Remote, logins: readonly Login[]): Promise<Pla
       check: () => checkMayAlterCluster(remote, `user ${name}`),
       make: () => deleteUser(remote, name)
     })
-    // A cluster does not reveal whether a password differs, so each one is set.
-    const update = ({ name, password }: Login): Change => ({
-      intended: [present.includes(name) ? `set the password of ${name}` : `create the user ${name}`],
-      done: [`set the password of ${name}`],
-      check: () => checkMayAlterCluster(remote, `user ${name}`),
-      make: () => setPassword(remote, name, password)
-    })
-    return [...present.filter(each => !names.includes(each)).map(deletion), ...logins.map(update)]
+    const others = logins.filter(each => each.name !== remote.network.user?.name)
+    const updates = others.map(each => passwordChange(remote, each, present))
+    return [...present.filter(each => !names.includes(each)).map(deletion), ...updates]
   })
+}
+
+/** A new password of the user who runs the command closes its connections, so this plan must be the last. */
+export async function planOwnPassword(remote: Remote, logins: readonly Login[]): Promise<Plan> {
+  const own = logins.find(each => each.name === remote.network.user?.name)
+  if (own === undefined) return { changes: [] }
+  const present = (await listUsers(remote, [own.name])).map(each => each.name)
+  return { changes: [passwordChange(remote, own, present)] }
+}
+
+/** A cluster does not reveal whether a password differs, so each one is set. */
+function passwordChange(remote: Remote, { name, password }: Login, present: readonly string[]): Change {
+  return {
+    intended: [present.includes(name) ? `set the password of ${name}` : `create the user ${name}`],
+    done: [`set the password of ${name}`],
+    check: () => checkMayAlterCluster(remote, `user ${name}`),
+    make: () => setPassword(remote, name, password)
+  }
 }
 
 export function planAcls(remote: Remote, acls: readonly NamedAcl[]): Promise<Plan> {

@@ -1,7 +1,7 @@
 // The order in which the lists of a file are applied. Each list is planned when the ones before it are done.
 import type { NamedAcl } from '../../remote/acls.ts'
 import type { Remote } from '../../remote/remote.ts'
-import { type Login, planAcls, planUsers } from './access.ts'
+import { type Login, planAcls, planOwnPassword, planUsers } from './access.ts'
 import { planBrokers, planVoters } from './nodes.ts'
 import type { Plan } from './plan.ts'
 import { planTopics } from './topics.ts'
@@ -23,5 +23,6 @@ export function stepsOf({ acls, logins, brokers, voters, topics }: Declared): St
   if (brokers) steps.push(remote => planBrokers(remote, brokers))
   if (voters) steps.push(remote => planVoters(remote, voters))
   if (topics) steps.push(remote => planTopics(remote, topics, brokers))
+  if (logins) steps.push(remote => planOwnPassword(remote, logins))
   return steps
 }

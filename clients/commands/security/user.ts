@@ -62,7 +62,7 @@ export function define(command: Command): void {
     )
     .action(add)
   withConnection(command.command('delete'))
-    .description('Delete a user. Its ACLs, quotas and open connections remain.')
+    .description('Delete a user, and end its sessions. Its ACLs and quotas remain.')
     .argument('<NAME>', 'the name of the user', parseName)
     .action(remove)
 }
@@ -126,15 +126,16 @@ async function loginText(
 
 async function remove(name: string, flags: ConnectionFlags): Promise<void> {
   await withRemote(flags, async remote => {
-    await deleteUser(remote, name)
-    printLine(`deleted the user ${name}`)
+    // The ACLs are read first, because users can delete themselves.
     const acls = await listAcls(remote, { principal: `User:${name}`, permission: 'ALLOW' }).catch(error => {
       if (error instanceof ResponseError) return []
       throw error
     })
+    await deleteUser(remote, name)
+    printLine(`deleted the user ${name}`)
     if (acls.length === 0) return
     note(
-      `Its open connections keep the permissions of ${plural(acls.length, 'ACL')}; to end that: ${commandText(['acl', 'remove'], [name], ['--all'])}`
+      `A later user of this name would get the permissions of ${plural(acls.length, 'ACL')}; to prevent that: ${commandText(['acl', 'remove'], [name], ['--all'])}`
     )
   })
 }

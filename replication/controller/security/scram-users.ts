@@ -30,13 +30,30 @@ export function decideAlterUsers(
   for (const each of [...deletions, ...upsertions]) changes.set(each.name, changes.has(each.name) ? null : each)
   const tooMany = refused(ErrorCode.POLICY_VIOLATION, `A request can change at most ${RECORDS_MAX} users.`)
   const records: MetadataRecord[] = []
+  const revoked = new Set<string>()
   const response = [...changes].map(([user, change]) => {
     const result = changes.size > RECORDS_MAX ? tooMany : recordOf(image, change)
     if ('errorCode' in result) return { user, ...result }
     records.push(result)
+    if (change !== null && endsPassword(image, change)) revoked.add(`User:${user}`)
     return { user, ...DONE }
   })
+  // Whoever knew the password could create tokens with it, also for other owners.
+  for (const token of image.delegationTokens.values()) {
+    if (revoked.has(token.owner) || revoked.has(token.requester))
+      records.push(recordFor(image)('RemoveDelegationTokenRecord', token))
+  }
   return { records, response }
+}
+
+/** Whether a valid change replaces a credential by another one, or deletes the user's last credential. */
+function endsPassword({ scramCredentials }: MetadataImage, change: Change): boolean {
+  const { name, mechanism: id } = change
+  if (!('salt' in change))
+    return Object.values(SCRAM).every(each => each.id === id || !scramCredentials.has(`${each.id} ${name}`))
+  const mechanism = scramMechanismOf(id) as ScramMechanism
+  const { storedKey } = credentialOf(mechanism, change.saltedPassword, change.salt, change.iterations)
+  return scramCredentials.get(`${id} ${name}`)?.storedKey.equals(storedKey) === false
 }
 
 function recordOf(image: MetadataImage, change: Change | null): MetadataRecord | Outcome {

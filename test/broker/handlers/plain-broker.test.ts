@@ -175,7 +175,7 @@ test('DescribeUserScramCredentials lists the stored credentials, but does not re
   const services = movedIn()
   const describe = async (names: string[] | null) => {
     const response = await onDescribeUserScramCredentials.handle(
-      { users: names === null ? null : names.map(name => ({ name })) },
+      { users: names === null ? null : names.map(name => ({ name })), wantsSalts: false },
       context,
       services
     )

@@ -26,12 +26,12 @@ function fixture() {
     clock,
     async userOfPassword(name, password) {
       state.checks++
-      const isRight = name === 'alice' && password === state.password
+      const isRevoked = (): boolean => password !== state.password
+      const isRight = name === 'alice' && !isRevoked()
       await state.gate
-      return isRight ? 'User:alice' : null
+      return isRight ? { principal: 'User:alice', isRevoked } : null
     },
     userOfToken: async () => ({ principal: 'User:service', expiresMs }),
-    passwordVersion: () => state.password,
     failureDelayMs: () => DELAY_MS
   })
   const holdChecks = (): (() => void) => {

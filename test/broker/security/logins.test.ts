@@ -64,7 +64,7 @@ test('each SASL mechanism accepts the right password, and treats a wrong passwor
     t.equal(await result('mallory', 'right'), wrong)
   }
   shows(t, security.logins.get('SECURE'), { succeeded: 3, failed: 6 })
-  t.equal(await security.userOfPassword('bob', 'his'), 'User:bob')
+  shows(t, await security.userOfPassword('bob', 'his'), { principal: 'User:bob' })
   t.equal(await security.userOfPassword('mallory', ''), null)
 })
 
@@ -162,8 +162,7 @@ test('a session ends after connections.max.reauth.ms unless the same user logs i
   t.equal(await world.set(4, '1', PLAIN_JAAS, `${PLAIN_MODULE} user_bob="his"`), ErrorCode.INVALID_REQUEST)
   t.equal(await world.set(4, '1', PLAIN_JAAS, `${PLAIN_MODULE} user_bob="his";`), ErrorCode.NONE)
   await world.broker.services.security.refresh()
-  world.clock.advance(1000)
-  await t.rejects(userOf(renewing), REFUSED, 'a removed user cannot log in again')
+  await t.rejects(connectWith(world, ALICE), REFUSED, 'a removed user cannot log in again')
 })
 
 test('AlterUserScramCredentials adds and deletes users, and refuses each invalid change separately', async t => {

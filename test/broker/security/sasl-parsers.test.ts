@@ -97,10 +97,11 @@ test('a damaged SASL message never logs in another user, and causes at most a re
       plainClient('alice', 'hers'),
       () =>
         plainServer(
-          new Map([
-            ['alice', 'hers'],
-            ['alic', '']
-          ])
+          () =>
+            new Map([
+              ['alice', 'hers'],
+              ['alic', '']
+            ])
         )
     ],
     [oauthClient(async () => 'a.b.c', new Map([['k', 'v']])), () => oauthServer(validate)]

@@ -70,6 +70,19 @@ test('commands work against a broker that was set up by moldau secure', async t 
     t.equal((await withLogin(admin, 'user list')).out, 'USER   MECHANISMS\nadmin  SCRAM-SHA-512\n')
   })
 
+  await t.test('apply changes the password of the user who runs it after all else', async t => {
+    const operator = `${directory}/operator.properties`
+    await withLogin(admin, 'user add operator --save', '', operator)
+    await withLogin(admin, 'acl allow operator --operation all --cluster --topic *')
+    const users = [{ name: 'operator', passwordFile: 'operator.password' }]
+    writeFileSync(`${directory}/operator.password`, 'another')
+    writeFileSync(`${directory}/cluster.json`, JSON.stringify({ users, topics: [{ name: 'applied' }] }))
+    shows(t, await withLogin(operator, 'apply', '', `${directory}/cluster.json`), {
+      code: 0,
+      out: /applied.*\nset the password of operator\napplied /
+    })
+  })
+
   await t.test('individual limits of a quota can be set and removed', async t => {
     await withLogin(admin, 'quota set --user bob --default-client-id producer_byte_rate=2KB request_percentage=5')
     await withLogin(admin, 'quota remove --user bob --default-client-id request_percentage')

@@ -122,7 +122,7 @@ function Password({ user, bootstrap, onClose }: DialogProps) {
       {isNew ? (
         <TextField label="Name" required autofocus autocomplete="off" value={name} set={setName} />
       ) : (
-        <p>The old password stops working, and the user's sessions in the console end.</p>
+        <p>The old password stops working, and the user's connections and sessions end.</p>
       )}
       <TextField
         label="Password"
@@ -185,10 +185,7 @@ function Delete({ user, bootstrap, onClose }: DialogProps) {
       action={() => request('DELETE', pathOf('user', user)).then(onClose)}
       onClose={onClose}
     >
-      <p>
-        The user can no longer log in. Its ACLs and quotas remain, and its Kafka clients stay connected until they have
-        to log in again.
-      </p>
+      <p>The user can no longer log in, and its connections end. Its ACLs and quotas remain.</p>
       <TextField label="Type the name of the user to confirm" autofocus value={typed} set={setTyped} />
     </ActionDialog>
   )
