@@ -31,7 +31,8 @@ import {
   type Sources,
   underlyingKey,
   unknownReason,
-  withOrigin
+  withOrigin,
+  withoutSingleNodeDefaults
 } from './sources/sources.ts'
 import { refuseUnhonoured } from './unhonoured.ts'
 import { bootstrapServersOf, checkVoters, namesOtherNodes, type VoterAddress, votersOf } from './voters.ts'
@@ -64,7 +65,8 @@ export function loadConfig(sources: Sources = {}, facts: MemoryFacts = memoryFac
   const heapBytes = Number(given.get('moldau.heap.bytes')?.text)
   const memory = heapBytes > 0 ? { ...found, heapBytes } : found
   const values = withDefaultsFor(memory, given)
-  const config = new BrokerConfig(values, memory)
+  const alone = new BrokerConfig(values, memory)
+  const config = alone.hasOtherNodes ? new BrokerConfig(withoutSingleNodeDefaults(values), memory) : alone
   refuseUnhonoured(config, given, unused)
   const prefixes = config.listeners.concat(config.outgoingListener ?? []).map(({ name }) => namesFor(name, '')[0]!)
   const strays = config.prefixedKeys.filter(key => /[A-Z]/.test(key) || !prefixes.some(each => key.startsWith(each)))
@@ -206,6 +208,11 @@ export class BrokerConfig {
    *  value. */
   givenBy(key: string): string | null {
     return this.#given.get(key)?.origin ?? null
+  }
+
+  /** Whether a named settings file leaves this setting to moldau's default, where Kafka's default differs. */
+  isLeftByFile(key: string): boolean {
+    return this.#given.get(key)?.isBesideFile === true
   }
 
   /** The static value with what its config providers have at this moment; null if it uses none. Throws ERR_CONFIG. */

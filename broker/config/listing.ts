@@ -149,9 +149,11 @@ from \`--set key=value\`; later sources take precedence. Settings that are *clus
 The file may be in UTF-8, UTF-16 or Latin-1. \`KAFKA_CFG_LOG_DIRS\`, the form of Bitnami's images, is \`log.dirs\` too; each \`_\` is a dot there.
 \`CLUSTER_ID\` sets the id of a new cluster, like \`moldau.cluster.id\`. It is ignored if the data has a cluster id.
 
-Without a settings file, the broker uses defaults for local development:
+A single node has these defaults, with or without a file:
 
 ${asLines(Object.entries(WITHOUT_FILE))}
+
+Beside a file that specifies another node, only \`log.dirs\` remains. A file that advertises a network address listens on all addresses.
 `
 
 function asLines(rows: readonly (readonly [string, string])[]): string {

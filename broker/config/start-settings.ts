@@ -4,9 +4,10 @@
 import path from 'node:path'
 import { META_PROPERTIES, parseMetaProperties } from '../../storage/catalog/directory/checkpoints.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
-import { type LoadedConfig, loadConfig } from './config.ts'
+import { type BrokerConfig, type LoadedConfig, loadConfig } from './config.ts'
 import { completeSources } from './images/complete.ts'
-import type { Disk } from './images/draft.ts'
+import { type Disk, exists } from './images/draft.ts'
+import { failSetting } from './security-properties.ts'
 import { clusterIdVariable, withoutClusterId } from './sources/environment.ts'
 import type { Sources } from './sources/sources.ts'
 
@@ -15,7 +16,28 @@ const KEY = 'moldau.cluster.id'
 export async function loadStartSettings(named: Sources, disk: Disk = new NodeFiles()): Promise<LoadedConfig> {
   const completed = await completeSources(named, disk)
   const { config, warnings } = await loadForDirectory(completed.sources, disk)
+  await refuseDataInTmp(config, disk)
   return { config, warnings: [...completed.warnings, ...warnings] }
+}
+
+/** Whether the node stores data in the default directory, because its settings file names none. */
+export function hasUnnamedDirectory(config: BrokerConfig): boolean {
+  return config.isLeftByFile('log.dirs') && (config.isBroker || !config.get('metadata.log.dir'))
+}
+
+/** With a file that names no directory, Apache Kafka and releases up to 0.7.0 store their data in /tmp. Throws
+ *  ERR_CONFIG if there may be such data. */
+export async function refuseDataInTmp(config: BrokerConfig, disk: Disk): Promise<void> {
+  const [former = ''] = config.get('log.dir')
+  if (!hasUnnamedDirectory(config) || !(await exists(disk, former))) return
+  // Any entry counts, because cleaners of /tmp delete old files such as meta.properties first.
+  const names = await disk.readdir(former).catch(() => null)
+  if (names?.length === 0) return
+  const own = path.resolve(config.logDirectories[0] as string)
+  failSetting(
+    `the settings name no log.dirs, and ${former} has data that a reboot may delete; ` +
+      `move it to ${own} or elsewhere, or leave it behind, and set log.dirs to the directory to use`
+  )
 }
 
 async function loadForDirectory(sources: Sources, disk: Disk): Promise<LoadedConfig> {
@@ -23,7 +45,8 @@ async function loadForDirectory(sources: Sources, disk: Disk): Promise<LoadedCon
   const variable = clusterIdVariable(sources.env ?? {})
   if (variable === null || loaded.config.givenBy(KEY) !== variable.name) return loaded
   const file = path.join(loaded.config.dataDirectory, META_PROPERTIES)
-  const text = (await disk.readFile(file))?.toString('utf8')
+  // A container's health check may run as another account than the broker.
+  const text = (await disk.readFile(file).catch(() => null))?.toString('utf8')
   if (text === undefined) return loaded
   const { clusterId } = parseMetaProperties(text, file)
   if (clusterId === loaded.config.get(KEY)) return loaded

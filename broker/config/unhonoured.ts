@@ -78,7 +78,7 @@ const PROTECTIONS: readonly Protection[] = [
     key: 'ssl.truststore.location',
     like: /^(ssl|tls|javax\.net\.ssl)\.(trust\.?store(?!.*(password|type|credentials))|ca\.)/,
     on: usesTls,
-    // Without a trust store, a certificate of any public authority logs in.
+    // Only client certificates need a trust store.
     isMet: (config, { name }) =>
       config.ofListener(name, 'ssl.client.auth') === 'none' ||
       config.ofListener(name, 'ssl.truststore.location') !== null ||

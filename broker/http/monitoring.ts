@@ -132,6 +132,7 @@ export class Monitoring {
     const server = await openHttp({
       listener,
       nextFree,
+      reserved: config.listeners.map(each => each.port),
       broker: outside,
       measured,
       limits: outside.limits,

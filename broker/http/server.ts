@@ -47,6 +47,8 @@ export interface HttpOptions {
   readonly listener: string
   /** If true, and if the port in `listener` is taken, the next free port is used. */
   readonly nextFree: boolean
+  /** The ports that `nextFree` passes over, because the broker may have yet to open them. */
+  readonly reserved?: readonly number[]
   readonly broker: Health
   readonly measured: Measured
   readonly limits: Pick<Limits, 'http-bodies' | 'http-connections'>
@@ -77,6 +79,7 @@ export async function openHttp(options: HttpOptions): Promise<HttpServer | null>
   const { host, port: first } = httpAddress(listener)
   const bodies = new Bodies(options.limits['http-bodies'], systemClock)
   for (let port = first; ; port++) {
+    if (nextFree && options.reserved?.includes(port)) continue
     const app = routes(options, bodies)
     try {
       const hasMore = addRoutes(app, host, bodies)

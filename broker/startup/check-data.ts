@@ -22,6 +22,7 @@ import { NodeFiles } from '../../storage/files/files-node.ts'
 import { type BrokerConfig, dynamicRefusals, loadConfig } from '../config/config.ts'
 import { settingOf } from '../config/settings/table.ts'
 import type { Sources } from '../config/sources/sources.ts'
+import { refuseDataInTmp } from '../config/start-settings.ts'
 import { isTieredByKafka } from '../features/tiering/access/access.ts'
 import { readStoredMetadata } from './stored-metadata.ts'
 
@@ -68,7 +69,9 @@ export async function checkData(config: BrokerConfig, files: Files): Promise<Dat
 /** The output of `moldau check-data`. */
 export async function describeData(sources: Sources): Promise<string> {
   const { config, warnings } = loadConfig(sources)
-  const { summary, notes } = await checkData(config, new NodeFiles())
+  const files = new NodeFiles()
+  await refuseDataInTmp(config, files)
+  const { summary, notes } = await checkData(config, files)
   return [summary, ...[...warnings, ...notes].map(note => `note: ${note}`)].join('\n')
 }
 

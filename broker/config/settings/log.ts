@@ -3,7 +3,7 @@
 import { boolean, double, int, LATER, list, long, NEVER, word } from './setting.ts'
 
 export const logSettings = {
-  'log.dir': list('/tmp/kafka-logs', 'The data directory; log.dirs takes precedence.'),
+  'log.dir': list('/tmp/kafka-logs', 'The data directory, if it is set and log.dirs is not.'),
   'log.dirs': list(null, 'The directories for partitions, usually one for each disk.'),
   'cordoned.log.dirs': list('', 'Directories that receive no new replicas; * means all.', {
     update: 'per-broker'

@@ -3,6 +3,7 @@
 // belong to a plug-in; ../unhonoured.ts refuses those that protect the broker. An unknown key in `--set` is an error.
 import { MoldauError } from '../../../protocol/failure.ts'
 import { differsByListener } from '../settings/of-listener.ts'
+import { readList } from '../settings/setting.ts'
 import { nearestKey, settingOf, settingRefusal } from '../settings/table.ts'
 import { clusterIdVariable, jaasFileVariable, jvmProperties, settingVariables } from './environment.ts'
 import type { SettingsFile } from './file-text.ts'
@@ -16,6 +17,8 @@ export interface Given {
   readonly origin: string
   /** Set if config providers gave a part of the text. Returns the text with their present values. Throws ERR_CONFIG. */
   readonly readAgain?: () => string
+  /** True for a value of WITHOUT_FILE that completes a named file. Kafka has another default for it. */
+  readonly isBesideFile?: boolean
 }
 
 export interface Sources {
@@ -57,7 +60,8 @@ export function withOrigin(origin: string, message: string): string {
   return origin === REPORTED ? message : `${origin}: ${message}`
 }
 
-/** The settings of a broker that starts without a file. Only clients on the same machine can reach it. */
+/** The settings of a broker that starts without a file. Only clients on the same machine can reach it. A file changes only
+ *  those that it names. */
 export const WITHOUT_FILE: Readonly<Record<string, string>> = {
   'node.id': '1',
   'process.roles': 'broker,controller',
@@ -103,12 +107,24 @@ export function gather(sources: Sources): Gathered {
     const why = 'it has no settings (to start with defaults on localhost, omit the file)'
     throw new MoldauError('ERR_CONFIG', `settings file ${file.path}: ${why}`)
   }
-  const defaults = file === undefined || sources.isFileFound ? Object.entries(WITHOUT_FILE) : []
-  for (const [key, text] of defaults) if (!values.has(key)) values.set(key, { text, origin: BUILT_IN })
   replacePlaceholders(values, { ...process.env, ...env }, warnings)
+  const isBesideFile = file !== undefined && !sources.isFileFound
+  for (const key of isBesideFile ? keysBesideFile(values) : Object.keys(WITHOUT_FILE)) {
+    if (!values.has(key)) values.set(key, { text: WITHOUT_FILE[key] as string, origin: BUILT_IN, isBesideFile })
+  }
   for (const [key, given] of derived) values.set(key, given)
   warnings.push(...ignoredOnes(values))
   return found
+}
+
+/** The keys of WITHOUT_FILE that apply beside a file with these values. */
+function keysBesideFile(values: ReadonlyMap<string, Given>): string[] {
+  const keys = ['moldau.http.listener', 'group.initial.rebalance.delay.ms']
+  if (!values.has('log.dir')) keys.push('log.dirs')
+  // An address for other machines asks for them to get in.
+  const advertised = readList(values.get('advertised.listeners')?.text ?? '')
+  if (advertised.every(each => /:\/\/(localhost|127\.0\.0\.1|\[::1\]):/i.test(each))) keys.push('listeners')
+  return keys
 }
 
 function replacePlaceholders(values: Map<string, Given>, env: NonNullable<Sources['env']>, warnings: string[]): void {
@@ -138,8 +154,13 @@ export function shownKey(key: string): string {
   return /^[\w+/]{24,}$|["']/.test(key) ? '[hidden]' : key
 }
 
+/** Other nodes must reach a node of a cluster, and may share its machine and its ports. */
+export function withoutSingleNodeDefaults(values: ReadonlyMap<string, Given>): ReadonlyMap<string, Given> {
+  return new Map([...values].filter(([key, { isBesideFile }]) => !isBesideFile || key === 'log.dirs'))
+}
+
 /** Throws if the file contains no known setting. The file is then probably damaged, or is not a settings file. If the
- *  file were accepted, the broker would start with the defaults and listen on all addresses. */
+ *  file were accepted, the broker would start with the defaults, in another directory. */
 function fromFile(file: SettingsFile, isFound: boolean, found: Gathering): void {
   const { values, warnings } = found
   const properties = readProperties(file.text, file.path)

@@ -12,6 +12,7 @@ import { areReadsPaused, areWritesPaused } from '../../../replication/metadata/r
 import { softDeletedTopics } from '../../../replication/metadata/soft-deleted-topics.ts'
 import { isRestoring } from '../../../replication/metadata/store-state.ts'
 import type { BrokerConfig } from '../../config/config.ts'
+import { hasUnnamedDirectory } from '../../config/start-settings.ts'
 import { BACKUP_INTERVAL } from '../backup/coverage.ts'
 import { isBefore, type Release, type RollbackFinding } from './releases.ts'
 import { dynamicSettings, staticSettings } from './settings.ts'
@@ -64,7 +65,7 @@ const RULES: Readonly<Record<string, readonly Rule[]>> = {
   '0.4.0': [deletedTopics, mirrors],
   '0.5.0': [recovery, replacements, queues, uncleanStart],
   '0.6.0': [queueJobs, redrives],
-  '0.8.0': [defaultReplication]
+  '0.8.0': [defaultReplication, unnamedDirectory]
 }
 
 /** In the order of the commands. Settings come last, because removing one may reduce what the backup covers. */
@@ -292,5 +293,14 @@ function* uncleanStart({ config }: RollbackFacts, target: Release): Iterable<Rol
     level: 'note',
     text: 'with moldau.log.flush.policy=page-cache, a broker is no eligible leader replica after its rollback',
     advice: 'wait until its replicas are in sync before you stop the next one'
+  }
+}
+
+function* unnamedDirectory({ config }: RollbackFacts, target: Release): Iterable<RollbackFinding> {
+  if (!hasUnnamedDirectory(config)) return
+  yield {
+    level: 'blocker',
+    text: `the settings file of node ${config.nodeId} names no directory, so ${target} would start in /tmp/kafka-logs`,
+    advice: `add log.dirs=${config.logDirectories.join()} to it, and restart the node`
   }
 }

@@ -143,18 +143,12 @@ test('the broker refuses to start with an unsupported setting, and the error nam
   t.equal(loadConfig({ set: ['broker.id=3'] }).config.nodeId, 3)
 })
 
-test("a broker uses development defaults without a settings file, and Kafka's defaults with a file", async t => {
+test('a broker uses development defaults without a settings file', async t => {
   const laptop = loadConfig().config
   shows(t, laptop.listeners, [{ name: 'PLAINTEXT', host: 'localhost', port: 9092, controller: false }])
   t.equal(laptop.dataDirectory, './moldau-data')
   t.equal(laptop.get('group.initial.rebalance.delay.ms'), 0)
   t.equal(laptop.get('moldau.http.listener'), 'localhost:9094')
-  const file = loadConfig({ file: { path: 's', text: 'node.id=1' } }).config
-  shows(t, file.listeners, [{ name: 'PLAINTEXT', host: '', port: 9092 }])
-  shows(t, file.advertisedListeners, [{ name: 'PLAINTEXT', host: null, port: 9092 }])
-  t.equal(file.dataDirectory, '/tmp/kafka-logs')
-  t.equal(file.get('group.initial.rebalance.delay.ms'), 3000)
-  t.equal(file.get('moldau.http.listener'), 'off')
   const copies = (...set: string[]) => {
     const { config } = loadConfig({
       set: ['listeners=PLAINTEXT://:9092,C://:9093', 'controller.listener.names=C', ...set]

@@ -171,6 +171,11 @@ test('if the HTTP port is in use, the broker takes the next free port, unless a 
   const second = (await openHttp({ listener, nextFree: true, broker, measured, limits, logger })) as HttpServer
   t.teardown(() => second.close())
   t.ok(second.port > first.port)
+  await second.close()
+  const reserved = [second.port]
+  const third = (await openHttp({ listener, nextFree: true, reserved, broker, measured, limits, logger })) as HttpServer
+  t.teardown(() => third.close())
+  t.not(third.port, second.port, 'a port of a Kafka listener stays free')
   t.equal(await openHttp({ listener, nextFree: false, broker, measured, limits, logger }), null)
   shows(t, lines, [{ level: 'warn', msg: 'no-http', reason: 'the port is in use' }])
   t.equal(

@@ -55,6 +55,13 @@ test('a cluster that relies on the default replication is told what to set', asy
   t.equal(levelsOf(/one replica/, [...brokers(3), minIsr], { config }), '- - - -')
 })
 
+test('earlier releases do not find the data of a settings file that names no directory', async t => {
+  const levelsWith = (text: string): string =>
+    levelsOf(/names no directory/, [], { config: loadConfig({ file: { path: 'server.properties', text } }).config })
+  t.equal(levelsWith('node.id=1'), 'blocker blocker blocker blocker')
+  t.equal(levelsWith('log.dirs=./moldau-data'), '- - - -')
+})
+
 test('what 0.1.0 and 0.2.0 lack', async t => {
   const { config } = loadConfig({ set: ['log.dirs=a,b'] })
   const tiered = entry(ResourceType.TOPIC, 'orders', 'remote.storage.enable', true)
