@@ -8,9 +8,9 @@ import type { Broker, Outside } from './broker.ts'
 import type { BrokerConfig } from './config/config.ts'
 import type { Arguments } from './config/sources/sources.ts'
 import { loadStartSettings } from './config/start-settings.ts'
-import { Monitoring } from './http/monitoring.ts'
+import { Monitoring, type OpenHttp } from './http/monitoring.ts'
 import type { ParentLink } from './http/parent.ts'
-import type { AddRoutes, HttpServer } from './http/server.ts'
+import type { AddRoutes } from './http/server.ts'
 import { recordLags } from './metrics/lag-recorder.ts'
 import { hostGateway } from './net/host-gateway.ts'
 import { openLocalConsole, USUAL_PORT } from './net/local-console.ts'
@@ -140,7 +140,7 @@ async function runBroker(
   }
 }
 
-async function announceHttp(http: HttpServer, broker: Broker, config: BrokerConfig): Promise<void> {
+async function announceHttp(http: OpenHttp, broker: Broker, config: BrokerConfig): Promise<void> {
   const address = `${http.scheme}://${shownHost(http.host)}:${http.port}`
   const isDefault = !config.isGiven('moldau.http.listener') && http.scheme === 'http' && http.host === 'localhost'
   const isUsual = http.hasMore && isDefault && broker.listeners.some(each => each.port === USUAL_PORT)

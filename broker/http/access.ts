@@ -12,7 +12,7 @@ import type { Logger } from '../runtime/logger.ts'
 import { QuietPeriods } from '../runtime/quiet-periods.ts'
 import { type Credentials, cookieIn, parseAuthorization } from '../security/http/credentials.ts'
 import { type Login, Logins } from '../security/http/logins.ts'
-import type { Https } from './https.ts'
+import { type Https, isEncrypted } from './https.ts'
 import { SESSION_MS, Sessions } from './sessions.ts'
 
 export interface HttpCaller extends Caller {
@@ -70,6 +70,7 @@ export class Access {
   readonly #o: AccessOptions
   readonly #quiet: QuietPeriods
   readonly #sessions: Sessions
+  #hasWarned = false
 
   constructor(options: AccessOptions) {
     const { config, clock, broker } = options
@@ -86,6 +87,26 @@ export class Access {
 
   /** Throws a Refusal for wrong credentials, even if a request without credentials would be admitted. */
   async callerOf(request: FastifyRequest, response: FastifyReply): Promise<HttpCaller> {
+    const { authorization, cookie } = request.headers
+    const hasCredentials = authorization !== undefined || cookieIn(cookie, cookieName(request)) !== null
+    // A 401 would make a browser ask for the password, and send it.
+    if (hasCredentials || !this.#admitsAnonymous(request)) this.#requireEncryption(request)
+    return await this.#identify(request, response)
+  }
+
+  /** Like `callerOf`, but also without encryption. A scraper sends its password unasked, so a refusal would protect
+   *  nothing, and would stop the alerts. */
+  async scraperOf(request: FastifyRequest, response: FastifyReply): Promise<HttpCaller> {
+    const caller = await this.#identify(request, response)
+    if (caller.knownBy === 'header' && !this.#hasWarned && this.#lacksEncryption(request)) {
+      this.#hasWarned = true
+      const warning = `${caller.clientHost} sends the credentials of ${caller.principal} to /metrics without encryption; use https`
+      this.#o.logger.warn({ warning }, 'settings')
+    }
+    return caller
+  }
+
+  async #identify(request: FastifyRequest, response: FastifyReply): Promise<HttpCaller> {
     const clientHost = addressOf(request)
     this.#requireCertificate(request)
     const { authorization, cookie } = request.headers
@@ -107,13 +128,14 @@ export class Access {
       const isValid = (): boolean => this.#o.clock.nowMs() < user.expiresMs
       return { principal: user.principal, clientHost, knownBy: 'certificate', isValid }
     }
-    if (admitsAnonymous(clientHost, this.#o.broker.security.openListeners, this.#o.config))
+    if (this.#admitsAnonymous(request))
       return { principal: ANONYMOUS, clientHost, knownBy: 'nothing', isValid: () => true }
     throw new Refusal(401, 'this broker needs a login; send a user name and a password, or a bearer token')
   }
 
   /** Begins a session, and sets its cookie. */
   async logIn(credentials: Credentials, request: FastifyRequest, response: FastifyReply): Promise<void> {
+    this.#requireEncryption(request)
     this.#requireCertificate(request)
     const login = await this.#check(credentials, addressOf(request))
     this.#endSession(request)
@@ -171,6 +193,19 @@ export class Access {
     throw new Refusal(503, 'the broker is starting and does not know the users and their permissions yet; try again')
   }
 
+  #admitsAnonymous(request: FastifyRequest): boolean {
+    return admitsAnonymous(addressOf(request), this.#o.broker.security.openListeners, this.#o.config)
+  }
+
+  /** Whether the request has crossed a network in the clear, although this port offers TLS. */
+  #lacksEncryption(request: FastifyRequest): boolean {
+    return this.#o.https !== null && !isEncrypted(request.raw) && !isLoopback(addressOf(request))
+  }
+
+  #requireEncryption(request: FastifyRequest): void {
+    if (this.#lacksEncryption(request)) throw new Refusal(403, 'a login needs encryption; use https:// with this port')
+  }
+
   #requireCertificate({ raw }: FastifyRequest): void {
     if (this.#o.https?.lacksCertificate(raw)) throw new Refusal(401, 'this broker needs a trusted client certificate')
   }
@@ -181,8 +216,8 @@ export class Access {
 
   #setCookie(request: FastifyRequest, response: FastifyReply, id: string, lifeMs: number): void {
     // Behind a proxy that terminates TLS, only the Origin header shows that the browser uses HTTPS.
-    const isEncrypted = this.#o.https !== null || request.headers.origin?.startsWith('https:')
-    const attributes = `Max-Age=${lifeMs / 1000}; Path=/; HttpOnly; SameSite=Strict${isEncrypted ? '; Secure' : ''}`
+    const isSecure = isEncrypted(request.raw) || request.headers.origin?.startsWith('https:')
+    const attributes = `Max-Age=${lifeMs / 1000}; Path=/; HttpOnly; SameSite=Strict${isSecure ? '; Secure' : ''}`
     response.header('set-cookie', `${cookieName(request)}=${id}; ${attributes}`)
   }
 }

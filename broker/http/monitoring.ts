@@ -10,7 +10,7 @@ import type { Logger } from '../runtime/logger.ts'
 import type { LoopTurns } from '../runtime/loop-turns.ts'
 import { tellWhileWaiting } from '../startup/waiting.ts'
 import type { Access } from './access.ts'
-import { httpsFor, passwordWarning, tlsListenerOf } from './https.ts'
+import { httpsFor, passwordWarning, schemeAt, tlsListenerOf } from './https.ts'
 import type { ParentLink } from './parent.ts'
 import { openRegistryListener, type RegistryListener } from './registry-listener.ts'
 import type { AddRoutes, HttpServer } from './server.ts'
@@ -19,6 +19,10 @@ import type { AddRoutes, HttpServer } from './server.ts'
  *  start, or after this time if the start takes longer. */
 const UNDISTURBED_MS = 1000
 const REGISTRY_LISTENER = 'moldau.schema.registry.listener'
+
+export interface OpenHttp extends HttpServer {
+  readonly scheme: 'http' | 'https'
+}
 
 export interface MonitoringOptions {
   readonly config: BrokerConfig
@@ -32,7 +36,7 @@ export interface MonitoringOptions {
 export class Monitoring {
   readonly #o: MonitoringOptions
   #registry: Promise<RegistryListener | null> = Promise.resolve(null)
-  #http: Promise<HttpServer | null> = Promise.resolve(null)
+  #http: Promise<OpenHttp | null> = Promise.resolve(null)
   #endWaitLogging = (): void => {}
   #openHttpNow = (): void => {}
   #outside: Outside | null = null
@@ -61,7 +65,7 @@ export class Monitoring {
 
   /** Called when the broker has started. Resolves with the HTTP server once the server is open, or with null if there
    *  is no HTTP server. */
-  async brokerStarted(): Promise<HttpServer | null> {
+  async brokerStarted(): Promise<OpenHttp | null> {
     this.#endWaitLogging()
     this.#openHttpNow()
     const server = await this.#http
@@ -116,7 +120,7 @@ export class Monitoring {
     return opened
   }
 
-  async #open(outside: Outside): Promise<HttpServer | null> {
+  async #open(outside: Outside): Promise<OpenHttp | null> {
     const { config, clock, parent, addRoutes, logger } = this.#o
     const listener = config.get('moldau.http.listener')
     if (listener === 'off' || this.#isClosed) return null
@@ -153,6 +157,6 @@ export class Monitoring {
     if (server !== null && outside.readiness === 'starting') {
       logger.info({ host: server.host, port: server.port }, 'http-open')
     }
-    return server
+    return server && { ...server, scheme: schemeAt(config, server.host) }
   }
 }

@@ -5,6 +5,7 @@ import { httpAddress } from '../config/endpoints.ts'
 import { listenPaused, type PausedSocket } from '../net/paused-listener.ts'
 import { systemClock } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
+import { httpsFor, schemeAt } from './https.ts'
 
 export interface RegistryListenerOptions {
   /** `host:port`. */
@@ -42,7 +43,7 @@ export async function openRegistryListener(options: RegistryListenerOptions): Pr
       listening.close()
       await (await app?.catch(() => null))?.close()
     }
-    return { scheme: config.get('moldau.http.tls.listener') ? 'https' : 'http', host, port: listening.port, close }
+    return { scheme: schemeAt(config, host), host, port: listening.port, close }
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     logger.warn({ listener, reason: code === 'EADDRINUSE' ? 'the port is in use' : message }, 'no-http')
@@ -53,7 +54,6 @@ export async function openRegistryListener(options: RegistryListenerOptions): Pr
 async function appFor({ config, broker, logger }: RegistryListenerOptions, listenerHost: string) {
   const { createApp } = await import('./server.ts')
   const { accessFor } = await import('./access.ts')
-  const { httpsFor } = await import('./https.ts')
   const { Bodies } = await import('./bodies.ts')
   const { serveRegistry } = await import('./registry-routes.ts')
   const https = httpsFor(config, broker.security)

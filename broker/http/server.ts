@@ -63,7 +63,6 @@ export interface HttpOptions {
 }
 
 export interface HttpServer {
-  readonly scheme: 'http' | 'https'
   readonly host: string
   readonly port: number
   /** True if `addRoutes` has added its routes. */
@@ -75,7 +74,7 @@ const PORTS_TO_TRY = 100
 
 /** Returns null if the server could not be opened; the reason has then been logged. */
 export async function openHttp(options: HttpOptions): Promise<HttpServer | null> {
-  const { listener, nextFree, https = null, addRoutes = () => false, logger } = options
+  const { listener, nextFree, addRoutes = () => false, logger } = options
   const { host, port: first } = httpAddress(listener)
   const bodies = new Bodies(options.limits['http-bodies'], systemClock)
   for (let port = first; ; port++) {
@@ -86,7 +85,7 @@ export async function openHttp(options: HttpOptions): Promise<HttpServer | null>
       await app.listen({ host, port })
       const bound = app.server.address()
       const opened = typeof bound === 'object' && bound !== null ? bound.port : port
-      return { scheme: https === null ? 'http' : 'https', host, port: opened, hasMore, close: () => app.close() }
+      return { host, port: opened, hasMore, close: () => app.close() }
     } catch (error) {
       await app.close()
       const { code, message } = error as NodeJS.ErrnoException
@@ -143,7 +142,7 @@ function routes(
   const readAll = async () => (await parent?.ask('metrics', 2 * ANSWER_MS.metrics)) ?? (await metrics.read())
   const read = async (request: FastifyRequest, response: FastifyReply): Promise<readonly (string | Buffer)[]> => {
     if (access === null) return await readAll()
-    const caller = await access.callerOf(request, response)
+    const caller = await access.scraperOf(request, response)
     access.requireMetricsPermission(caller)
     return await visiblePieces(await readAll(), (type, name) => access.mayDescribe(caller, type, name))
   }

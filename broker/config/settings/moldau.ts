@@ -144,7 +144,7 @@ export const ownSettings = {
   ),
   'moldau.http.tls.listener': text(
     null,
-    'The name of an SSL or SASL_SSL listener. If set, moldau.http.listener serves HTTPS with the certificate and the TLS settings of that listener.'
+    'The name of an SSL or SASL_SSL listener. If set, moldau.http.listener serves only HTTPS, with the TLS settings of that listener.'
   ),
   'moldau.console': word(
     'auto',

@@ -10,7 +10,7 @@ export const schemaSettings = {
   ),
   'moldau.schema.registry.listener': text(
     'off',
-    'A dedicated address for the schema registry: host:port, or off. It uses the TLS settings of moldau.http.tls.listener. If the port is in use, the broker starts without it.',
+    'A dedicated address for the schema registry: host:port, or off. It uses TLS as moldau.http.listener does. If the port is in use, the broker starts without it.',
     { pattern: { like: /^(off|\[[\da-fA-F:.]+\]:\d+|[^\s:]*:\d+)$/, says: 'host:port or off' } }
   ),
   'moldau.schema.registry.topic': text('_schemas', 'The topic with the schemas. It must be the same on all nodes.', {

@@ -5,12 +5,16 @@ import { connect } from 'node:tls'
 import { type Test, test } from 'tap'
 import type { Outside } from '../../../broker/broker.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
-import { passwordWarning, tlsListenerOf } from '../../../broker/http/https.ts'
-import { Monitoring } from '../../../broker/http/monitoring.ts'
-import type { HttpServer } from '../../../broker/http/server.ts'
+import type { Services } from '../../../broker/handlers/base/services.ts'
+import { type Access, accessFor } from '../../../broker/http/access.ts'
+import { httpsFor, passwordWarning, schemeAt, tlsListenerOf } from '../../../broker/http/https.ts'
+import { Monitoring, type OpenHttp } from '../../../broker/http/monitoring.ts'
+import { isForRegistry, serveRegistry } from '../../../broker/http/registry-routes.ts'
+import { type HttpServer, openHttp } from '../../../broker/http/server.ts'
 import { systemClock } from '../../../broker/runtime/clock.ts'
 import { LoopTurns } from '../../../broker/runtime/loop-turns.ts'
 import { createAuthority, issue } from '../../../clients/admin/secure/authority.ts'
+import { addSessionRoutes } from '../../../clients/console/session-routes.ts'
 import { ADMIN, securedSettings, send } from '../../clients/console/secured-console.ts'
 import { shows } from '../../harness/shows.ts'
 import { worldOf } from '../broker-fixture.ts'
@@ -40,7 +44,7 @@ async function serve(t: Test, ...more: string[]) {
     addRoutes: () => false
   })
   monitoring.begin(outside)
-  const { scheme, port } = (await monitoring.brokerStarted()) as HttpServer
+  const { scheme, port } = (await monitoring.brokerStarted()) as OpenHttp
   t.teardown(() => monitoring.close())
   const get = (caller: object, path = '/metrics') =>
     send(`${scheme}://127.0.0.1:${port}`, { ca: authority.certificate, ...caller }, `GET ${path}`)
@@ -116,11 +120,63 @@ test('if a client listener needs no login, an HTTP caller without credentials ha
   shows(t, await get({}), { status: 503 })
 })
 
-test('moldau.http.tls.listener must name a TLS listener, and passwords over plain HTTP cause a warning', async t => {
+test('beside SASL_SSL, a port serves both protocols, and only HTTPS takes passwords from other machines', async t => {
+  const { outside, ca } = await serve(t)
+  const { config, logger } = outside.assembled as Services
+  const https = httpsFor(config, outside.security)
+  const access = accessFor({ config, clock: systemClock, broker: outside, https, logger }) as Access
+  let remoteAddress = '127.0.0.1'
+  const server = (await openHttp({
+    listener: '127.0.0.1:0',
+    nextFree: false,
+    broker: outside,
+    measured: { ...outside, turns: new LoopTurns(), connections: 0, replicas: outside.assembled },
+    limits: outside.limits,
+    access,
+    https,
+    logger,
+    addRoutes(app, listenerHost, bodies) {
+      app.addHook('onRequest', async ({ socket }) => {
+        Object.defineProperty(socket, 'remoteAddress', { value: remoteAddress, configurable: true })
+      })
+      const context = { ...outside, config, listenerHost, access, bodies, logger }
+      serveRegistry(app, { ...context, broker: outside }, isForRegistry)
+      app.removeAllContentTypeParsers()
+      app.addContentTypeParser('*', { parseAs: 'buffer' }, (_, body, done) => done(null, body))
+      addSessionRoutes(app, context)
+      return true
+    }
+  })) as HttpServer
+  t.teardown(() => server.close())
+  const statusesWith = async (scheme: string) => {
+    const ask = (caller: object, line: string, body?: unknown) =>
+      send(`${scheme}://127.0.0.1:${server.port}`, { ca, ...caller }, line, body)
+    const responses = [
+      await ask({}, 'GET /readyz'),
+      await ask(ADMIN, 'GET /metrics'),
+      await ask(ADMIN, 'GET /subjects'),
+      await ask({}, 'GET /api/session'),
+      await ask({}, 'POST /api/session', { name: 'admin', password: 'admin-password' })
+    ]
+    return responses.map(each => each.status)
+  }
+  t.strictSame(await statusesWith('http'), [200, 200, 200, 401, 200], 'on loopback')
+  remoteAddress = '192.0.2.1'
+  t.strictSame(await statusesWith('https'), [200, 200, 200, 401, 200])
+  t.strictSame(await statusesWith('http'), [200, 200, 403, 403, 403])
+  const silent = connectPlain(server.port, '127.0.0.1').on('error', () => {})
+  await once(silent, 'connect')
+  await Promise.all([server.close(), new Promise(resolve => silent.once('close', resolve))])
+})
+
+test('moldau.http.tls.listener must name a TLS listener, and passwords without a certificate cause a warning', async t => {
   const { settings } = await securedSettings()
   const configOf = (...more: string[]) => loadConfig({ set: [...settings, ...more] }).config
   t.throws(() => tlsListenerOf(configOf('moldau.http.tls.listener=OTHER')), /this broker has CLIENT, BROKER/)
-  t.match(passwordWarning(configOf(), '::'), 'set moldau.http.tls.listener')
-  t.equal(passwordWarning(configOf(), 'localhost'), null)
-  t.equal(passwordWarning(configOf('moldau.http.tls.listener=CLIENT'), '::'), null)
+  t.strictSame([schemeAt(configOf(), '::'), schemeAt(configOf(), 'localhost')], ['https', 'http'])
+  t.equal(passwordWarning(configOf(), '::'), null)
+  const unencrypted = 'listener.security.protocol.map=CLIENT:SASL_PLAINTEXT,BROKER:SSL'
+  t.match(passwordWarning(configOf(unencrypted), '::'), 'without encryption')
+  t.equal(passwordWarning(configOf(unencrypted), 'localhost'), null)
+  t.equal(passwordWarning(configOf(unencrypted, 'moldau.http.tls.listener=BROKER'), '::'), null)
 })

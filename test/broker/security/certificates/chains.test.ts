@@ -134,7 +134,7 @@ test('a client with authorities of one name sends nothing to a server that it re
 
 test('the HTTP server accepts the clients of all authorities of one name', async t => {
   const world = await secureWorld(t, 'SSL', { ...keyStoreOf(serverOf(first)), ...TRUST, 'ssl.client.auth': 'required' })
-  const https = new Https(world.broker.services.security.tlsOf('SECURE')!)
+  const https = new Https(world.broker.services.security.tlsOf('SECURE')!, false)
   const server = https.createServer((request, response) => response.end(https.userOf(request)?.principal ?? 'nobody'))
   const port = await listen(server)
   t.teardown(() => server.close().closeAllConnections())
