@@ -182,5 +182,10 @@ async function load(sources: TlsSources, isOutgoing: boolean): Promise<Loaded> {
   if (sources.keyStore === null && !isOutgoing) {
     failSetting("TLS needs ssl.keystore.location or ssl.keystore.key; 'moldau secure' creates certificates")
   }
-  return { ...(await loadTlsMaterial(sources)), sources, clientAuth: valueIn(sources.properties, 'ssl.client.auth') }
+  const clientAuth = valueIn(sources.properties, 'ssl.client.auth')
+  if (clientAuth !== 'none' && sources.trustStore === null && !isOutgoing) {
+    const why = "without a trust store, anyone's certificate from a public CA would be accepted"
+    failSetting(`ssl.client.auth=${clientAuth} needs ssl.truststore.location or ssl.truststore.certificates; ${why}`)
+  }
+  return { ...(await loadTlsMaterial(sources)), sources, clientAuth }
 }
