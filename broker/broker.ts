@@ -39,7 +39,7 @@ import { reportFailedDirectories } from './startup/failed-directories.ts'
 import { createFirstTopics, firstTopicsOf } from './startup/first-topics.ts'
 import { Progress, type Readiness } from './startup/progress.ts'
 import { keepReserveFiles } from './startup/reserve-files.ts'
-import { checkRegisteredLogins, checkSecuredDirectory, recordSecurity } from './startup/secured-directory.ts'
+import { checkClusterSecurity, checkSecuredDirectory, recordSecurity } from './startup/secured-directory.ts'
 import { Gate, listenOn, memoryBudget, openListeners, type Ports } from './startup/sockets.ts'
 import { openCatalog } from './startup/storage-setup.ts'
 
@@ -273,7 +273,7 @@ async function enter(
   progress.stage = 'quorum'
   await controller.start()
   if (!(await isDone(controller.metadataLog.whenCaughtUp()))) return
-  if (guardsDirectory) checkRegisteredLogins(config, controller.metadata.image, catalog)
+  if (guardsDirectory) await checkClusterSecurity(config, controller.metadata.image, catalog, files)
   running.services.authorizer.loaded()
   await security.loaded()
   tellMinInsyncReplicas(config, controller.raisesMinIsr, logger)

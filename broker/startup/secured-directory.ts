@@ -8,27 +8,27 @@ import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import type { Files } from '../../storage/files/files.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { PROTOCOLS } from '../config/endpoints.ts'
+import { BROKER_EPOCH_FILE } from '../controller/broker-epoch.ts'
 import type { Logger } from '../runtime/logger.ts'
+import { ALLOW_UNSECURED, lostProtection, type Protections, protectionsOf } from '../security/protections.ts'
 
 export const SECURITY_FILE = 'moldau-secured'
-const ALLOW = 'moldau.allow.unsecured'
 
-/** Throws ERR_WRONG_DIRECTORY if the directory had logins and the settings have none, or if it had only an authorizer
- *  and the settings have neither. */
+/** Throws ERR_WRONG_DIRECTORY if the directory had logins or an authorizer that the settings lack. */
 export async function checkSecuredDirectory(config: BrokerConfig, files: Files): Promise<void> {
-  if (hasLogins(config) || config.get(ALLOW)) return
   const text = await recorded(config, files)
   if (text === null) return
   // A damaged file counts as a record of logins.
-  const hadLogins = !/^logins=false\r?$/m.test(text)
-  if (!hadLogins && hasAuthorizer(config)) return
-  refuse(config, hadLogins ? 'authentication' : 'ACLs', /^settings=(.+)$/m.exec(text)?.[1])
+  const logins = !/^logins=false\r?$/m.test(text)
+  const authorizer = !logins || /^authorizer=true\r?$/m.test(text)
+  refuseLoss({ logins, authorizer }, config, /^settings=(.+)$/m.exec(text)?.[1])
 }
 
 /** Called while the directory is locked. A failure does not end the start, because a broker must start on a full disk. */
 export async function recordSecurity(config: BrokerConfig, files: Files, logger: Logger): Promise<void> {
   const before = await recorded(config, files)
-  const text = hasLogins(config) || hasAuthorizer(config) ? securityText(config) : null
+  const { logins, authorizer } = protectionsOf(config)
+  const text = logins || authorizer ? securityText(config) : null
   if (text === before) return
   const lost = ['logins', 'authorizer'].filter(key => before?.includes(`${key}=true`) && !text?.includes(`${key}=true`))
   if (lost.length > 0) logger.warn({ lost }, 'security-reduced')
@@ -41,33 +41,29 @@ export async function recordSecurity(config: BrokerConfig, files: Files, logger:
   }
 }
 
-/** Apache Kafka and older versions of moldau leave no file, but the broker's last registration shows whether it had a
- *  listener with SASL. Throws ERR_WRONG_DIRECTORY if it had one, and the settings have no logins. */
-export function checkRegisteredLogins(config: BrokerConfig, image: MetadataImage, catalog: Catalogs): void {
-  if (hasLogins(config) || config.get(ALLOW)) return
+/** A directory that is new, or was written by Apache Kafka, has no file. But the metadata shows whether the broker's last
+ *  registration had a listener with SASL, and whether the cluster has ACLs. Throws like `checkSecuredDirectory`. */
+export async function checkClusterSecurity(
+  config: BrokerConfig,
+  image: MetadataImage,
+  catalog: Catalogs,
+  files: Files
+): Promise<void> {
   const last = image.brokers.get(config.nodeId)
-  if (last === undefined || !catalog.online.some(each => last.logDirs.includes(each.directoryId))) return
-  if (last.endPoints.some(each => PROTOCOLS[each.securityProtocol]?.startsWith('SASL_')))
-    refuse(config, 'authentication')
+  const isOwn = last !== undefined && catalog.online.some(each => last.logDirs.includes(each.directoryId))
+  const logins = isOwn && last.endPoints.some(each => PROTOCOLS[each.securityProtocol]?.startsWith('SASL_'))
+  // After a completed start, the file decides. ACLs cannot be deleted without an authorizer, so they outlast a
+  // deliberate start without one.
+  const authorizer = image.acls.size > 0 && !(await files.stat(path.join(catalog.directory, BROKER_EPOCH_FILE)))
+  refuseLoss({ logins, authorizer }, config)
 }
 
 /** The content of SECURITY_FILE for these settings. */
 export function securityText(config: BrokerConfig): string {
   const file = /^(.+):\d+$/.exec(config.givenBy('listeners') ?? '')?.[1]
   const settings = file === undefined ? '' : `settings=${path.resolve(file)}\n`
-  return `logins=${hasLogins(config)}\nauthorizer=${hasAuthorizer(config)}\n${settings}`
-}
-
-/** Whether a listener requires SASL or a client certificate. On a broker, the controller listeners do not count. */
-function hasLogins(config: BrokerConfig): boolean {
-  return config.listeners.some(({ name, protocol, controller }) => {
-    if (controller && config.isBroker) return false
-    return protocol === 'SSL' ? config.ofListener(name, 'ssl.client.auth') === 'required' : protocol !== 'PLAINTEXT'
-  })
-}
-
-function hasAuthorizer(config: BrokerConfig): boolean {
-  return config.get('authorizer.class.name') !== ''
+  const { logins, authorizer } = protectionsOf(config)
+  return `logins=${logins}\nauthorizer=${authorizer}\n${settings}`
 }
 
 function fileOf(config: BrokerConfig): string {
@@ -82,11 +78,13 @@ async function recorded(config: BrokerConfig, files: Files): Promise<string | nu
   return bytes?.toString('utf8') ?? ''
 }
 
-function refuse(config: BrokerConfig, missing: string, settingsFile?: string): never {
+function refuseLoss(before: Protections, config: BrokerConfig, settingsFile?: string): void {
+  const missing = lostProtection(before, config)
+  if (missing === null) return
   const secured = settingsFile === undefined ? 'its security settings' : `its settings (${settingsFile})`
   throw new MoldauError(
     'ERR_WRONG_DIRECTORY',
     `log directory ${path.resolve(config.dataDirectory)}: it was secured with ${missing}, and this start has none; ` +
-      `start it with ${secured}, or open it to everyone with --set ${ALLOW}=true (MOLDAU_ALLOW_UNSECURED=true)`
+      `start it with ${secured}, or open it to everyone with --set ${ALLOW_UNSECURED}=true (MOLDAU_ALLOW_UNSECURED=true)`
   )
 }

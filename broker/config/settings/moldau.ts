@@ -127,7 +127,7 @@ export const ownSettings = {
   }),
   'moldau.allow.unsecured': boolean(
     false,
-    'Whether a broker may start without authentication on a data directory that was previously secured. After one start with this setting, the directory is treated as unsecured.'
+    'Whether a node may serve a directory, or restore a backup, without the authentication or the authorizer that protected it. A directory needs this for one start.'
   ),
   'moldau.topics': text(
     '',

@@ -1,9 +1,10 @@
 // A secured directory is not served without logins, unless the user says so.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { STANDARD_AUTHORIZER } from '../../../broker/config/settings/security.ts'
+import { BROKER_EPOCH_FILE } from '../../../broker/controller/broker-epoch.ts'
 import { checkSecuredDirectory, SECURITY_FILE, securityText } from '../../../broker/startup/secured-directory.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { BrokerProcess, type ProcessOptions } from '../../harness/broker-process.ts'
@@ -30,7 +31,7 @@ async function outcomeOf(t: Test, options: ProcessOptions): Promise<string> {
   return isReady ? 'ready' : err
 }
 
-test('only a start that loses all logins, or the only protection, is refused', async t => {
+test('a start that loses all logins, or the authorizer, is refused', async t => {
   const directory = temporaryDirectory()
   const tls = ['listeners=SSL://:1', 'security.inter.broker.protocol=SSL']
   const acls = [`authorizer.class.name=${STANDARD_AUTHORIZER}`]
@@ -53,10 +54,11 @@ test('only a start that loses all logins, or the only protection, is refused', a
     }
     return refused
   }
-  for (const set of [kinds.sasl, kinds.certificates, kinds.both]) {
+  for (const set of [kinds.sasl, kinds.certificates]) {
     t.strictSame(await refusedAfter(securityText(configOf(set))), ['open', 'tls', 'acls'])
   }
-  t.strictSame(await refusedAfter(securityText(configOf(acls))), ['open', 'tls'])
+  t.strictSame(await refusedAfter(securityText(configOf(acls))), ['open', 'tls', 'sasl', 'certificates'])
+  t.strictSame(await refusedAfter(securityText(configOf(kinds.both))), ['open', 'tls', 'acls', 'sasl', 'certificates'])
   t.strictSame(await refusedAfter(''), ['open', 'tls', 'acls'], 'a damaged file')
 })
 
@@ -74,6 +76,19 @@ test('without the file, the last registration shows that the directory had login
   await (await startBroker({ dataDirectory: directory, settings: SASL })).stop()
   t.notOk(existsSync(join(directory, SECURITY_FILE)))
   t.match(await outcomeOf(t, { directory }), REFUSAL)
+})
+
+test('a directory that moldau has not served needs an authorizer if the cluster has ACLs', async t => {
+  const directory = temporaryDirectory()
+  const settings = { 'authorizer.class.name': STANDARD_AUTHORIZER, 'super.users': 'User:ANONYMOUS' }
+  const broker = await startBroker({ dataDirectory: directory, settings })
+  const words = ['acl', 'allow', 'shop', '--producer', '--topic', 'orders', '-b', broker.bootstrap]
+  t.equal((await startMoldau(words).ended).code, 0)
+  await broker.stop()
+  rmSync(join(directory, BROKER_EPOCH_FILE))
+  for (const attempt of ['first', 'second']) t.match(await outcomeOf(t, { directory }), /secured with ACLs/, attempt)
+  t.equal(await outcomeOf(t, { directory, env: { MOLDAU_ALLOW_UNSECURED: 'true' } }), 'ready')
+  t.equal(await outcomeOf(t, { directory }), 'ready')
 })
 
 test('moldau secure marks the directory that a start without a file would use', async t => {

@@ -15,10 +15,12 @@ import { restoredOf, restoreOf } from '../../../../replication/metadata/store-st
 import { severalAtOnce } from '../../../../storage/files/limiter.ts'
 import { expiryMs, latestMs } from '../../../../storage/files/storage-clock.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
+import type { BrokerConfig } from '../../../config/config.ts'
+import { ALLOW_UNSECURED, lostProtection } from '../../../security/protections.ts'
 import { changeDeletion } from '../history/deleted-topics.ts'
 import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
-import { isWrittenBy, type SavedResource, type SavedTopic } from '../stored/cluster.ts'
+import { isWrittenBy, type SavedCluster, type SavedResource, type SavedTopic } from '../stored/cluster.ts'
 import { snapshotKey } from '../stored/snapshots.ts'
 import { choiceOfRestore, UNDECIDED } from './chosen-snapshot.ts'
 import { readGroups } from './documents.ts'
@@ -183,10 +185,12 @@ class Restore {
     logger.info({ from: restore.from, clusterId: cluster.clusterId }, 'restore-started')
   }
 
-  async #refusals({ newest: cluster, signOfLife }: SavedState, uploadedMs = 0): Promise<string[]> {
-    const { metadata, clock, tiering } = this.#o
+  async #refusals(saved: SavedState, uploadedMs = 0): Promise<string[]> {
+    const { newest: cluster, signOfLife } = saved
+    const { metadata, clock, tiering, config } = this.#o
     const { url } = this.#source
-    const refusal = restoreRefusal(metadata.image, url)
+    const refusal =
+      restoreRefusal(metadata.image, url) ?? openingRefusal(cluster, config) ?? openingRefusal(saved.cluster, config)
     if (refusal !== null) return [refusal]
     if (restoreOf(metadata.image) !== null) return []
     const notOwned = await tiering.access.openForWriting().then(() => null, failureText)
@@ -296,6 +300,17 @@ class Restore {
   #take(step: RestoreStep): Promise<readonly string[]> {
     return takeStep(this.#o, this.#job, step)
   }
+}
+
+/** Settings files are not in a backup, so the new brokers may lack what protected its records. */
+export function openingRefusal(
+  { protections, users, acls }: Pick<SavedCluster, 'protections' | 'users' | 'acls'>,
+  config: BrokerConfig
+): string | null {
+  const missing = lostProtection(protections ?? { logins: users.length > 0, authorizer: acls.length > 0 }, config)
+  if (missing === null) return null
+  const advice = `secure them first ('moldau secure'), or open the records to everyone by starting them with ${ALLOW_UNSECURED}=true`
+  return `the backup was secured with ${missing}, and these brokers have none; ${advice}`
 }
 
 function failureText(error: unknown): string {

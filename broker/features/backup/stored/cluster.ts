@@ -14,6 +14,7 @@ import { partitionsAmong } from '../../../../replication/metadata/store-state.ts
 import { type BrokerTexts, inheritedText } from '../../../config/log-settings.ts'
 import { settingOf } from '../../../config/settings/table.ts'
 import { inSlices } from '../../../runtime/slices.ts'
+import { type Protections, protectionsOf } from '../../../security/protections.ts'
 import { ownerOf } from '../../tiering/access/claims.ts'
 import { coverageOf } from '../coverage.ts'
 import type { BackupParts } from '../parts.ts'
@@ -64,6 +65,8 @@ export interface SavedCluster {
   readonly users: readonly RestoredUser[]
   readonly acls: readonly Acl[]
   readonly quotas: readonly RestoredQuota[]
+  /** Absent in releases up to 0.7.0. */
+  readonly protections?: Protections
 }
 
 /** They decide which records a topic keeps, so a cluster with other defaults must not change them. */
@@ -105,7 +108,8 @@ export async function savedCluster(o: Pick<BackupParts, 'metadata' | 'config' | 
     acls: Array.from(image.acls.values(), ({ id: _, ...acl }) => acl),
     quotas: [...image.clientQuotas.values()].flatMap(({ entity, values }) =>
       Array.from(values, ([key, value]) => ({ entity, key, value }))
-    )
+    ),
+    protections: protectionsOf(o.config)
   }
 }
 
