@@ -8,6 +8,7 @@ import { type OpenKeyStore, openLevelStore } from '../storage/catalog/directory/
 import type { Files } from '../storage/files/files.ts'
 import { NodeFiles } from '../storage/files/files-node.ts'
 import { withUnixRules } from '../storage/files/files-windows.ts'
+import { closeToOthers } from '../storage/files/private-directory.ts'
 import { ReservingFiles } from '../storage/files/reserving-files.ts'
 import type { BoundListener } from './config/broker-settings.ts'
 import type { BrokerConfig } from './config/config.ts'
@@ -59,7 +60,8 @@ export interface BrokerOptions {
   readonly listLimits?: TieringOptions['listLimits']
   /** If the broker runs in a container: the source address of connections from the host machine. */
   readonly hostGateway?: string | null
-  /** Whether to record the broker's security in its directory, and to refuse an open start on a secured directory. */
+  /** Whether to close the directories to other accounts, to record the broker's security there, and to refuse an open
+   *  start on a secured directory. */
   readonly guardsDirectory?: boolean
   /** The code that answers the requests of clients. Tests replace parts of it to cause errors. */
   readonly handlers?: readonly Handler[]
@@ -269,7 +271,10 @@ async function enter(
   const { catalog, controller, partitions, registration } = running
   const isDone = (waiting: Promise<void>): Promise<boolean> =>
     Promise.race([waiting.then(() => true), cancelled.then(() => false)])
-  if (guardsDirectory) await recordSecurity(config, files, logger)
+  if (guardsDirectory) {
+    await Promise.all([catalog, ...catalog.online].map(each => closeToOthers(each.directory)))
+    await recordSecurity(config, files, logger)
+  }
   progress.stage = 'quorum'
   await controller.start()
   if (!(await isDone(controller.metadataLog.whenCaughtUp()))) return

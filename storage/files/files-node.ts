@@ -26,13 +26,16 @@ import {
   writeAtomically
 } from './files.ts'
 import { Limiter } from './limiter.ts'
-import { privateMode } from './private-directory.ts'
+import { DIRECTORY_MODE, FILE_MODE, privateMode } from './private-directory.ts'
 import { type Sendfile, sendfile } from './sendfile.ts'
 import { giveSpare, keepSpares, openFilesLimit } from './spare-descriptors.ts'
 import { SyncCredit } from './sync-credit.ts'
 import { reportsErrorsToEachOpenFile } from './sync-errors.ts'
 import { MeasuredSyncSpeed, SMALL_SYNC_BYTES } from './sync-speed.ts'
 import { SyncTimes } from './sync-times.ts'
+
+/** `parent`: above a data directory, where other programs may have their files too. */
+type Access = 'private' | 'parent'
 
 type SyncCall = (fd: number, done: (error: Error | null) => void) => void
 
@@ -142,7 +145,7 @@ export class NodeFiles implements Files {
 
   open(file: string, mode: OpenMode): number {
     try {
-      const fd = this.#opening(() => fs.openSync(file, FLAGS[mode], 0o644))
+      const fd = this.#opening(() => fs.openSync(file, FLAGS[mode], FILE_MODE))
       this.#paths.set(fd, file)
       return fd
     } catch (error) {
@@ -373,14 +376,14 @@ export class NodeFiles implements Files {
 
   /** Does not use `recursive: true`, because with that option mkdir never returns if an existing parent, such as /proc,
    *  cannot contain new directories. */
-  async mkdir(directory: string, access?: 'private'): Promise<void> {
+  async mkdir(directory: string, access?: Access): Promise<void> {
     const parent = path.dirname(directory)
     try {
       return await makeDirectory(directory, access)
     } catch (error) {
       if (!isMissing(error) || parent === directory) throw storageFailure('create', directory, error)
     }
-    await this.mkdir(parent)
+    await this.mkdir(parent, access && 'parent')
     // The caller cannot know which parents were missing. If another process has just made this one, that process may not
     // have synced its entry yet.
     await this.syncDirectory(path.dirname(parent))
@@ -547,9 +550,10 @@ export function removeEntries(directory: string, doomed: (name: string) => boole
 }
 
 /** Creates one directory, unless it exists. */
-async function makeDirectory(directory: string, access?: 'private'): Promise<void> {
+async function makeDirectory(directory: string, access?: Access): Promise<void> {
   try {
-    await fs.promises.mkdir(directory, access === 'private' ? privateMode(directory) : undefined)
+    const usual = access === 'parent' ? undefined : DIRECTORY_MODE
+    await fs.promises.mkdir(directory, access === 'private' ? privateMode(directory) : usual)
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'EEXIST' && fs.statSync(directory).isDirectory()) return

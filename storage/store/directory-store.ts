@@ -2,6 +2,7 @@
 // written under another name, synced, and renamed. No operation is synchronous, because a mount can hang.
 import fs from 'node:fs/promises'
 import path from 'node:path'
+import { closeToOthers, DIRECTORY_MODE, FILE_MODE } from '../files/private-directory.ts'
 import { type DirectoryAddress, urlOf } from './address.ts'
 import { batchesOf, type CallOptions, Calls, partsOfKey, storeFailure } from './calls.ts'
 import { withThread } from './pool-share.ts'
@@ -129,8 +130,12 @@ export class DirectoryStore implements ObjectStore {
 
   /** Never makes the root, which would hide that a mount is missing. */
   async #makeFolders(parts: readonly string[]): Promise<void> {
-    for (let depth = 1; depth <= parts.length; depth++)
-      await ignoring(['EEXIST'], fs.mkdir(this.#pathOf(parts.slice(0, depth))))
+    for (let depth = 1; depth <= parts.length; depth++) {
+      const folder = this.#pathOf(parts.slice(0, depth))
+      await ignoring(['EEXIST'], fs.mkdir(folder, DIRECTORY_MODE))
+      // The root keeps its mode, because other programs may use it too.
+      if (depth === 1) await closeToOthers(folder, this.#root)
+    }
   }
 
   /** A deletion may remove the folders at any time while they are empty. */
@@ -180,7 +185,7 @@ async function writePieces(
   signal: AbortSignal,
   { skipsSyncs }: DirectoryOptions
 ): Promise<void> {
-  const handle = await fs.open(file, 'wx')
+  const handle = await fs.open(file, 'wx', FILE_MODE)
   try {
     // A write ends early when the disk becomes full, and only the next one reports that.
     for (let rest = pieces.filter(each => each.length > 0); rest.length > 0; ) {
