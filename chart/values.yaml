@@ -81,6 +81,11 @@ external:
   # Without security.enabled, everyone who reaches these ports can read and delete everything.
   allowWithoutLogins: false
 
+# Lets only the release's own pods reach the ports between nodes, and everyone the other ports. Kubernetes adds policies
+# together, so disable this one if your own policies restrict the clients.
+networkPolicy:
+  enabled: true
+
 # The schema registry, at port 8081 of the Service for clients. It uses the same authentication and TLS as the clients.
 schemaRegistry:
   enabled: true

@@ -76,3 +76,18 @@ test('the values of 0.3.0 take effect', needsTool('helm'), async t => {
   const objects = manifests.split(/^---$/m).map(identityOf)
   for (const object of OBJECTS) t.ok(objects.includes(object), object)
 })
+
+test('only the pods of the release may reach the ports between nodes', needsTool('helm'), async t => {
+  const env = { ...process.env, KUBECONFIG: join(temporaryDirectory(), 'none') }
+  const render = (...flags: string[]) => outputOf(['helm', 'template', 'shop', CHART, '-f', VALUES, ...flags], { env })
+  const manifests = (await render()).split(/^---$/m)
+  const policy = manifests.find(each => identityOf(each) === 'NetworkPolicy shop-moldau') ?? ''
+  const portsIn = (text: string, key: string): string[] =>
+    [...new Set(Array.from(text.matchAll(new RegExp(`${key}: (\\d+)`, 'g')), ([, port = '']) => port))].sort()
+  const [ofRelease = '', ofAll = ''] = policy.split('- ports:')
+  t.match(ofRelease, /from:\s+- podSelector:\s+matchLabels: \{"app.kubernetes.io\/instance":"shop"/)
+  t.strictSame(portsIn(ofRelease, 'port'), ['9091', '9093'])
+  t.strictSame(portsIn(ofAll, 'port'), ['8080', '8081', '9092', '9094'])
+  t.strictSame(portsIn(policy, 'port'), portsIn(manifests.join(), 'containerPort'), 'no port is forgotten')
+  t.notMatch(await render('--set', 'networkPolicy.enabled=false'), 'NetworkPolicy')
+})
