@@ -8,11 +8,12 @@ import type { beginQuorumEpoch } from '../../protocol/messages/begin-quorum-epoc
 import type { endQuorumEpoch } from '../../protocol/messages/end-quorum-epoch.ts'
 import type { vote } from '../../protocol/messages/vote.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
-import type { BrokerId, Offset } from '../../protocol/types.ts'
+import type { BrokerId, Offset, Uuid } from '../../protocol/types.ts'
 import { type Effect, epochEnded, type Input } from '../../replication/quorum/inputs.ts'
 import { isVoter } from '../../replication/quorum/roles.ts'
 import type { Quorum } from '../../replication/quorum/state.ts'
 import type { QuorumAddresses } from './addresses.ts'
+import type { Call } from './founding.ts'
 import type { Identity } from './identify.ts'
 import type { NamedCluster } from './named-cluster.ts'
 
@@ -25,6 +26,7 @@ export interface AnswersOptions {
   readonly addresses: QuorumAddresses
   readonly cluster: NamedCluster
   readonly take: (input: Input) => void
+  readonly onCall: (call: Call) => void
   /** The current leader and epoch, for error responses that are sent without consulting the quorum logic. */
   readonly view: () => { readonly epoch: number; readonly leaderId: BrokerId }
 }
@@ -47,6 +49,8 @@ export class QuorumAnswers {
   }
 
   async onVote(request: RequestOf<typeof vote>): Promise<ResponseDraft<typeof vote>> {
+    const candidacy = request.topics[0]?.partitions[0]
+    if (candidacy) this.#noteCall(candidacy.lastOffsetEpoch, request.voterId, candidacy.voterDirectoryId)
     const asked = this.#only(request)
     if (typeof asked === 'number') return { errorCode: asked }
     const { replicaId: candidateId, replicaEpoch: epoch, lastOffset, lastOffsetEpoch, preVote: isPreVote } = asked
@@ -80,6 +84,8 @@ export class QuorumAnswers {
   }
 
   async onBegin(request: RequestOf<typeof beginQuorumEpoch>): Promise<ResponseDraft<typeof beginQuorumEpoch>> {
+    const leadership = request.topics[0]?.partitions[0]
+    if (leadership) this.#noteCall(leadership.leaderEpoch, request.voterId, leadership.voterDirectoryId)
     const asked = this.#only(request)
     if (typeof asked === 'number') return { errorCode: asked }
     const { leaderId, leaderEpoch: epoch, voterDirectoryId } = asked
@@ -116,6 +122,11 @@ export class QuorumAnswers {
     this.#isClosed = true
     for (const answer of this.#waiting.values()) answer(this.#refusal(ErrorCode.BROKER_NOT_AVAILABLE))
     this.#waiting.clear()
+  }
+
+  /** Precedes the check of the cluster id, because a node that has started a second cluster has another id. */
+  #noteCall(epoch: number, voterId: BrokerId, directoryId: Uuid): void {
+    this.#o.onCall({ epoch, voter: { nodeId: voterId < 0 ? this.#o.nodeId : voterId, directoryId } })
   }
 
   /** Returns the request's only partition, or the error code if the request is invalid. */

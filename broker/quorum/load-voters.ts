@@ -17,8 +17,9 @@ import type { Files } from '../../storage/files/files.ts'
 import type { Log } from '../../storage/log/log.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { QuorumSetup } from './setup.ts'
-import { growthMarkFile, hasGrowthMark } from './stored/growth-mark.ts'
+import { hasGrowthMark } from './stored/growth-mark.ts'
 import type { LoadedSnapshot } from './stored/metadata-snapshots.ts'
+import { refuseSecondCluster } from './stored/second-cluster-mark.ts'
 import { forgetQuorumState, quorumStateFile } from './stored/state-file.ts'
 
 export interface LoadOptions {
@@ -59,24 +60,19 @@ export async function loadVoters(
 ): Promise<LoadedVoters> {
   const { files, log, setup } = o
   const { directory } = log
+  const [hasGrown] = await Promise.all([hasGrowthMark(files, directory), refuseSecondCluster(files, directory)])
   // True if the cluster has had other voters, and this node has lost its quorum-state file or its log. The remaining
   // files may date from when this node was the only voter, so they do not prove that it is still the only voter.
-  const hasLostPast = (state === null || log.logEndOffset === 0) && (await hasGrowthMark(files, directory))
+  const hasLostPast = (state === null || log.logEndOffset === 0) && hasGrown
   const isStatic = batches.length > 0 && batches.every(batch => batch.voters === null)
   const formatted = snapshot || isStatic ? null : await formattedVoters(o)
   const history = new VoterHistory(formatted ?? configuredVoters(setup, hasLostPast ? null : state))
+  if (hasGrown && formatted === null && isOnlyVoter(history.latest, setup.self)) history.forgetConfigured()
   if (snapshot) history.restart(snapshot.voters, snapshot.endOffset)
   for (const { voters, endOffset } of batches) if (voters) history.append(voters, endOffset)
   const { latest } = history
   const isOnly = isOnlyVoter(latest, setup.self)
   if (state !== null && !hasLostPast && latest.kraftVersion === 0) checkStaticVoters(o, state, latest)
-  if (isOnly && hasLostPast && latest.kraftVersion === 0) {
-    const why = `the metadata is lost, and ${growthMarkFile(directory)} shows that the cluster has had other voters`
-    throw new MoldauError(
-      'ERR_WRONG_DIRECTORY',
-      `${directory}: ${why}; name them in controller.quorum.bootstrap.servers`
-    )
-  }
   const isAlone = isOnly && !hasLostPast
   if (isAlone && !setup.isController) {
     const why = 'this node is the only voter of its cluster, so process.roles must contain controller'
@@ -144,8 +140,11 @@ export async function loadVote(
   if (isAlone || (stored !== null && hasRecords)) return { stored, isFormatted }
   // The directory is new. A node without a list of voters can vote only under the id of this directory, so it cannot
   // have cast an earlier vote, and counts as formatted.
-  if (!hasRecords && !(await wasUsedBefore()))
-    return { stored, isFormatted: isFormatted || voters.latest.voters.length === 0 }
+  if (!hasRecords && !(await wasUsedBefore())) {
+    // A node that formats itself gets its former directory id again after it has lost its disk.
+    const isVouchedFor = isFormatted && !(o.setup.formatsItself && voters.latest.kraftVersion === 1)
+    return { stored, isFormatted: isVouchedFor || voters.latest.voters.length === 0 }
+  }
   if (stored !== null) await forgetQuorumState(files, log.directory)
   const lost = hasRecords ? 'vote' : 'records'
   if (isFormatted) logger.warn({ directory: log.directory, lost }, 'metadata-quorum-past-lost')

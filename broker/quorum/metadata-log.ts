@@ -411,7 +411,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
   #settled(): void {
     const { isFresh } = this.quorum
     const told = leaderHighWatermark(this.quorum)
-    if (told >= 0 && this.cache.endOffset >= told) this.#isInTime = true
+    if (told >= 0 && this.cache.endOffset >= told && !this.#participant.isRegainingVote) this.#isInTime = true
     if (this.isCaughtUp && !this.isOnlyVoter) this.#readAhead.start()
     if (this.clusterId === null && this.cache.image.metadataVersion > 0) {
       this.#leadersClusterId.ask().catch(error => this.#failed(error))

@@ -1,7 +1,7 @@
 // Keeps this controller's entry in the set of voters correct (KIP-853). A voter reports new addresses to the leader,
-// and a node whose entry has a placeholder reports its directory id. With controller.quorum.auto.join.enable, an
-// observer removes any voter that has the observer's node id but an earlier directory id, and then adds itself. A
-// process joins only once, so that the node does not rejoin after an operator has removed it from the voters.
+// and a node whose entry has a placeholder reports its directory id. A controller that has lost its disk removes the
+// voter with its node id and the earlier directory id, and adds itself. With controller.quorum.auto.join.enable, any
+// observer adds itself. A process joins only once, so that it does not rejoin after an operator has removed it.
 
 import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
@@ -30,6 +30,8 @@ export interface OwnEntryOptions {
   readonly requests: VoterRequests
   readonly clock: Clock
   readonly logger: Logger
+  /** Called when `isRegainingVote` has become false although this node is no voter. */
+  readonly onGivenUp: () => void
   readonly onFailure: (error: unknown) => void
 }
 
@@ -43,6 +45,9 @@ const ID_IN_USE: Answer = {
   errorMessage: 'a voter with this node.id and another directory has fetched recently'
 }
 const PAUSE_MS = 500
+/** The start of a node waits this long for its vote, so that an operator who replaces disks in turn does not stop the
+ *  next voter too early. The leader may refuse for good, for example for lack of a permission. */
+const REGAIN_MS = 15_000
 const REQUEST_MS = 2 * CHANGE_LIMIT_MS
 
 export class OwnEntry {
@@ -50,6 +55,9 @@ export class OwnEntry {
   /** The last voter set in which this node's entry needed no change. */
   #accepted: VoterSet | null = null
   #hasJoined = false
+  /** True once this node has found its id in the voter set with another directory. */
+  #isReplacing = false
+  #patience: Timer | null = null
   /** True during a request and during the pause that follows the request. */
   #isBusy = false
   #isStopped = false
@@ -59,6 +67,10 @@ export class OwnEntry {
 
   constructor(o: OwnEntryOptions) {
     this.#o = o
+  }
+
+  get isRegainingVote(): boolean {
+    return this.#patience !== null && !this.#hasJoined
   }
 
   /** Called when the state of the quorum may have changed. */
@@ -71,8 +83,11 @@ export class OwnEntry {
     if (told < 0 || highWatermark < Math.max(told, voterSet.endOffset)) return
     const entry = findEntry(voterSet.voters, setup.self)
     this.#hasJoined ||= entry !== undefined
+    const isListed = voterSet.voters.some(each => each.nodeId === quorum.nodeId)
+    if (isListed && !this.#hasJoined && setup.replacesLostVoter && setup.self.endpoints.length > 0) this.#replace()
     const isOutdated = entry !== undefined && voterSet.kraftVersion === 1 && !isSameEntry(entry, addresses.own)
-    const mustAsk = setup.self.endpoints.length > 0 && (isOutdated || (setup.isAutoJoining && !this.#hasJoined))
+    const mustJoin = (setup.isAutoJoining || this.#isReplacing) && !this.#hasJoined
+    const mustAsk = setup.self.endpoints.length > 0 && (isOutdated || mustJoin)
     if (!mustAsk) this.#accepted = voterSet
     else if (!this.#isBusy) this.#ask().catch(onFailure)
   }
@@ -80,7 +95,17 @@ export class OwnEntry {
   stop(): void {
     this.#isStopped = true
     this.#timer?.cancel()
+    this.#patience?.cancel()
     this.#link?.close()
+  }
+
+  #replace(): void {
+    if (this.#isReplacing) return
+    this.#isReplacing = true
+    this.#patience = this.#o.clock.after(REGAIN_MS, () => {
+      this.#patience = null
+      if (!this.#hasJoined) this.#o.onGivenUp()
+    })
   }
 
   async #ask(): Promise<void> {
@@ -112,10 +137,13 @@ export class OwnEntry {
     this.#link = link
     const key = { clusterId: cluster.own, voterId: nodeId, voterDirectoryId: directoryId }
     const listed = quorum.voterSet.voters.find(each => each.nodeId === nodeId)
-    if (!listed) return link.send(addRaftVoter, 1, { ...key, listeners, timeoutMs: CHANGE_LIMIT_MS }, REQUEST_MS)
+    const add = () => link.send(addRaftVoter, 1, { ...key, listeners, timeoutMs: CHANGE_LIMIT_MS }, REQUEST_MS)
+    if (!listed) return add()
     if (!findEntry([listed], quorum)) {
       if (!(await this.#isListedVoterSilent(link))) return ID_IN_USE
-      return link.send(removeRaftVoter, 0, { ...key, voterDirectoryId: listed.directoryId }, REQUEST_MS)
+      const removed = await link.send(removeRaftVoter, 0, { ...key, voterDirectoryId: listed.directoryId }, REQUEST_MS)
+      // Without a pause, because a process that starts between the two changes would not know that it was a voter.
+      return removed.errorCode === ErrorCode.NONE ? add() : removed
     }
     const update = { listeners, currentLeaderEpoch: quorum.epoch, kRaftVersionFeature: kraftVersions }
     return link.send(updateRaftVoter, 0, { ...key, ...update })

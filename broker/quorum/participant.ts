@@ -23,6 +23,7 @@ import { QuorumAddresses, type RegisteredControllers } from './addresses.ts'
 import { QuorumAnswers } from './answers.ts'
 import type { QuorumFacts } from './facts.ts'
 import { type FollowerOptions, QuorumFollower } from './follower.ts'
+import { type Call, Founding } from './founding.ts'
 import { LeaderSearch } from './leader-search.ts'
 import { NamedCluster } from './named-cluster.ts'
 import { OwnEntry } from './own-entry.ts'
@@ -30,8 +31,9 @@ import { QuorumPeers } from './peers.ts'
 import { QuorumRunner } from './runner.ts'
 import { QuorumServer, type QuorumView } from './serve-fetch.ts'
 import type { QuorumSetup } from './setup.ts'
-import { writeGrowthMark } from './stored/growth-mark.ts'
+import { growthMarkFile, writeGrowthMark } from './stored/growth-mark.ts'
 import type { QuorumLog } from './stored/quorum-log.ts'
+import { markSecondCluster } from './stored/second-cluster-mark.ts'
 import { writeQuorumState } from './stored/state-file.ts'
 import { VoterRequests } from './voter-requests.ts'
 
@@ -91,6 +93,7 @@ export class Participant {
   readonly addresses: QuorumAddresses
   readonly requests: VoterRequests
   readonly #search: LeaderSearch
+  readonly #founding: Founding
   readonly #ownEntry: OwnEntry
   readonly #o: ParticipantOptions
   readonly #follower: QuorumFollower
@@ -126,11 +129,17 @@ export class Participant {
     const onOwn = (voter: BrokerId) => this.#foreign.delete(voter)
     const base = { ...o, quorum, addresses, cluster, runner, onForeign, onOwn, view: () => this.#view }
     this.peers = new QuorumPeers({ ...base, isNewCluster: () => o.follower.committedEnd() === 0 })
-    const parts = { ...base, peers: this.peers }
+    this.#founding = new Founding({
+      ...base,
+      isEmpty: o.stored === null && log.end.logEndOffset === 0,
+      awaitsCalls: setup.awaitsCalls,
+      onSecondCluster: () => runner.run(() => markSecondCluster(o.files, log.directory))
+    })
+    const parts = { ...base, peers: this.peers, onCall: (call: Call) => this.#founding.hear(call) }
     this.server = new QuorumServer(parts)
     this.answers = new QuorumAnswers({ ...parts, take: input => runner.take(input) })
     this.requests = new VoterRequests({ ...parts, append: voters => o.part.appendVoters(voters) })
-    this.#ownEntry = new OwnEntry({ ...parts, requests: this.requests })
+    this.#ownEntry = new OwnEntry({ ...parts, requests: this.requests, onGivenUp: () => o.part.settled() })
     this.#search = new LeaderSearch({
       ...parts,
       // If most controllers report another cluster id, this callback stops the node only if it is an observer. A voter
@@ -179,13 +188,28 @@ export class Participant {
   }
 
   /** Resolves when this node has joined the quorum. A single voter is the leader by then. */
-  start(): Promise<void> {
+  async start(): Promise<void> {
     const { log } = this.#o
+    if (this.#founding.mustListen && (await this.#founding.isCalled())) await this.#joinCallers()
     // Read `syncedEndOffset` when the job runs, not when the sync completes, because the log may be truncated in
     // between.
     log.log.onSynced(() => this.runner.run(() => [{ kind: 'synced', syncedEndOffset: log.log.syncedEndOffset }]))
     this.runner.take({ kind: 'started', ...log.end })
-    return this.runner.settled()
+    await this.runner.settled()
+  }
+
+  /** Makes this node an observer, which learns the leader's address from the leader's next request. */
+  async #joinCallers(): Promise<void> {
+    const { files, log, logger } = this.#o
+    await writeGrowthMark(files, log.directory)
+    logger.warn({ marker: growthMarkFile(log.directory) }, 'joining-existing-cluster')
+    log.voters.forgetConfigured()
+    this.runner.take(log.votersRead)
+  }
+
+  /** True while this node is replacing the voter that had its node id and another directory. */
+  get isRegainingVote(): boolean {
+    return this.#ownEntry.isRegainingVote
   }
 
   /** If this node leads, tells the other voters that its epoch has ended. Then leaves the quorum. */
@@ -215,6 +239,7 @@ export class Participant {
     this.server.wake()
     this.requests.wake()
     this.#ownEntry.stop()
+    this.#founding.end()
     this.peers.close()
   }
 
@@ -227,8 +252,9 @@ export class Participant {
     }
     this.server.wake()
     this.requests.wake()
-    part.settled()
+    // This comes first, because `isRegainingVote` decides whether the start of the node may go on.
     this.#ownEntry.look()
+    part.settled()
     this.#markGrowth()
   }
 
@@ -239,6 +265,7 @@ export class Participant {
     // needs no marker file (stored/growth-mark.ts).
     if (this.#isGrowthMarked || !isController || voterSet.endOffset === 0 || isOnlyVoter(voterSet, this.quorum)) return
     this.#isGrowthMarked = true
+    this.#founding.end()
     this.runner.run(() => writeGrowthMark(files, log.directory).then(() => []))
   }
 

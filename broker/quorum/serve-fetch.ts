@@ -14,6 +14,7 @@ import type { SnapshotId } from '../../replication/metadata/batches.ts'
 import { highWatermarkForFetch, type Quorum } from '../../replication/quorum/state.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { QuorumAddresses } from './addresses.ts'
+import type { Call } from './founding.ts'
 import type { QuorumRunner } from './runner.ts'
 import type { QuorumLog } from './stored/quorum-log.ts'
 
@@ -40,6 +41,7 @@ export interface ServedQuorum {
   readonly view: () => QuorumView
   /** Called when a voter's request contains this cluster's id. */
   readonly onOwn: (voter: BrokerId) => void
+  readonly onCall: (call: Call) => void
 }
 
 type FetchRequest = RequestOf<typeof fetch>
@@ -69,6 +71,7 @@ export class QuorumServer {
   }
 
   async fetch(request: FetchRequest, signal: AbortSignal): Promise<FetchResponse> {
+    this.#o.onCall({ epoch: request.topics[0]?.partitions[0]?.currentLeaderEpoch ?? 0 })
     if (this.#isForeign(request.clusterId)) return { errorCode: ErrorCode.INCONSISTENT_CLUSTER_ID }
     const [topic, ...otherTopics] = request.topics
     const [asked, ...others] = topic?.partitions ?? []

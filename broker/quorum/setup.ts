@@ -4,6 +4,8 @@ import { findEntry, type Voter, type VoterEndpoint, voterOf } from '../../replic
 import type { BrokerConfig } from '../config/config.ts'
 import type { Address } from '../net/network.ts'
 
+const AUTO_JOIN = 'controller.quorum.auto.join.enable'
+
 export interface QuorumSetup {
   /** The entry that this node has, or would have, in a set of voters. */
   readonly self: Voter
@@ -17,6 +19,19 @@ export interface QuorumSetup {
   readonly bootstrapServers: readonly Address[]
   /** controller.quorum.auto.join.enable */
   readonly isAutoJoining: boolean
+  /** True unless that setting is explicitly false: this node replaces a voter that has its node id and a lost disk. */
+  readonly replacesLostVoter: boolean
+  readonly awaitsCalls: boolean
+  /** True if a directory with initial voters may have been formatted at the start, and not by an operator. */
+  readonly formatsItself: boolean
+}
+
+/** Whether this node, if it is empty, listens for an existing cluster before it starts a new one (founding.ts). A node
+ *  whose settings name it as the only controller does not, because that is the usual single broker in a container. */
+export function awaitsCalls(config: BrokerConfig): boolean {
+  const { bootstrapServers, listeners, voters } = config
+  const namesControllers = voters.length + bootstrapServers.length > 0
+  return !namesControllers && listeners.some(each => each.controller && each.port !== 0)
 }
 
 /** The entry that this node should have in the voter set. A listener without a configured host keeps its address from
@@ -49,6 +64,9 @@ export function quorumSetupOf(
       ? voters.map(each => voterOf(each.nodeId, ZERO_UUID, [{ ...each, name }]))
       : [voterOf(nodeId, ZERO_UUID, endpoints)],
     bootstrapServers,
-    isAutoJoining: isController && config.get('controller.quorum.auto.join.enable')
+    isAutoJoining: isController && config.get(AUTO_JOIN),
+    replacesLostVoter: isController && (config.get(AUTO_JOIN) || !config.isGiven(AUTO_JOIN)),
+    awaitsCalls: awaitsCalls(config),
+    formatsItself: config.get('moldau.initial.controllers').length > 1
   }
 }

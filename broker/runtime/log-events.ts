@@ -272,6 +272,9 @@ export type LogEvent =
   | 'invariant-violated'
   // `quorum-state` or the metadata log is missing. This node votes after it has caught up.
   | 'metadata-quorum-past-lost'
+  // This empty node was called by an existing cluster, and joins it. To start a new one, stop the callers and delete
+  // `marker`.
+  | 'joining-existing-cluster'
   // This node has read a new set of voters. `isVoter` says whether this node is one of them.
   | 'metadata-quorum-voters'
   // A voter runs at [another address](docs/reference/roles-and-quorum.md#changing-addresses) than the metadata records.

@@ -14,7 +14,7 @@ import type { BrokerConfig } from '../config/config.ts'
 import { bootstrapCheckpoint, wasUsedBefore } from '../controller/open.ts'
 import type { Limits } from '../limits/limits.ts'
 import { withCodecInThread } from '../partitions/validation-thread.ts'
-import { quorumSetupOf } from '../quorum/setup.ts'
+import { awaitsCalls, quorumSetupOf } from '../quorum/setup.ts'
 import { hasGrowthMark } from '../quorum/stored/growth-mark.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -52,7 +52,7 @@ export async function openCatalog({
     logDirectories: config.logDirectories,
     nodeId: config.nodeId,
     clusterId: config.get('moldau.cluster.id'),
-    isOneOfSeveral: config.hasOtherNodes,
+    isOneOfSeveral: config.hasOtherNodes || (await mayJoinCallers(files, config)),
     mayRefetchMetadata: () => mayRefetchMetadata(files, config),
     clock,
     random,
@@ -77,6 +77,14 @@ export async function openCatalog({
     },
     onOffline
   })
+}
+
+/** Such a node must not choose a cluster id before it has listened for an existing cluster (quorum/founding.ts). */
+async function mayJoinCallers(files: Files, config: BrokerConfig): Promise<boolean> {
+  if (!awaitsCalls(config)) return false
+  const directories = [config.dataDirectory, ...config.logDirectories]
+  const used = await Promise.all(directories.map(each => wasUsedBefore(files, path.resolve(each)).catch(() => false)))
+  return !used.includes(true)
 }
 
 /** A voter must know of other voters and of its own past. Otherwise it would take an empty log for that of a new

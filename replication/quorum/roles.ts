@@ -41,6 +41,13 @@ export function isStaticVoter(quorum: Quorum): boolean {
   return quorum.voterSet.kraftVersion === 0 && isSelfVoter(quorum)
 }
 
+/** Whether this node started with an empty directory as one of the cluster's first voters, so that the cluster may be
+ *  new. */
+function mustAskAll(quorum: Quorum): boolean {
+  const { hadMetadata, isFresh, voterSet } = quorum
+  return isFresh && (isStaticVoter(quorum) || (voterSet.endOffset === 0 && !hadMetadata && isSelfVoter(quorum)))
+}
+
 /** Whether this node may become a candidate. A removed voter may still become a candidate until it knows that its
  *  removal is committed. Otherwise the quorum could stall: voters that lack the removal record may need this node's
  *  vote, and this node would refuse to vote for them because their logs are shorter. */
@@ -95,7 +102,7 @@ export function enterEpoch(context: StepContext, epoch: LeaderEpoch): void {
   quorum.votedId = -1
   quorum.votedDirectoryId = ZERO_UUID
   quorum.isLeaderGone = false
-  if (quorum.isFresh && isStaticVoter(quorum)) askAll(context)
+  if (mustAskAll(quorum)) askAll(context)
   else if (!mayBecomeCandidate(quorum)) quorum.role = { kind: 'unattached', deadlineMs: at.nowMs + BACKOFF_MS }
   else quorum.role = { kind: 'unattached', deadlineMs: candidacyStartMs(role) ?? at.nowMs + electionMs(context) }
 }
@@ -130,14 +137,15 @@ export function becomeFollower({ quorum, at }: StepContext, leaderId: BrokerId):
   }
 }
 
-/** Called when the timeout of the current role has passed. A voter requests pre-votes. A static voter with an empty
+/** Called when the timeout of the current role has passed. A voter requests pre-votes. A first voter with an empty
  *  directory asks the other voters again whether their logs are empty. An observer searches for the leader. */
 export function seekLeader(context: StepContext): void {
   const { quorum, effects } = context
   if (quorum.isStopping) return
-  if (quorum.isFresh && isStaticVoter(quorum)) {
+  if (mustAskAll(quorum)) {
     quorum.leaderId = -1
     askAll(context)
+    if (quorum.voterSet.kraftVersion === 1) effects.push({ kind: 'search', epoch: quorum.epoch })
   } else if (!mayBecomeCandidate(quorum)) search(context)
   else if (isOnlyVoter(quorum.voterSet, quorum)) becomeCandidate(context)
   else {

@@ -54,7 +54,8 @@ export function nextDeadlineMs(quorum: Quorum): number {
 
 function take(context: StepContext, input: Input): void {
   const { quorum } = context
-  if (quorum.role.kind === 'absent' && input.kind !== 'started' && !('token' in input)) return
+  const isForAbsent = input.kind === 'started' || input.kind === 'voters-read' || 'token' in input
+  if (quorum.role.kind === 'absent' && !isForAbsent) return
   switch (input.kind) {
     case 'started':
       onLog(quorum, input, input.logEndOffset)

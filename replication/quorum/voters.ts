@@ -104,6 +104,11 @@ export class VoterHistory {
     this.#sets.push({ ...dynamicVoters(voters, endOffset), previous: this.latest.voters })
   }
 
+  /** Called before the log has a voter set, if the settings turn out not to name the voters. */
+  forgetConfigured(): void {
+    this.#sets = [staticVoters([])]
+  }
+
   truncateTo(endOffset: Offset): void {
     this.#sets.length = this.#indexAt(endOffset) + 1
   }

@@ -1,6 +1,5 @@
-// Refuses a new broker that names a ZooKeeper and asks for replicas on other brokers. Each broker would be a cluster of
-// its own, and acknowledge records that the consumers of the others never get. An id or a host name does not prove that
-// there are others, so any other broker starts with a warning.
+// Refuses a new broker that names a ZooKeeper and seems to be one of several. Each broker would be a cluster of its own,
+// and acknowledge records that the consumers of the others never get. Any other broker starts with a warning.
 import { posix } from 'node:path'
 import { META_PROPERTIES } from '../../../storage/catalog/directory/checkpoints.ts'
 import { failSetting } from '../security-properties.ts'
@@ -18,10 +17,9 @@ export async function checkZooKeeper(draft: Draft, { unused, values }: Gathered,
   const origin = unused.find(({ key, text }) => key === 'zookeeper.connect' && text.trim() !== '')?.origin
   if (origin === undefined || draft.text(VOTERS) || draft.text('controller.quorum.bootstrap.servers')) return
   const alone = `${origin}: ZooKeeper is not used, so this broker`
-  const brokers = Number(draft.text('moldau.brokers') || 1)
-  const unmet = REPLICA_COUNTS.find(key => Number(draft.text(key)) > brokers)
+  const sign = signOfOthers(draft)
   // A broker that already serves data must survive an upgrade.
-  if (unmet === undefined || (await hasData(draft, values, disk))) {
+  if (sign === null || (await hasData(draft, values, disk))) {
     draft.warnings.push(`${alone} is a cluster of its own; the brokers of one cluster need ${VOTERS}`)
     return
   }
@@ -30,7 +28,7 @@ export async function checkZooKeeper(draft: Draft, { unused, values }: Gathered,
     prefix === undefined ? `  ${key}=${value}` : `  ${prefix}${key.toUpperCase().replaceAll('.', '_')}: ${value}`
   )
   const message = [
-    `${alone} would be a cluster of its own, but ${unmet}=${draft.text(unmet)} needs other brokers.`,
+    `${alone} would be a cluster of its own, but ${sign} other brokers.`,
     'To form one cluster, give each broker these lines with its own id and listeners, and a new volume.',
     'Keep the volumes of brokers that have run, because they may have records.',
     'The voters are the same for all: ID@HOST:PORT of each broker.',
@@ -38,6 +36,15 @@ export async function checkZooKeeper(draft: Draft, { unused, values }: Gathered,
     `If this is the only broker, remove ${prefix === undefined ? 'zookeeper.connect' : origin} instead.`
   ]
   failSetting(message.join('\n'))
+}
+
+function signOfOthers(draft: Draft): string | null {
+  const brokers = Number(draft.text('moldau.brokers') || 1)
+  const unmet = REPLICA_COUNTS.find(key => Number(draft.text(key)) > brokers)
+  if (unmet !== undefined) return `${unmet}=${draft.text(unmet)} needs`
+  // Brokers are numbered from 0 or 1. ZooKeeper numbers them from 1001, which some files repeat.
+  const id = Number(idOf(draft))
+  return id > 1 && id !== 1000 && id !== 1001 ? `its id ${id} suggests` : null
 }
 
 async function hasData(draft: Draft, values: Gathered['values'], disk: Disk): Promise<boolean> {

@@ -8,7 +8,7 @@ export const quorumSettings = {
   ),
   'controller.quorum.bootstrap.servers': list(
     '',
-    'Controller listeners as host:port, at which this node asks for the leader of the metadata quorum. If neither this setting nor controller.quorum.voters names another node, a node with an empty directory starts a new cluster.'
+    'Controller listeners as host:port, at which this node asks for the leader of the metadata quorum.'
   ),
   'controller.quorum.election.timeout.ms': int(
     1000,
@@ -42,7 +42,7 @@ export const quorumSettings = {
   ),
   'controller.quorum.auto.join.enable': boolean(
     false,
-    'Whether a new controller adds itself to the voters, and removes any voter that has the same node id but another directory id. Needs kraft.version 1.'
+    'Whether a new controller adds itself to the voters. Needs kraft.version 1. A voter with a new disk does so unless this is explicitly false.'
   ),
   'controller.quorum.fetch.max.bytes': int(
     1048576,

@@ -6,19 +6,10 @@ import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import type { BrokerConfig } from '../../../broker/config/config.ts'
 import { addressText } from '../../../broker/config/endpoints.ts'
-import { votersOf } from '../../../broker/config/voters.ts'
-import { storeBrokerEpoch } from '../../../broker/controller/broker-epoch.ts'
-import { PeerLink } from '../../../broker/net/peers.ts'
-import { keepingAlive, systemClock, systemRandom } from '../../../broker/runtime/clock.ts'
+import { systemRandom } from '../../../broker/runtime/clock.ts'
 import { formatNode } from '../../../broker/startup/format.ts'
-import { METADATA_TOPIC } from '../../../protocol/constants.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { vote } from '../../../protocol/messages/vote.ts'
-import { ZERO_UUID } from '../../../protocol/types.ts'
 import { META_PROPERTIES } from '../../../storage/catalog/directory/checkpoints.ts'
-import { NodeFiles } from '../../../storage/files/files-node.ts'
-
-const ASK_MS = 2000
 
 /** Throws MoldauError. */
 export async function prepareDirectory(config: BrokerConfig): Promise<void> {
@@ -38,45 +29,8 @@ export async function prepareDirectory(config: BrokerConfig): Promise<void> {
     .subarray(0, 16)
   const clusterId = config.get('moldau.cluster.id') ?? ofVoters.toString('base64url')
   const flags = { clusterId, ignoreFormatted: true, standalone: false, initialControllers: voters.join(',') }
-  if (await hasElected(config, voters)) {
-    // This voter is late, or has lost its volume and would return under its old directory id. In a directory that
-    // counts as used, it does not vote until it has the leader's records (broker/quorum/load-voters.ts).
-    const files = new NodeFiles()
-    await files.mkdir(config.dataDirectory, 'private')
-    await storeBrokerEpoch(files, config.dataDirectory, -1, false)
-  }
   const origin = config.givenBy('moldau.initial.controllers') ?? 'controller.quorum.bootstrap.servers'
   await formatNode(config, { ...flags, origin })
-}
-
-/** Whether another of the first voters has seen an election. The question is a pre-vote, which changes nothing. */
-async function hasElected(config: BrokerConfig, voters: readonly string[]): Promise<boolean> {
-  const listener = config.listeners.find(each => each.name === config.controllerListener)
-  if (listener === undefined || voters.length === 1) return false
-  const others = votersOf(
-    voters.map(each => each.replace(/:[\w-]{22}$/, '')),
-    config.givenBy('moldau.initial.controllers') ?? ''
-  ).filter(each => each.nodeId !== config.nodeId)
-  const { networkOfNode } = await import('../../remote/node-login.ts')
-  // A login from a JAAS file is not available here. The start reports settings that are wrong.
-  const network = await networkOfNode(config, listener, false).catch(() => null)
-  if (network === null) return false
-  const ids = { replicaId: config.nodeId, replicaDirectoryId: ZERO_UUID, voterDirectoryId: ZERO_UUID }
-  const partition = { partitionIndex: 0, replicaEpoch: 0, lastOffsetEpoch: 0, lastOffset: 0, preVote: true, ...ids }
-  const request = { topics: [{ topicName: METADATA_TOPIC, partitions: [partition] }] }
-  const epochs = others.map(async address => {
-    const link = new PeerLink({
-      network,
-      clock: systemClock,
-      clientId: 'moldau',
-      address: () => address,
-      timeoutMs: () => ASK_MS
-    })
-    const response = await link.send(vote, 2, request).catch(() => null)
-    link.close()
-    return response?.topics[0]?.partitions[0]?.leaderEpoch ?? 0
-  })
-  return (await keepingAlive(Promise.all(epochs))).some(each => each > 0)
 }
 
 function checkWritable(directory: string): void {

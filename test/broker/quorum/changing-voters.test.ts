@@ -111,7 +111,7 @@ test('with auto-join, new nodes and nodes with a new disk become voters, but rem
 })
 
 test('a voter that has a new directory id cannot vote under its old directory id', async t => {
-  const world = await grown(t, [2, 3])
+  const world = await grown(t, [2, 3], ['controller.quorum.auto.join.enable=false'])
   world.node(3).wipe()
   await world.until(world.node(3).start())
   t.ok(await agreeOn(world, [1, 2, 3]))
@@ -190,9 +190,6 @@ test("a cluster's first voter does not lead alone after losing its metadata log,
   const world = await grown(t, [2, 3], ['controller.quorum.fetch.max.bytes=1'])
   const node = world.node(1)
   await loseMetadataLog(node)
-  await world.until(node.start())
-  shows(t, node.failure, { message: /has had other voters/ })
-  node.set.push(BOOTSTRAP)
   await world.until(node.start())
   t.ok(
     await world.waitFor(

@@ -13,7 +13,7 @@ import { WaitingRequests } from '../../../broker/limits/waiting-requests.ts'
 import { Listeners } from '../../../broker/net/listener.ts'
 import { MemoryBudget } from '../../../broker/net/memory/budget.ts'
 import { MetadataLog } from '../../../broker/quorum/metadata-log.ts'
-import { quorumSetupOf } from '../../../broker/quorum/setup.ts'
+import { awaitsCalls, quorumSetupOf } from '../../../broker/quorum/setup.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { Agenda } from '../../../clients/simulate/world/agenda.ts'
 import { SimDisk } from '../../../clients/simulate/world/disk.ts'
@@ -25,6 +25,7 @@ import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../../protocol/constants.t
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { Catalog } from '../../../storage/catalog/catalog.ts'
 import { formatMetaProperties } from '../../../storage/catalog/directory/checkpoints.ts'
+import { BOOTSTRAP_SNAPSHOT } from '../../../storage/catalog/directory/log-directory.ts'
 import type { Files } from '../../../storage/files/files.ts'
 import { settings } from '../../storage/catalog/fixture.ts'
 import { HANDLERS, servicesOf, startedStalls } from './node-parts.ts'
@@ -235,7 +236,7 @@ export class QuorumNode {
       tailCacheBytes: 1 << 20,
       clusterId: config.get('moldau.cluster.id'),
       bootstrapCheckpoint: () => bootstrapCheckpoint(clock.nowMs()),
-      isOneOfSeveral: config.hasOtherNodes,
+      isOneOfSeveral: config.hasOtherNodes || awaitsCalls(config),
       onEvent: () => {},
       onOffline: onFatal
     })
@@ -253,7 +254,7 @@ export class QuorumNode {
       stalls: startedStalls(clock),
       isFormatted: catalog.clusterId !== null,
       wasUsedBefore: () => wasUsedBefore(files, DIRECTORY),
-      bootstrapFiles: [`${DIRECTORY}/bootstrap.checkpoint`],
+      bootstrapFiles: [`${DIRECTORY}/${BOOTSTRAP_SNAPSHOT}`, `${DIRECTORY}/bootstrap.checkpoint`],
       timeouts: { electionMs: 1000, fetchMs: 2000, backoffMaxMs: 1000 },
       requestTimeoutMs: () => 2000,
       fetchMaxBytes: () => config.get('controller.quorum.fetch.max.bytes'),

@@ -196,8 +196,9 @@ start_voter() {
 }
 start_voter 1
 start_voter 2
-check 'two of three first voters start a cluster' eventually grep -q 'is ready on 127.0.0.1:9202' "$scratch/log"
+check 'two of three first voters wait, because they may have lost their volumes' eventually grep -q 'needs all 3 voters' "$scratch/log"
 start_voter 3
-check 'the third joins later' eventually grep -q 'is ready on 127.0.0.1:9203' "$scratch/log"
-check 'it votes only after it has caught up, because it may have lost a volume' grep -q metadata-quorum-past-lost "$scratch/log"
+for id in 1 2 3; do
+  check "voter $id is ready when the third has started" eventually grep -q "is ready on 127.0.0.1:920$id" "$scratch/log"
+done
 check 'the voters can change at run time' grep -Eq 'kraft.version +1' <("${moldau[@]}" features list -b 127.0.0.1:9203)

@@ -10,7 +10,9 @@ test('a new broker is refused if its settings need others', async t => {
   const signs: [Record<string, string>, RegExp][] = [
     [TWO_REPLICAS, /offsets.topic.replication.factor=2 needs other brokers/],
     [{ KAFKA_BROKER_ID: '1', KAFKA_DEFAULT_REPLICATION_FACTOR: '3' }, /default.replication.factor=3 needs/],
-    [{ KAFKA_MIN_INSYNC_REPLICAS: '2' }, /min.insync.replicas=2 needs/]
+    [{ KAFKA_MIN_INSYNC_REPLICAS: '2' }, /min.insync.replicas=2 needs/],
+    [{ KAFKA_BROKER_ID: '2', KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: '1' }, /its id 2 suggests other brokers/],
+    [{ KAFKA_CFG_NODE_ID: '1002' }, /its id 1002 suggests/]
   ]
   for (const [env, sign] of signs) await t.rejects(load({ ...ZOOKEEPER, ...env }), sign)
   await t.rejects(
@@ -21,7 +23,7 @@ test('a new broker is refused if its settings need others', async t => {
 })
 
 test('a single broker, and one that has data, start with a warning', async t => {
-  const ids = ['0', '1', '2', '1001'].map(id => ({ KAFKA_BROKER_ID: id }))
+  const ids = ['0', '1', '1001'].map(id => ({ KAFKA_BROKER_ID: id }))
   const singles = [{}, ...ids, ...['kafka-0.internal', 'broker2', 'kafka-b'].map(at)]
   for (const env of singles) t.match((await load({ ...ZOOKEEPER, ...env })).warnings.join(), /is a cluster of its own/)
   const files = { '/data/meta.properties': 'version=1\nnode.id=2\ncluster.id=abc\n' }
