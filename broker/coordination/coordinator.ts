@@ -15,6 +15,8 @@ export interface CoordinatorOptions<S> {
   readonly numPartitions: () => number
   /** How often the shards remove expired entries. */
   readonly expiryIntervalMs: () => number
+  /** Called when all shards have done so. */
+  readonly afterExpiry?: () => Promise<void>
   readonly createShard: (place: ShardPlace) => S
 }
 
@@ -130,6 +132,7 @@ export class Coordinator<S extends ShardRoles> {
 
   async #expire(): Promise<void> {
     for (const shard of [...this.shards.values()]) await shard.expire()
+    if (this.#parts.afterExpiry) await this.#parts.afterExpiry()
     if (this.shards.size > 0) this.#scheduleExpiry()
   }
 }

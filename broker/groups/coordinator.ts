@@ -33,6 +33,7 @@ import { classicHeartbeat, classicJoin, classicSync } from './consumer/classic-m
 import { ConsumerGroup } from './consumer/group.ts'
 import { type ConsumerRequest, isSettled } from './consumer/heartbeat.ts'
 import { type DescribedGroup, type ListedGroup, undescribed } from './describe.ts'
+import { Eviction } from './eviction.ts'
 import type { NamedMember } from './kafkajs-groups.ts'
 import type { DeletedTopic, DeletedTopicId, DeleteRequest, FetchedTopic, TopicCodes } from './offsets.ts'
 import { GroupShard } from './shard.ts'
@@ -69,11 +70,15 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
 
   constructor(parts: CoordinatorParts) {
     const evidence = new Evidence()
+    const activeShards = () => [...this.shards.values()].filter(each => each.status === 'active')
+    const eviction: Eviction = new Eviction({ ...parts, activeShards })
+    const beforeGrowth = (bytes: number): void => eviction.beforeGrowth(bytes)
     super({
       clock: parts.clock,
       numPartitions: () => parts.numPartitions(),
       expiryIntervalMs: () => parts.settings.retentionCheckIntervalMs,
-      createShard: place => new GroupShard({ ...parts, ...place, evidence })
+      afterExpiry: () => eviction.run(),
+      createShard: place => new GroupShard({ ...parts, ...place, evidence, beforeGrowth })
     })
     this.#parts = parts
   }
@@ -375,6 +380,17 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
   offsetOf(groupId: string, topic: string, partition: number): CommittedOffset | undefined {
     const shard = this.#shardOf(groupId, true)
     return typeof shard === 'number' ? undefined : shard.offsetOf(groupId, topic, partition)
+  }
+
+  /** Whether the group is kept only because there is memory for it (retention.ts). */
+  isIdle(groupId: string): boolean {
+    const shard = this.#shardOf(groupId, true)
+    return typeof shard !== 'number' && shard.isIdle(groupId)
+  }
+
+  idleTopicsOf(groupId: string): ReadonlySet<string> {
+    const shard = this.#shardOf(groupId, true)
+    return typeof shard === 'number' ? new Set() : shard.idleTopicsOf(groupId)
   }
 
   offsetCountOf(groupId: string): number {

@@ -241,35 +241,41 @@ export function offsetsOfDeleted(state: GroupsState, topics: readonly DeletedTop
   return records
 }
 
+export interface AgedOffset {
+  readonly topic: string
+  readonly partition: number
+  readonly value: CommittedOffset
+  /** When its retention time began. */
+  readonly sinceMs: TimestampMs
+}
+
 /**
- * Returns tombstones for the expired offsets of one group (KIP-211). The retention time begins at the latest of three
+ * Returns the offsets of one group whose retention time has passed (KIP-211). That time begins at the latest of three
  * times: the offset's commit, when the group became empty, and when it was last seen to read the topic (`readMs`).
  * Apache Kafka knows only the first for consumer and streams groups, and so a short stop deletes the offsets of quiet
  * partitions.
  */
-export function expiredOffsets(
+export function agedOffsets(
   state: GroupsState,
   group: AnyGroup | undefined,
   groupId: string,
   nowMs: TimestampMs,
   retentionMs: number,
   readMs: ReadonlyMap<string, TimestampMs>
-): { records: GroupRecord[]; allExpired: boolean } {
-  const records: GroupRecord[] = []
-  let remain = 0
+): AgedOffset[] {
+  const aged: AgedOffset[] = []
   const emptyMs = emptySinceMs(group)
   for (const { topic, partition, value } of state.offsetsOf(groupId)) {
     const isKept = !mayExpire(group) || isRead(group, topic) || isSoftDeletedName(topic)
     const sinceMs = Math.max(value.commitTimestamp, emptyMs, readMs.get(topic) ?? -1)
     const isExpired = nowMs >= (value.expireTimestamp === -1 ? sinceMs + retentionMs : value.expireTimestamp)
-    if (!isKept && isExpired && !state.isUnstable(groupId, topic, partition)) {
-      records.push(offsetTombstone(groupId, topic, partition))
-    } else remain++
+    if (!isKept && isExpired && !state.isUnstable(groupId, topic, partition))
+      aged.push({ topic, partition, value, sinceMs })
   }
-  return { records, allExpired: remain === 0 && !state.pending.hasGroup(groupId) }
+  return aged
 }
 
-/** The next `readMs` of `expiredOffsets`. It has only topics for which the group has offsets. */
+/** The next `readMs` of `agedOffsets`. It has only topics for which the group has offsets. */
 export function lastReads(
   state: GroupsState,
   group: AnyGroup,

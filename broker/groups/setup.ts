@@ -44,7 +44,10 @@ export interface GroupParts {
 export function coordinateGroups(parts: GroupParts): GroupCoordinator {
   const { config, clock, awakeMs, random, logger, metadata, partitions, snapshots, persister } = parts
   const coordinator = new GroupCoordinator({
-    settings: groupSettings(key => config.get(key)),
+    settings: groupSettings(
+      key => config.get(key),
+      key => config.isGiven(key)
+    ),
     surroundings: { broker: config, configOf: groupConfigs(config, metadata), topics: topicsOf(metadata), persister },
     clock,
     awakeMs,

@@ -20,8 +20,10 @@ import { LiveGroups } from './classic/live-groups.ts'
 import type { HeartbeatResponse, Input } from './classic/step-context.ts'
 import { ConsumerGroup } from './consumer/group.ts'
 import { type DescribedGroup, describeGroup, type ListedGroup, listGroups } from './describe.ts'
+import type { IdleGroup } from './eviction.ts'
 import { KafkajsGroups } from './kafkajs-groups.ts'
 import {
+  type AgedOffset,
   checkCommit,
   checkTransactionalCommit,
   type Decision,
@@ -30,16 +32,15 @@ import {
   type DeleteRequest,
   decideCommit,
   decideDelete,
-  expiredOffsets,
   type FetchedTopic,
   fetchOffsets,
   isRead,
   isSeek,
-  lastReads,
   offsetsOfDeleted,
   offsetTombstone,
   type TopicCodes
 } from './offsets.ts'
+import { OffsetRetention } from './retention.ts'
 import { ShareGroup } from './share/group.ts'
 import { isSoftDeletedName, offsetMoves, softDeletedName } from './soft-deleted-offsets.ts'
 import { StalePositions } from './stale-positions.ts'
@@ -61,6 +62,7 @@ export interface GroupShardParts extends ShardParts, AfterSeekParts, Pick<WatchP
   readonly settings: GroupSettings
   readonly surroundings: Surroundings
   readonly limit: MemoryLimit
+  beforeGrowth(bytes: number): void
 }
 
 /** The maximum number of tombstones in one batch. This limit keeps a batch far below max.message.bytes. */
@@ -71,6 +73,8 @@ const RECORDS_PER_SLICE = 1_000
 /** A no-op record: a tombstone for an offset that cannot exist, because no topic has an empty name. */
 const NO_CHANGE = offsetTombstone('', '', 0)
 const CLASSES = { consumer: ConsumerGroup, share: ShareGroup, streams: StreamsGroup }
+
+const latestOf = (aged: readonly AgedOffset[]): number => aged.reduce((max, each) => Math.max(max, each.sinceMs), 0)
 
 export class GroupShard extends Shard<GroupChange> {
   assigned: AssignedGroups
@@ -87,14 +91,20 @@ export class GroupShard extends Shard<GroupChange> {
   #movedUpto: Offset = 0
   readonly #movedGroups = new Set<string>()
   #movesAfterMarker = false
-  /** When a check for expired offsets last found that a group reads a topic. Its only reader may be restarting. */
-  readonly #readMs = new WeakMap<object, ReadonlyMap<string, number>>()
+  readonly #retention: OffsetRetention
 
   constructor(parts: GroupShardParts) {
-    const state = new GroupsState(new GroupMemory(parts.limit))
+    const state = new GroupsState(new GroupMemory(parts.limit, parts.beforeGrowth))
     super(parts, state, storedGroups(state))
     this.#parts = parts
     this.#state = state
+    this.#retention = new OffsetRetention({
+      ...parts,
+      state,
+      topics: parts.surroundings.topics,
+      expiryMs: () => expiryMs(parts.clock),
+      latestMs: () => latestMs(parts.clock)
+    })
     this.watch = new GroupWatch({
       ...parts,
       state,
@@ -310,7 +320,7 @@ export class GroupShard extends Shard<GroupChange> {
   examine(groupId: string): Examination | null {
     const group = this.assigned.all.get(groupId) ?? this.#live.get(groupId)
     const exists = group !== undefined || this.#state.hasOffsets(groupId)
-    return exists && readsTopics(group) ? new Examination(groupId, group, this.watch) : null
+    return exists && readsTopics(group) ? new Examination(groupId, group, this.watch, this.idleTopicsOf(groupId)) : null
   }
 
   list(filters: { statesFilter: readonly string[]; typesFilter: readonly string[] }): ListedGroup[] {
@@ -342,25 +352,70 @@ export class GroupShard extends Shard<GroupChange> {
     this.#movedUpto = this.log.logEndOffset
   }
 
-  /** Deletes expired offsets, and deletes groups that have no data left. Yields to the event loop every few hundred
-   *  groups. */
-  async expire(): Promise<void> {
-    const { clock, settings } = this.#parts
-    const retentionMs = settings.offsetsRetentionMs
+  /** Deletes expired offsets, and deletes groups that have no data left. */
+  expire(): Promise<void> {
+    return this.#eachCommitting(groupId =>
+      this.#deleteAged(groupId, this.#retention.check(groupId, this.#committing(groupId)))
+    )
+  }
+
+  get usedBytes(): number {
+    return this.#state.memory.bytes
+  }
+
+  idleTopicsOf(groupId: string): ReadonlySet<string> {
+    return this.#retention.idleTopics(groupId, this.#committing(groupId))
+  }
+
+  /** Whether the group has no members, and only idle offsets. */
+  isIdle(groupId: string): boolean {
+    const topics = this.#state.offsets.get(groupId)
+    return topics !== undefined && this.#isUnused(groupId) && this.idleTopicsOf(groupId).size === topics.size
+  }
+
+  async idleGroups(): Promise<IdleGroup[]> {
+    const idle: IdleGroup[] = []
+    await this.#eachCommitting(groupId => {
+      const aged = this.#retention.aged(groupId, this.#committing(groupId))
+      if (aged.length > 0) idle.push({ groupId, sinceMs: latestOf(aged) })
+    })
+    return idle
+  }
+
+  evict(groupId: string): number {
+    const aged = this.status === 'active' ? this.#retention.aged(groupId, this.#committing(groupId)) : []
+    if (aged.length === 0) return 0
+    const before = this.usedBytes
+    void this.#deleteAged(groupId, aged)
+    // Tombstones are applied when they are appended, so nothing is freed if the append has failed.
+    const freed = before - this.usedBytes
+    const about = { groupId, offsets: aged.length, idleSinceMs: latestOf(aged) }
+    if (freed > 0) this.#parts.logger.warn(about, 'idle-offsets-evicted')
+    return freed
+  }
+
+  /** Yields to the event loop every few hundred groups. */
+  async #eachCommitting(visit: (groupId: string) => unknown): Promise<void> {
     let inSlice = 0
     for (const groupId of new Set([...this.#state.groupIds(), ...this.assigned.all.keys()])) {
       if (this.status !== 'active') return
       // A share group has no offsets here, and stays until it is deleted.
       if (this.assigned.all.get(groupId)?.type === 'share') continue
-      const group = this.#committing(groupId)
-      const readMs = group ? lastReads(this.#state, group, latestMs(clock), this.#readMs.get(group)) : new Map()
-      if (group) this.#readMs.set(group, readMs)
-      const { records, allExpired } = expiredOffsets(this.#state, group, groupId, expiryMs(clock), retentionMs, readMs)
-      const isOver = allExpired && (!group || (group.state === 'Empty' && !this.#live.get(groupId)?.pendingJoins.size))
-      if (isOver) await this.#bury(records, groupId)
-      else await this.#appendAll(records)
-      if (++inSlice % GROUPS_PER_SLICE === 0) await new Promise<void>(resolve => clock.endOfTurn(resolve))
+      await visit(groupId)
+      if (++inSlice % GROUPS_PER_SLICE === 0) await new Promise<void>(resolve => this.#parts.clock.endOfTurn(resolve))
     }
+  }
+
+  #deleteAged(groupId: string, aged: readonly AgedOffset[]): Promise<number> {
+    const records = aged.map(({ topic, partition }) => offsetTombstone(groupId, topic, partition))
+    const isOver = aged.length === this.offsetCountOf(groupId) && this.#isUnused(groupId)
+    return isOver ? this.#bury(records, groupId) : this.#appendAll(records)
+  }
+
+  #isUnused(groupId: string): boolean {
+    const group = this.#committing(groupId)
+    if (this.#state.pending.hasGroup(groupId)) return false
+    return !group || (group.state === 'Empty' && !this.#live.get(groupId)?.pendingJoins.size)
   }
 
   #committing(groupId: string): ClassicGroup | CommittingGroup | undefined {

@@ -16,6 +16,7 @@ import { inSlices } from '../runtime/slices.ts'
 import { escaped, metricOf } from './exposition.ts'
 import { committedOffsets, type Position, redriveOffsets, startOffsets } from './group-positions.ts'
 import { troublePieces } from './group-troubles.ts'
+import { monitoredGroups } from './monitored-groups.ts'
 
 export type GroupSources = Pick<
   Services,
@@ -72,7 +73,7 @@ export class GroupMetrics {
 
   async read(sources: GroupSources, openLink: OpenLink = linksOf(sources)): Promise<Group[]> {
     const reading: Promise<Group>[] = []
-    const { groups } = sources.groups.listGroups({ statesFilter: [], typesFilter: [] })
+    const groups = await monitoredGroups(sources)
     await inSlices(systemClock, groups, group => reading.push(groupOf(group, sources)))
     const committed = await Promise.all(reading)
     const remote = committed.flatMap(each => [...each.offsets, ...each.deadLetters]).filter(each => each.lag === null)
@@ -142,7 +143,8 @@ async function groupOf({ groupId: id, groupType }: ListedGroup, sources: GroupSo
       ? [startOffsets(id, sources), redriveOffsets(id, sources)]
       : [committedOffsets(id, sources), []]
   )
-  const offsets = positions.flatMap(each => measured(id, each, sources) ?? [])
+  const idle = sources.groups.idleTopicsOf(id)
+  const offsets = positions.flatMap(each => (idle.has(each.topic) ? [] : (measured(id, each, sources) ?? [])))
   return {
     id,
     isQueue: groupType === 'share',

@@ -5,6 +5,7 @@ import type { Services } from '../handlers/base/services.ts'
 import type { Timer } from '../runtime/clock.ts'
 import type { TopicLag } from '../runtime/lag-history.ts'
 import type { GroupMetrics, GroupSources } from './groups.ts'
+import { monitoredGroups } from './monitored-groups.ts'
 
 const PAUSE_MS = 60_000
 /** Beyond one of these limits, the measurements would take noticeable time or memory, so none is recorded. */
@@ -36,7 +37,7 @@ export function recordLags(sources: Sources): Timer {
 }
 
 export async function recordOnce(sources: Sources): Promise<void> {
-  const { groups: listed } = sources.groups.listGroups({ statesFilter: [], typesFilter: [] })
+  const listed = await monitoredGroups(sources)
   const offsetCount = (): number => listed.reduce((sum, each) => sum + sources.groups.offsetCountOf(each.groupId), 0)
   const isMeasured = listed.length > 0 && listed.length <= GROUPS_MAX && offsetCount() <= OFFSETS_MAX
   const groups = isMeasured ? await new (await import('./groups.ts')).GroupMetrics().read(sources) : []

@@ -486,6 +486,8 @@ export type LogEvent =
   | 'group-records-deleted-unread'
   // A bug stopped the background work of a group. The next heartbeat starts that work again. Please report the bug.
   | 'group-job-failed'
+  // Groups need memory, so the [idle offsets](docs/reference/consumer-groups.md#idle-groups) of this group were deleted.
+  | 'idle-offsets-evicted'
   // Committed offsets of a deleted topic could not be removed. They expire after the offset retention period.
   | 'offsets-of-deleted-topics-kept'
   // The on-disk cache of coordinator state is unavailable, so the next start takes longer.

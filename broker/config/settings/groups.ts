@@ -43,7 +43,7 @@ export const groupsSettings = {
   'offsets.retention.check.interval.ms': long(600000, 'How often expired offsets are deleted.', { min: 1 }),
   'offsets.retention.minutes': int(
     10080,
-    'The time after which a committed offset is deleted. The time counts from the last commit, or from when the group became empty.',
+    'If set, offsets are deleted this long after their last commit or reader. Otherwise they are then idle, and deleted only to free memory.',
     { min: 1 }
   ),
   'offsets.topic.compression.codec': int(

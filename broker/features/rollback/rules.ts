@@ -26,6 +26,8 @@ export interface RollbackFacts {
   readonly queues: readonly string[] | null
   /** The share groups of which this broker stores pages. Null while it loads share state. */
   readonly pagedQueues: readonly string[] | null
+  /** The number of groups of this broker that have idle offsets. */
+  readonly idleGroups: number
   /** No metadata snapshot of this node covers the last undelete. */
   readonly awaitsSnapshot: boolean
 }
@@ -65,7 +67,7 @@ const RULES: Readonly<Record<string, readonly Rule[]>> = {
   '0.4.0': [deletedTopics, mirrors],
   '0.5.0': [recovery, replacements, queues, uncleanStart],
   '0.6.0': [queueJobs, redrives],
-  '0.8.0': [defaultReplication, unnamedDirectory]
+  '0.8.0': [defaultReplication, unnamedDirectory, idleOffsets]
 }
 
 /** In the order of the commands. Settings come last, because removing one may reduce what the backup covers. */
@@ -279,6 +281,15 @@ function* redrives({ queues }: RollbackFacts, target: Release): Iterable<Rollbac
     level: 'note',
     text: `group redrive of ${target} sends dead letters again that were redriven with --filter or --id`,
     advice: 'redrive the remaining ones first, or keep using the present command'
+  }
+}
+
+function* idleOffsets({ idleGroups }: RollbackFacts, target: Release): Iterable<RollbackFinding> {
+  if (idleGroups === 0) return
+  yield {
+    level: 'note',
+    text: `${target} deletes the offsets that groups have not used for seven days, and those groups may then skip records`,
+    advice: 'to keep them, set a long offsets.retention.minutes on every broker first'
   }
 }
 

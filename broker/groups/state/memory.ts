@@ -23,12 +23,18 @@ export const ASSIGNED_GROUP_BYTES = 12_000
 
 export class GroupMemory {
   readonly #limit: MemoryLimit
+  readonly #beforeGrowth: (bytes: number) => void
   readonly #bytesOf = new Map<string, number>()
   #bytes = 0
   #isReleased = false
 
-  constructor(limit: MemoryLimit) {
+  constructor(limit: MemoryLimit, beforeGrowth: (bytes: number) => void = () => {}) {
     this.#limit = limit
+    this.#beforeGrowth = beforeGrowth
+  }
+
+  get bytes(): number {
+    return this.#bytes
   }
 
   add(groupId: string, bytes: number): void {
@@ -50,6 +56,7 @@ export class GroupMemory {
     if ((own ?? 0) + bytes > limit.maxBytes * SHARE_OF_ONE_GROUP * excess) {
       return limit.reached(`group ${shown(groupId)} is too large: use fewer members or offsets, ${NEEDS_MORE_MEMORY}`)
     }
+    this.#beforeGrowth(bytes)
     const share = own && own <= limit.maxBytes * SMALL_GROUP_SHARE ? 1 : SHARE_OF_NEW_GROUPS
     if (limit.fits(own ? bytes : withGroup(groupId, bytes), share * excess)) return null
     return limit.reached(`there is no memory for group ${shown(groupId)}: delete unused groups, ${NEEDS_MORE_MEMORY}`)

@@ -9,6 +9,8 @@ export interface GroupSettings {
   readonly maxSize: number
   readonly offsetMetadataMax: number
   readonly offsetsRetentionMs: number
+  /** True unless offsets.retention.minutes is set. */
+  readonly keepsIdleOffsets: boolean
   readonly retentionCheckIntervalMs: number
   readonly commitTimeoutMs: number
 }
@@ -24,7 +26,7 @@ type Key =
   | 'offsets.commit.timeout.ms'
 
 /** Returns the settings of the coordinator. Each use reads the current value of the broker setting. */
-export function groupSettings(get: (key: Key) => number): GroupSettings {
+export function groupSettings(get: (key: Key) => number, isGiven: (key: Key) => boolean): GroupSettings {
   return {
     get minSessionTimeoutMs() {
       return get('group.min.session.timeout.ms')
@@ -43,6 +45,9 @@ export function groupSettings(get: (key: Key) => number): GroupSettings {
     },
     get offsetsRetentionMs() {
       return get('offsets.retention.minutes') * 60_000
+    },
+    get keepsIdleOffsets() {
+      return !isGiven('offsets.retention.minutes')
     },
     get retentionCheckIntervalMs() {
       return get('offsets.retention.check.interval.ms')

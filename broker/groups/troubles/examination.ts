@@ -53,7 +53,7 @@ export class Examination {
   readonly #lastCommitMs: TimestampMs
   readonly #seen: Seen[] = []
 
-  constructor(groupId: string, group: AnyGroup, watch: GroupWatch) {
+  constructor(groupId: string, group: AnyGroup, watch: GroupWatch, idleTopics: ReadonlySet<string>) {
     const { topics, state, nowMs } = watch.parts
     this.groupId = groupId
     this.#watch = watch
@@ -63,7 +63,8 @@ export class Examination {
     const ownerOf = ownersAmong(members)
     const names = new Set(members.flatMap(each => each.topics))
     // A running group may have offsets of topics that it no longer reads.
-    if (names.size === 0 && stableSinceMs === null) for (const name of this.#formerTopics()) names.add(name)
+    if (names.size === 0 && stableSinceMs === null)
+      for (const name of this.#formerTopics()) if (!idleTopics.has(name)) names.add(name)
     this.places = [...names].sort().flatMap(topic => {
       const { topicId, partitions } = topics.byName.get(topic) ?? { topicId: '', partitions: [] }
       const first = state.offset(groupId, topic, 0)

@@ -18,12 +18,14 @@ async function handle(target: string, { services }: Situation): Promise<Part> {
   const { rollbackFindings } = await import('../../features/rollback/rules.ts')
   const { metadata, config, clusterId, groups, shareState, controller } = services
   const listed = groups.listGroups({ statesFilter: [], typesFilter: ['share'] })
+  const { groups: all } = groups.listGroups({ statesFilter: [], typesFilter: [] })
   const facts = {
     image: metadata.image,
     config,
     clusterId,
     kraftVersion: controller.metadataLog.kraftVersion,
     queues: listed.errorCode === ErrorCode.NONE ? listed.groups.map(each => each.groupId) : null,
+    idleGroups: all.filter(each => groups.idleTopicsOf(each.groupId).size > 0).length,
     pagedQueues: shareState.coordinator.pagedGroups(),
     awaitsSnapshot: controller.metadataLog.awaitsSnapshot
   }

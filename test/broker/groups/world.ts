@@ -144,9 +144,12 @@ export class TestCoordinator {
     maxSize: 2 ** 31 - 1,
     offsetMetadataMax: 4_096,
     offsetsRetentionMs: 7 * 24 * 3_600_000,
+    keepsIdleOffsets: false,
     retentionCheckIntervalMs: 600_000,
     commitTimeoutMs: 5_000
   }
+  maxBytes = Number.POSITIVE_INFINITY
+  limit = new MemoryLimit()
   readonly surroundings = new TestSurroundings()
   readonly logs: MemoryLog[]
   readonly snapshots = new MemorySnapshots()
@@ -201,8 +204,9 @@ export class TestCoordinator {
     const note = (data: object, message: string): void => {
       this.lines.push({ data: data as Record<string, unknown>, message })
     }
+    this.limit = new MemoryLimit(() => this.maxBytes)
     return new GroupCoordinator({
-      limit: new MemoryLimit(),
+      limit: this.limit,
       settings: this.settings,
       surroundings: this.surroundings,
       clock: this.clock,

@@ -146,6 +146,19 @@ test('metrics show the lag of each consumer group in records and in seconds', as
   t.equal(of('moldau_group_lag_seconds', 'current'), 0)
 })
 
+test('a group that has been stopped for seven days keeps its offset, and has no metrics', async t => {
+  const world = await worldOf(t)
+  await world.create('orders')
+  await world.produce('orders', [{ value: 'x' }, { value: 'y' }])
+  await commit(world, 'stopped', 'orders', 1)
+  const { groups } = world.broker.services
+  const hasMetrics = async () => [...(await metricsOf(world)).keys()].some(name => name.includes('"stopped"'))
+  t.ok(await hasMetrics())
+  await world.advanceUntil(async () => groups.isIdle('stopped'), 86_400_000, 'the group is idle')
+  t.notOk(await hasMetrics())
+  t.equal(groups.offsetOf('stopped', 'orders', 0)?.offset, 1)
+})
+
 test('each scrape shows the current values and partitions, although unchanged lines come from a cache', async t => {
   const world = await worldOf(t)
   const { services, memory } = world.broker

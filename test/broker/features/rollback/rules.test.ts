@@ -21,6 +21,7 @@ const ORDINARY = {
   kraftVersion: 0,
   queues: [],
   pagedQueues: [],
+  idleGroups: 0,
   awaitsSnapshot: false
 }
 
@@ -80,6 +81,11 @@ test('0.3.0 keeps a mirror, unless it is reversed or partly promoted', async t =
   t.equal(levelsOf(/reversed mirror/, [mirror({ settings })]), 'blocker blocker blocker -')
   t.equal(levelsOf(/partly promoted/, [mirror(), promoted]), 'blocker blocker blocker -')
   t.equal(levelsOf(/mirror old/, [mirror({ settings, promotedMs: 1 }), promoted]), 'blocker blocker note -')
+})
+
+test('every release deletes idle offsets', async t => {
+  const facts = { ...ORDINARY, image: new MetadataImage(), idleGroups: 1 }
+  for (const target of RELEASES) t.ok(rollbackFindings(facts, target).some(each => /seven days/.test(each.text)))
 })
 
 test('an undelete must be finished, and in a snapshot', async t => {
