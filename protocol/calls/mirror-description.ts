@@ -8,8 +8,10 @@ export interface MirrorSettings {
   readonly excludedTopics: string
   readonly groups: string
   readonly copiesAcls: boolean
-  /** Whether the topic of the schema registry is among the mirrored ones. */
+  /** Whether the source is expected to show the topic of the schema registry. */
   readonly copiesSchemas: boolean
+  /** Whether the operator has chosen not to copy that topic. */
+  readonly omitsSchemas?: boolean
   /** Bytes per second, for all brokers together; -1: no limit. */
   readonly rate: number
   /** -1: as many replicas as the topic of the groups' offsets gets. */

@@ -42,6 +42,7 @@ const RULES: Readonly<Record<keyof MirrorSettings, readonly [isValid: (value: un
     groups: [isPatterns, 'a list of patterns'],
     copiesAcls: [isBoolean, 'true or false'],
     copiesSchemas: [isBoolean, 'true or false'],
+    omitsSchemas: [isBoolean, 'true or false'],
     rate: [value => value === -1 || isWithin(value, 1, Number.MAX_SAFE_INTEGER), 'bytes per second, or -1'],
     replicationFactor: [value => value === -1 || isWithin(value, 1, 32_767), 'a number of replicas, or -1'],
     isPaused: [isBoolean, 'true or false'],

@@ -22,7 +22,7 @@ import type { Matcher } from './patterns.ts'
 import { readAcls } from './rounds/acls.ts'
 import { KnownSettings } from './rounds/known-settings.ts'
 import { planTopics, registryTopic } from './rounds/topic-plan.ts'
-import { skipSchemaIds } from './schema-ids.ts'
+import { skipSchemaIds, skipUnknownSchemaIds } from './schema-ids.ts'
 import { seal, unseal } from './source/secrets.ts'
 import { Source, type SourceMetadata } from './source/source.ts'
 import { change, takeStep } from './steps.ts'
@@ -84,6 +84,7 @@ async function create(
     promotedMs: -1
   }
   refuse(await takeStep(parts, { kind: 'create', mirror, secrets }))
+  if (preview.topics.every(each => each.name !== registryTopic(parts))) await skipUnknownSchemaIds(parts, mirror)
   logger.info({ mirror: name, sourceClusterId }, 'mirror-created')
   return preview
 }
@@ -126,7 +127,12 @@ async function update(
           movedTopics ? null : sourceClusterId
         )
       : { sourceClusterId, topics: [], notes: [] }
-  await take(parts, mirror, { kind: 'update', settings, login: properties && loginOf(parts, properties) })
+  const choice = settings.copiesSchemas === undefined ? {} : { omitsSchemas: !settings.copiesSchemas }
+  await take(parts, mirror, {
+    kind: 'update',
+    settings: { ...settings, ...choice },
+    login: properties && loginOf(parts, properties)
+  })
   if (movedTopics) await moveSource(mirrors, mirror, preview.sourceClusterId, movedTopics)
   return preview
 }
@@ -171,7 +177,8 @@ async function promote(mirrors: Mirrors, mirror: Mirror, ends: TopicEnds): Promi
 async function promoteTopics(mirrors: Mirrors, mirror: Mirror, ends: TopicEnds): Promise<void> {
   const { parts } = mirrors
   refuseBesideOldNode(mirrors, 'promote single topics')
-  if (ends.some(([name]) => name === registryTopic(parts))) await skipSchemaIds(mirrors, mirror, ends)
+  // The source goes on giving ids, which arrive in the records of the topics that are still copied.
+  if (ends.some(([name]) => name === registryTopic(parts))) await skipSchemaIds(mirrors, mirror, [])
   for (const topics of inSteps(ends)) {
     await take(parts, mirror, { kind: 'promote-topics', topics, nowMs: Math.floor(parts.clock.nowMs()) })
     parts.logger.info({ mirror: mirror.name, topics: topics.map(([name]) => name) }, 'mirror-promoted')
@@ -218,6 +225,8 @@ async function look(
       { parts, mirror: { name, settings }, source, known: new KnownSettings(parts, 'TOPIC'), topics: () => own },
       metadata
     )
+    const isNew = mirrorOf(parts.metadata.image, name) === null && !settings.isReverse
+    if (isNew) refuse(plan.obstacles.filter(each => each.topic === registryTopic(parts)).map(each => each.text))
     const acls = settings.copiesAcls ? await readAcls(source) : []
     if (typeof acls === 'string') refuse([acls])
     const copied = Array.from(own.values(), ({ topic }) => ({

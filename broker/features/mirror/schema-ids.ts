@@ -1,15 +1,21 @@
-// Before the registry's topic is promoted: keeps the registry from giving ids that clients know and the topic lacks.
+// Keeps the registry from giving ids that clients or copied records have, and that the registry's topic lacks.
 import type { Mirror, TopicEnds } from '../../../protocol/calls/mirror-description.ts'
 import { ignoreFailure } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { isPromotedName } from '../../../replication/metadata/mirror-state.ts'
 import type { Mirrors } from './mirrors.ts'
+import type { MirrorParts } from './parts.ts'
 import { registryTopic } from './rounds/topic-plan.ts'
 import { describeAt } from './source/settings.ts'
 import type { Source } from './source/source.ts'
 import { change } from './steps.ts'
 
-/** A controller of 0.3.0 refuses, which must not stop a failover. */
+/** For a new mirror that copies no schemas. Its records may have the ids of a registry that it cannot see. */
+export async function skipUnknownSchemaIds(parts: MirrorParts, mirror: Mirror): Promise<void> {
+  await change(parts, mirror, { kind: 'schema-failover', nowMs: mirror.createdMs })
+}
+
+/** Before the registry's topic is promoted. A controller of 0.3.0 refuses, which must not stop a failover. */
 export async function skipSchemaIds(mirrors: Mirrors, mirror: Mirror, ends: TopicEnds): Promise<void> {
   const { parts } = mirrors
   const topic = registryTopic(parts)

@@ -65,7 +65,6 @@ export function defineUpdate(command: Command): void {
     .description("Change a mirror's patterns, rate limit, addresses or credentials.")
     .option('--new-source', 'continue with a cluster that was restored or mirrored from the source')
     .option('--no-acls', 'stop copying ACLs')
-    .option('--no-schemas', 'stop copying schemas')
     .addHelpText('after', HELP)
     .action(update)
 }
@@ -80,7 +79,8 @@ function withSettings(command: Command, isNew: boolean): Command {
     .option('--exclude <PATTERN>', 'topics to exclude', patterns)
     .option('--groups <PATTERN>', `the groups whose offsets are copied; '' for none${unless('all')}`, patterns)
     .option('--acls', 'also copy the ACLs of these topics, of groups and of transactional ids')
-    .option('--schemas', "also copy the schema registry's topic")
+    .option('--schemas', 'copy the schemas (default: if the source has any)')
+    .option('--no-schemas', 'copy no schemas, although records may then decode with the wrong ones')
     .option(
       '--skip-deleted <PATTERN>',
       `topics that continue if the source deletes records before they are copied${unless(DEFAULT_SKIPPING_TOPICS)}`,
@@ -144,7 +144,8 @@ async function create(name: string, flags: Flags): Promise<void> {
   const { from, topics = '' } = given
   if (from === undefined)
     throw new MoldauError('ERR_USAGE', `name the source with --from HOST:PORT, or with ${SERVERS} in --config FILE`)
-  const settings = { ...DEFAULT_MIRROR_SETTINGS, ...given, from, topics }
+  const choice = flags.schemas === false ? { omitsSchemas: true } : {}
+  const settings = { ...DEFAULT_MIRROR_SETTINGS, ...given, ...choice, from, topics }
   const validateOnly = flags.dryRun === true
   const preview = await withTargetRemote(target, (remote, ofTarget) => {
     warnOfPlainText(remote, ofTarget, properties)

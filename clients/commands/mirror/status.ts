@@ -81,7 +81,7 @@ function headLines({ mirror, state, lagRecords, lagMs }: MirrorStatus): string[]
     `topics ${settings.topics}${settings.excludedTopics && ` except ${settings.excludedTopics}`}`,
     settings.groups ? `groups ${settings.groups}` : 'no groups',
     settings.copiesAcls && 'ACLs',
-    settings.copiesSchemas && 'schemas',
+    settings.copiesSchemas ? 'schemas' : settings.omitsSchemas && 'no schemas',
     settings.rate > 0 && `at most ${bytesText(settings.rate)}/s`
   ]
   return [

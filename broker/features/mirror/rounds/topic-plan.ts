@@ -6,7 +6,7 @@ import { ErrorCode, errorName } from '../../../../protocol/errors.ts'
 import { type Offset, type Uuid, ZERO_UUID } from '../../../../protocol/types.ts'
 import type { CopiedTopic } from '../../../../replication/controller/mirrors/mirror-topics.ts'
 import type { Replication } from '../../../../replication/controller/topics/auto-create.ts'
-import { isPromotedName, writingMirrorOf } from '../../../../replication/metadata/mirror-state.ts'
+import { isPromotedName, mirrorOf, writingMirrorOf } from '../../../../replication/metadata/mirror-state.ts'
 import type { Topic } from '../../../../replication/metadata/partition.ts'
 import type { OwnTopic } from '../context.ts'
 import type { MirrorParts } from '../parts.ts'
@@ -40,6 +40,9 @@ const NOT_SHOWN: readonly Described[] = [ErrorCode.TOPIC_AUTHORIZATION_FAILED, E
 const UNKNOWN_SETTINGS =
   'the source does not show the settings (its user needs DescribeConfigs), so nothing expires or is compacted here'
 const TAKEN = 'delete it here, or exclude it from the mirror'
+const OWN_SCHEMAS =
+  "both clusters have schemas, so copied records could decode with the wrong ones; give --no-schemas if 'moldau " +
+  "schema import' has copied them or the topics use none, and otherwise mirror into a cluster without schemas"
 
 export function planTopics(o: Planning, metadata: SourceMetadata): Promise<TopicPlan> {
   return new Planner(o).plan(metadata)
@@ -52,12 +55,14 @@ class Planner {
   readonly #noted = new Map<string, string[]>()
   #origins: Origins | null = null
   #copiesThere: ReadonlySet<string> | null = null
+  #sourceClusterId: string | null = null
+  #hasSchemas = false
 
   constructor(o: Planning) {
     this.#o = o
   }
 
-  async plan({ topics }: SourceMetadata): Promise<TopicPlan> {
+  async plan({ topics, clusterId }: SourceMetadata): Promise<TopicPlan> {
     const { parts, mirror, source, known } = this.#o
     const isChosen = topicChoice(parts, mirror)
     const before = this.#o.topics()
@@ -73,9 +78,11 @@ class Planner {
       name => !before.has(name)
     )
     const own = this.#o.topics()
+    const registry = registryTopic(parts)
+    this.#sourceClusterId = clusterId
+    this.#hasSchemas = !mirror.settings.omitsSchemas && topics.some(each => each.name === registry)
     for (const each of found) await this.#planTopic(each, own.get(each.name), described.get(each.name))
     const { notes, obstacles } = this.#plan
-    const registry = registryTopic(parts)
     for (const name of [...own.keys()]
       .filter(matcherOfList(mirror.settings.excludedTopics))
       .filter(each => each !== registry))
@@ -135,7 +142,9 @@ class Planner {
       // A topic that was made here reaches the source through a reverse mirror.
       this.#copiesThere ??= await copiesAt(parts, this.#o.source)
       if (this.#copiesThere.has(name) && writingMirrorOf(parts.metadata.image, topicId) === null) return
-      obstacles.push({ topic: name, text: `topic ${name} exists here already; ${TAKEN}` })
+      if (name !== registryTopic(parts))
+        obstacles.push({ topic: name, text: `topic ${name} exists here already; ${TAKEN}` })
+      else if (!this.#isCopyOfSource(topicId)) obstacles.push({ topic: name, text: OWN_SCHEMAS })
       return
     }
     const origin = this.#origins?.promoted.get(sourceTopicId)
@@ -159,6 +168,13 @@ class Planner {
     reversed.push({ topicId, topic: { ...topic, isReversed: true }, ends: origin.ends })
   }
 
+  /** Whether another mirror keeps the topic equal to that of the same source. */
+  #isCopyOfSource(topicId: Uuid): boolean {
+    const { image } = this.#o.parts.metadata
+    const name = writingMirrorOf(image, topicId)
+    return name !== null && mirrorOf(image, name)?.sourceClusterId === this.#sourceClusterId
+  }
+
   #settingsOf(name: string, copy: OwnTopic | undefined, described: Described): CopiedTopic['settings'] {
     const { parts, mirror } = this.#o
     if (typeof described === 'number') {
@@ -168,7 +184,7 @@ class Planner {
     const { settings, notes } = copiedSettings(described, {
       broker: key => parts.config.textOf(key),
       replicationFactor: copy ? fewestReplicasOf(copy.topic) : replicationOf(parts, mirror.settings).replicationFactor,
-      copiesSchemas: mirror.settings.copiesSchemas,
+      copiesSchemas: mirror.settings.copiesSchemas || this.#hasSchemas,
       isTiered: Boolean(parts.config.logConfig(parts.metadata.topicConfigs(name)).tiering)
     })
     for (const text of notes) this.#note(name, text)
@@ -187,7 +203,7 @@ export function topicChoice(parts: MirrorParts, { name: mirror, settings }: Plan
   const isExcluded = matcherOfList(settings.excludedTopics)
   return name => {
     if (isPromotedName(parts.metadata.image, mirror, name)) return false
-    if (name === registryTopic(parts)) return settings.copiesSchemas
+    if (name === registryTopic(parts)) return settings.copiesSchemas || !settings.omitsSchemas
     return !name.startsWith('__') && isIncluded(name) && !isExcluded(name)
   }
 }

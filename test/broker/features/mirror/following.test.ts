@@ -27,7 +27,11 @@ test('topics, partitions and changes of settings follow, and a topic of the targ
   await source.create('app.orders', { 'segment.ms': '60000', 'max.message.bytes': '5000', 'min.insync.replicas': '2' })
   for (const name of ['app.taken', 'app.secret', 'appXother', '_schemas']) await source.create(name)
   await target.create('app.taken')
-  const { topics, notes } = await pair.create({ topics: 'app.o*, app\\.[a-z]{1,9}, _*', excludedTopics: 'app.secret' })
+  const { topics, notes } = await pair.create({
+    topics: 'app.o*, app\\.[a-z]{1,9}, _*',
+    excludedTopics: 'app.secret',
+    omitsSchemas: true
+  })
   t.strictSame(topics, [{ name: 'app.orders', partitionCount: 1 }])
   t.strictSame(notes, [
     'topic app.taken exists here already; delete it here, or exclude it from the mirror',
