@@ -34,6 +34,11 @@ export function awaitsCalls(config: BrokerConfig): boolean {
   return !namesControllers && listeners.some(each => each.controller && each.port !== 0)
 }
 
+/** Whether this node is a controller whose settings leave it to moldau to add voters. */
+export function allowsJoining(config: BrokerConfig): boolean {
+  return config.isController && (config.get(AUTO_JOIN) || !config.isGiven(AUTO_JOIN))
+}
+
 /** The entry that this node should have in the voter set. A listener without a configured host keeps its address from
  *  `voters`, because other nodes may be unable to resolve this machine's host name. */
 export function ownEntryOf({ hostlessListeners, self }: QuorumSetup, voters: readonly Voter[]): Voter {
@@ -65,7 +70,7 @@ export function quorumSetupOf(
       : [voterOf(nodeId, ZERO_UUID, endpoints)],
     bootstrapServers,
     isAutoJoining: isController && config.get(AUTO_JOIN),
-    replacesLostVoter: isController && (config.get(AUTO_JOIN) || !config.isGiven(AUTO_JOIN)),
+    replacesLostVoter: allowsJoining(config),
     awaitsCalls: awaitsCalls(config),
     formatsItself: config.get('moldau.initial.controllers').length > 1
   }

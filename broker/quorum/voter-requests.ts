@@ -59,7 +59,6 @@ export class VoterRequests {
   }
 
   async onAdd(request: RequestOf<typeof addRaftVoter>): Promise<Outcome> {
-    const { peers, view } = this.#o
     const { voterId, voterDirectoryId, listeners, timeoutMs, ackWhenCommitted } = request
     const invalid = this.#keyRefusal(request) ?? this.#listenersRefusal(listeners)
     if (invalid) return invalid
@@ -67,9 +66,14 @@ export class VoterRequests {
     const period = this.#period(timeoutMs)
     const decision = await this.#decided(change, period)
     if (decision.kind !== 'append') return outcomeOf(decision)
+    return (await this.checkAddress(change.voter)) ?? (await this.change(change, period, ackWhenCommitted))
+  }
+
+  /** Returns a refusal unless this node responds at its address. */
+  async checkAddress(voter: Voter): Promise<Outcome | null> {
+    const { peers, view } = this.#o
     if (!view().isLeader) throw notLeader()
-    const unreachable = await peers.checkAddress(change.voter, view().epoch)
-    return unreachable ?? (await this.change(change, period, ackWhenCommitted))
+    return await peers.checkAddress(voter, view().epoch)
   }
 
   async onRemove(request: RequestOf<typeof removeRaftVoter>): Promise<Outcome> {

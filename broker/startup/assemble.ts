@@ -17,6 +17,7 @@ import { writeIdleRecords } from '../controller/idle-records.ts'
 import { isWithoutQuorum, linkTo, openChannel, pingLinkTo, replicationOfInternal } from '../controller/links.ts'
 import { openController } from '../controller/open.ts'
 import { ProducerIds } from '../controller/producer-ids.ts'
+import { growQuorum } from '../controller/quorum-growth.ts'
 import { finishRecovery } from '../controller/recovery-upkeep.ts'
 import { Registration, type RegistrationOptions } from '../controller/registration.ts'
 import { growthReporter } from '../controller/replica-growth.ts'
@@ -142,6 +143,7 @@ export async function assemble(
   keepUpCredentials(controller, o)
   writeIdleRecords(controller, o)
   finishRecovery(controller, o)
+  growQuorum(controller, o)
   const channel = openChannel({ controller, network: toControllers, clock, config, settled })
   const measures = new Measures()
   const health = healthOf(o, { catalog, controller, stalls })

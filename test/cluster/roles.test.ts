@@ -40,7 +40,8 @@ test(
   async t => {
     const nodes = await nodesFor(t)
     const ids = [1, 2, 3, 4]
-    for (const id of ids) nodes.configure(id, id === 4 ? 'broker' : 'controller', [1])
+    for (const id of ids)
+      nodes.configure(id, id === 4 ? 'broker' : 'controller', [1], 'controller.quorum.auto.join.enable=false')
     await moldau('secure', ...ids.map(id => nodes.file(id)), '--broker-port', String(nodes.port(4, 'spare')))
     await Promise.all(ids.map(id => nodes.start(id)))
     const admin = (words: string) =>

@@ -42,7 +42,7 @@ export const quorumSettings = {
   ),
   'controller.quorum.auto.join.enable': boolean(
     false,
-    'Whether a new controller adds itself to the voters. Needs kraft.version 1. A voter with a new disk does so unless this is explicitly false.'
+    'Whether a new controller adds itself to the voters. Needs kraft.version 1. Unless this is explicitly false, voters with new disks rejoin, and a single node grows to three voters.'
   ),
   'controller.quorum.fetch.max.bytes': int(
     1048576,

@@ -25,7 +25,7 @@ test('a disk fails with static voters, a node is replaced, and a disk fails with
   await site.loseDisks(1)
   site.nodes.configure(1, 'broker,controller', [1, 3, 4], ...site.settings)
   await site.start(1)
-  t.match(await site.run('quorum add 1'), /added voter 1/)
+  t.match(await site.run('quorum add 1'), /node 1 is a voter already/)
   await site.inSync(1, 3, 4)
   t.strictSame(await application.finish(), [])
 })

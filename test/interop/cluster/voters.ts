@@ -37,6 +37,7 @@ async function checkTools(nodes: RoleNodes, tools: Tools, checks: Checks): Promi
       id === 4 ? 'broker' : 'controller',
       [1],
       SNAPSHOTS,
+      'controller.quorum.auto.join.enable=false',
       `moldau.http.listener=${nodes.address(id, 'http')}`
     )
   await Promise.all(ids.map(id => nodes.start(id)))

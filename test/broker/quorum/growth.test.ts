@@ -1,0 +1,53 @@
+// A cluster that began as one node gets three voters without a command.
+import { type Test, test } from 'tap'
+import { type Broker, startBroker } from '../../../broker/broker.ts'
+import { loadConfig } from '../../../broker/config/config.ts'
+import { nextVoters } from '../../../broker/controller/quorum-growth.ts'
+import { createLogger } from '../../../broker/runtime/logger.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { freePorts } from '../../harness/ports.ts'
+import { until } from '../../harness/waiting.ts'
+
+/** Starts a node that names only the first one as its bootstrap server. */
+async function starter(t: Test) {
+  const ports = await freePorts(5)
+  const logger = createLogger({ level: 'error', to: { write: line => t.fail(line) } })
+  const brokers: Broker[] = []
+  t.teardown(async () => {
+    await Promise.all(brokers.map(each => each.stop()))
+  })
+  return async (id: number, ...more: string[]): Promise<Broker> => {
+    const set = [
+      `node.id=${id}`,
+      `listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:${ports[id - 1]}`,
+      'controller.listener.names=CONTROLLER',
+      `controller.quorum.bootstrap.servers=127.0.0.1:${ports[0]}`,
+      `log.dirs=${temporaryDirectory()}`,
+      ...more
+    ]
+    const broker = await startBroker({
+      config: loadConfig({ set }).config,
+      logger,
+      onFatal: error => t.fail(error.message)
+    })
+    brokers.push(broker)
+    return broker
+  }
+}
+
+test('a single voter adds two others at once, each on a machine of its own, and no more', async t => {
+  const start = await starter(t)
+  const { metadata, metadataLog } = (await start(1, 'moldau.machine=a')).services.controller
+  await start(2, 'moldau.machine=a')
+  await start(3, 'moldau.machine=b')
+  await until(() => metadata.image.controllers.size === 3, 'three controllers are registered')
+  const next = (voters: number[], ids: number[]) => {
+    const fetching = ids.map(nodeId => ({ nodeId, directoryId: `directory-${nodeId}` }))
+    return nextVoters(metadata.image, voters, fetching).map(each => each.nodeId)
+  }
+  t.strictSame(next([1], [2, 3, 9]), [], 'node 2 shares a machine, and node 9 is no controller')
+  await start(4, 'moldau.machine=c')
+  await until(() => metadataLog.voters.length === 3, 'the quorum has grown')
+  t.strictSame(metadataLog.voters, [1, 3, 4])
+  t.strictSame([next([1], [4]), next([1, 3], [4]), next([2, 3, 4], [1])], [[], [4], []])
+})
