@@ -6,6 +6,7 @@ import { Remote } from '../../../clients/remote/remote.ts'
 import { deleteCredentials, deleteUser, salted, setPassword } from '../../../clients/remote/users.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterUserScramCredentials } from '../../../protocol/messages/alter-user-scram-credentials.ts'
+import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { createDelegationToken } from '../../../protocol/messages/create-delegation-token.ts'
 import { describeUserScramCredentials } from '../../../protocol/messages/describe-user-scram-credentials.ts'
 import { expireDelegationToken } from '../../../protocol/messages/expire-delegation-token.ts'
@@ -19,6 +20,7 @@ import { connectWith, linesOf, networkOf, PLAIN_MODULE, passwordLogin, secureWor
 
 const PLAIN_JAAS = 'listener.name.secure.plain.sasl.jaas.config'
 const SHA_512 = 'SCRAM-SHA-512'
+const OPEN = 'open'
 const ENDED = 'ended'
 
 async function scene(t: Test) {
@@ -38,7 +40,7 @@ async function scene(t: Test) {
   }
   const logIn = async (name: string, password = 'old', mechanism = SHA_512, more = ''): Promise<Connection> => {
     const connection = await connectWith(world, passwordLogin(mechanism, name, password, more))
-    await userOf(connection)
+    await connection.send(apiVersions, 0, {})
     return connection
   }
   const withToken = async (requester: Connection, ownerPrincipalName: string | null = null) => {
@@ -51,8 +53,16 @@ async function scene(t: Test) {
   return { world, security, admin: await remoteAt('PLAINTEXT'), remoteAt, logIn, withToken }
 }
 
-const usersOf = (...connections: Connection[]): Promise<string[]> =>
-  Promise.all(connections.map(each => userOf(each).catch(() => ENDED)))
+/** `userOf` would create a token, and that too makes the broker check its connections. */
+const statesOf = (...connections: Connection[]): Promise<string[]> =>
+  Promise.all(
+    connections.map(each =>
+      each.send(apiVersions, 0, {}).then(
+        () => OPEN,
+        () => ENDED
+      )
+    )
+  )
 
 for (const [what, change] of Object.entries({
   'a deletion': (admin: Remote) => deleteUser(admin, 'alice'),
@@ -66,8 +76,8 @@ for (const [what, change] of Object.entries({
     const ofBob = await withToken(bob)
     const overHttp = await Promise.all(['alice', 'bob'].map(name => security.userOfPassword(name, 'old')))
     await change(admin)
-    t.strictSame(await usersOf(alice, ...tokens.map(each => each.connection)), [ENDED, ENDED, ENDED, ENDED])
-    t.strictSame(await usersOf(bob, ofBob.connection), ['bob', 'bob'])
+    t.strictSame(await statesOf(alice, ...tokens.map(each => each.connection)), [ENDED, ENDED, ENDED, ENDED])
+    t.strictSame(await statesOf(bob, ofBob.connection), [OPEN, OPEN])
     for (const { again } of tokens) await t.rejects(again(), { code: 'ERR_AUTHENTICATION' })
     t.strictSame(
       overHttp.map(each => each?.isRevoked?.()),
@@ -85,7 +95,7 @@ test('setting the same password again, or for a further mechanism, ends nothing'
   await setPassword(admin, 'alice', 'old')
   await setPassword(admin, 'alice', 'old')
   await deleteCredentials(admin, 'alice', ['SCRAM-SHA-256'])
-  t.strictSame(await usersOf(alice, token.connection), ['alice', 'alice'])
+  t.strictSame(await statesOf(alice, token.connection), [OPEN, OPEN])
   t.equal(overHttp?.isRevoked?.(), false)
   const { results } = await admin.any(describeUserScramCredentials, { users: [{ name: 'alice' }] })
   shows(
@@ -131,7 +141,7 @@ test('a login whose credential gets a new salt between its messages is not refus
     return response.authBytes
   })
   t.strictSame(codes, [ErrorCode.NONE, ErrorCode.NONE])
-  t.strictSame(await usersOf(client, await logIn('alice')), [ENDED, 'alice'])
+  t.strictSame(await statesOf(client, await logIn('alice')), [ENDED, OPEN])
 })
 
 test('a change of the PLAIN users ends only the sessions of those whose entry has changed', async t => {
@@ -142,14 +152,14 @@ test('a change of the PLAIN users ends only the sessions of those whose entry ha
   const alice = await logIn('alice')
   await world.set(4, '1', PLAIN_JAAS, `${PLAIN_MODULE} user_carol="hers" user_dave="new";`)
   await security.refresh()
-  t.strictSame(await usersOf(alice, ...connections), ['alice', 'carol', ENDED, ENDED])
+  t.strictSame(await statesOf(alice, ...connections), [OPEN, OPEN, ENDED, ENDED])
   t.strictSame(
     overHttp.map(each => each?.isRevoked?.()),
     [false, true, true]
   )
   await world.set(4, '1', 'listener.name.secure.sasl.enabled.mechanisms', 'PLAIN')
   await security.refresh()
-  t.strictSame(await usersOf(alice, connections[0] as Connection), [ENDED, 'carol'], 'a mechanism is turned off')
+  t.strictSame(await statesOf(alice, connections[0] as Connection), [ENDED, OPEN], 'a mechanism is turned off')
 })
 
 test('a token that is removed or shortened ends its sessions, and a renewed one does not', async t => {
@@ -162,7 +172,7 @@ test('a token that is removed or shortened ends its sessions, and a renewed one 
   await alice.send(expireDelegationToken, 2, { hmac: removed.hmac, expiryTimePeriodMs: -1 })
   await alice.send(expireDelegationToken, 2, { hmac: shortened.hmac, expiryTimePeriodMs: 1000 })
   await alice.send(renewDelegationToken, 2, { hmac: renewed.hmac, renewPeriodMs: -1 })
-  t.strictSame(await usersOf(removed.connection, shortened.connection, renewed.connection), [ENDED, ENDED, 'alice'])
+  t.strictSame(await statesOf(removed.connection, shortened.connection, renewed.connection), [ENDED, ENDED, OPEN])
 })
 
 test('users can change their own password, and delete themselves, with either mechanism', async t => {
