@@ -52,10 +52,14 @@ export async function createEach(
 /** Creates a topic with the same number of partitions and replicas as another topic, and with that topic's non-default
  *  settings. */
 export async function createLike(remote: Remote, { name: source, partitions }: TopicInfo, name: string): Promise<void> {
+  const replicas = partitions[0]?.replicas.length ?? -1
+  const topics = [{ name, numPartitions: 1, replicationFactor: -1 }]
+  const [byDefault] = await requestCreation(remote, { topics, timeoutMs: TIMEOUT_MS, validateOnly: true })
   const draft = {
     name,
     partitions: partitions.length,
-    replicas: partitions[0]?.replicas.length ?? -1,
+    // A factor in the request would count as a choice, and keep the topic from getting replicas when machines join.
+    replicas: replicas === byDefault?.replicationFactor ? -1 : replicas,
     settings: await ownSettings(remote, source)
   }
   const [created] = await createEach(remote, [draft])

@@ -36,7 +36,10 @@ export function isMinIsrUnset(image: MetadataImage): boolean {
   const stored = image.configs(ResourceType.BROKER, '').get(MIN_ISR)
   if (stored !== undefined && (Number(stored) !== 1 || chosenOneEntry.read(image) !== null)) return false
   for (const broker of image.brokers.values()) if (givenMinIsrOf(broker) !== 0) return false
-  for (const controller of image.controllers.values()) if (givenMinIsrOf(controller) !== 0) return false
+  // A node that has given up the controller role keeps the registration of its last controller.
+  for (const [id, controller] of image.controllers) {
+    if (!image.brokers.has(id) && givenMinIsrOf(controller) !== 0) return false
+  }
   return true
 }
 

@@ -1,6 +1,9 @@
 // Simulated clusters whose settings say nothing about replicas.
+
 import assert from 'node:assert/strict'
 import { type Test, test } from 'tap'
+import { loadConfig } from '../../../broker/config/config.ts'
+import { ReplicationThrottle } from '../../../broker/quotas/replication.ts'
 import { connect } from '../../../clients/connection.ts'
 import { BROKER_PORT, layoutOf } from '../../../clients/simulate/world/layout.ts'
 import { SimulatedCluster } from '../../../clients/simulate/world/world.ts'
@@ -11,6 +14,7 @@ import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
+import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import { MIN_ISR } from '../../../replication/metadata/min-isr.ts'
 import { hasReplicationGoals } from '../../../replication/metadata/replication-goals.ts'
 
@@ -177,6 +181,11 @@ test('a leader does not commit without an eligible leader replica when the defau
   await site.whenInSync(2)
   await site.stop(2)
   t.equal(await site.write(), 'NONE')
+  await site.stop(CONTROLLER)
+  node.plan = { ...node.plan, settings: {} }
+  await site.start(CONTROLLER)
+  await site.world.run(5000)
+  t.equal(await site.write(), 'NOT_ENOUGH_REPLICAS', 'the default returns without a change of the partition')
 })
 
 test("a higher min.insync.replicas in one node's settings takes effect at its next start", async t => {
@@ -189,4 +198,24 @@ test("a higher min.insync.replicas in one node's settings takes effect at its ne
   await site.stop(2)
   t.equal(await site.write(), 'NOT_ENOUGH_REPLICAS')
   t.equal(site.world.heard.get('settings'), undefined, 'no warning says that it has no effect')
+})
+
+test('without a command, listed partitions have the default throttle', async t => {
+  const rateWith = (more: Record<string, string>) => {
+    const { config } = loadConfig({})
+    config.applyDynamic(new Map(), new Map(Object.entries({ 'moldau.balance.partitions': 'orders:0', ...more })))
+    const partitions = [{ isr: [1], addingReplicas: [2] }]
+    const image = { topicsByName: new Map([['orders', { partitions }]]) }
+    const metadata = { image, onChange: () => {} } as unknown as MetadataCache
+    const throttle = new ReplicationThrottle('leader', {
+      nodeId: 1,
+      config,
+      metadata,
+      clock: new Site(t).world.client('clock').clock
+    })
+    return throttle.limitOf({ topic: 'orders', partition: 0 }, 2)?.perSecond
+  }
+  t.equal(rateWith({}), 50 * 1024 ** 2)
+  t.equal(rateWith({ 'moldau.balance.rate': '7' }), 7)
+  t.equal(rateWith({ 'moldau.balance.run': 'with --throttle off' }), undefined)
 })

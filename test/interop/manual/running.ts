@@ -28,12 +28,14 @@ function fromOneNodeToThree(): Scene {
       await Promise.all([2, 3].map(id => startNode(terminal, id, [...own, ...shared])))
     },
     before: {
-      async 'moldau cluster balance'(terminal) {
-        await startNode(terminal, 1, [...own, ...shared])
-        await terminal.waitFor('[ "$(moldau cluster -b kafka-1:9092 | grep -c running)" = 3 ]')
+      async 'moldau doctor'(terminal) {
+        await terminal.waitFor(`! moldau doctor -b kafka-1:9092 | grep -E 'single replica|under-replicated'`)
       }
     },
     async after(terminal) {
+      await startNode(terminal, 1, [...own, ...shared])
+      await terminal.waitFor('[ "$(moldau cluster -b kafka-1:9092 | grep -c running)" = 3 ]')
+      await terminal.waitFor(`moldau doctor -b kafka-1:9092 | grep 'are in sync'`)
       await terminal.run('curl -s localhost:8080/api/topics')
       await moldau(terminal, 'topic create later')
       const topics = JSON.parse(await moldau(terminal, 'topic list --internal -o json')) as { replicas: number }[]

@@ -219,16 +219,18 @@ test('a 1 that someone has chosen stays, and so does that of a cluster with olde
   }
   const ofTopic = { resourceType: ResourceType.TOPIC, resourceName: 'a' }
   const repeated = [{ ...ALL_BROKERS, configs: [{ name: MIN_ISR, value: '1' }] }]
-  const asController = (features: typeof KAFKA_FEATURES) => (on: ControllerState) =>
-    run(
-      on,
-      decideRegisterController(on.image, {
-        controllerId: 9,
-        incarnationId: on.rules.random.uuid(),
-        listeners: [],
-        features
-      } as never)
-    )
+  const asController =
+    (features: typeof KAFKA_FEATURES, controllerId = 9) =>
+    (on: ControllerState) =>
+      run(
+        on,
+        decideRegisterController(on.image, {
+          controllerId,
+          incarnationId: on.rules.random.uuid(),
+          listeners: [],
+          features
+        } as never)
+      )
   const acts: Record<string, [(on: ControllerState) => unknown, number[]]> = {
     'for the cluster': [on => set(on, MIN_ISR, '1'), [1, 0]],
     'for the topic': [on => set(on, MIN_ISR, '1', ofTopic), [1, 0]],
@@ -238,6 +240,7 @@ test('a 1 that someone has chosen stays, and so does that of a cluster with olde
     'in a file, and removed again': [on => [join(on, 4, { minIsr: 1 }), join(on, 4)], [2, 2]],
     "in a controller's file": [asController(controllerFeatures(false, 1)), [1, 2]],
     'an older broker': [on => restartAs(on, 4, controllerFeatures(true).slice(0, -1)), [1, 2]],
+    'a broker that was a controller of Kafka': [asController(KAFKA_FEATURES, 4), [2, 2]],
     'a controller of Kafka': [asController(KAFKA_FEATURES), [1, 2]]
   }
   for (const [name, [act, expected]] of Object.entries(acts)) t.strictSame(after(act), expected, name)

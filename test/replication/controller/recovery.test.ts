@@ -49,6 +49,10 @@ test('the best surviving replicas may lead, and used numbers are skipped', async
   shows(t, partitionsOf(planRecovery(before, FACTS).image)[1], { isr: [1], elr: [] })
 })
 
+test('the default min.insync.replicas of three replicas is lowered too', async t => {
+  t.equal(minIsrOf(planRecovery(cluster(), { ...FACTS, defaultMinIsr: 1 }).image), '1')
+})
+
 test('min.insync.replicas is lowered until the replicas are back, unless an operator decides', async t => {
   t.equal(minIsrOf(planRecovery(cluster(), { ...FACTS, keepsMinIsr: true }).image), undefined)
   for (const value of [undefined, '3']) {

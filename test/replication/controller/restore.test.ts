@@ -1,8 +1,10 @@
 // The steps of a restore can be repeated, and replace nothing that the cluster has.
+
 import { test } from 'tap'
 import { TRANSACTION_STATE } from '../../../protocol/constants.ts'
 import { tieringMarks } from '../../../replication/controller/object-store/tiering-checks.ts'
 import { decideRestoreStep, type RestoreStep } from '../../../replication/controller/restore.ts'
+import { replicationGoals } from '../../../replication/metadata/replication-goals.ts'
 import { restoreOf, storeEntry } from '../../../replication/metadata/store-state.ts'
 import { cluster, run } from './cluster.ts'
 
@@ -91,4 +93,10 @@ test('a restore needs nodes that know it, and a cluster without transactional id
   image.nextProducerId = 1000
   t.match(take(BEGIN), /transactional producers have used this cluster/)
   t.end()
+})
+
+test('a restored topic keeps its replication goal', async t => {
+  const { image, take } = empty()
+  t.equal([BEGIN, { kind: 'topic', topic: { ...TOPIC, replicationGoal: 'default' } } as const].map(take).join(''), '')
+  t.strictSame([...replicationGoals.read(image)], [[TOPIC.topicId, 'default']])
 })
