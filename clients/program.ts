@@ -217,6 +217,7 @@ program
     '--with <LIST>',
     'a comma-separated list of voters, directories, throttles, racks, tiering and cpu-limits, or all'
   )
+  .option('--defaults', 'set no replication factor or min.insync.replicas; with voters, odd seeds grow from one node')
   .option('--mirror', 'simulate two clusters: the second mirrors the first and is then promoted')
   .option('--backup', 'simulate a cluster with a backup, including restores, takeovers, outdated disks and clones')
   .option('--faults <LIST>', 'a comma-separated list of kinds of faults, or all, or none', 'all')

@@ -235,6 +235,8 @@ const SIMULATOR_MODES = [
   '--clients moldau/kafkajs',
   '--with all',
   '--brokers 6 --machines 3',
+  '--defaults',
+  '--defaults --with voters',
   '--mirror',
   '--backup'
 ]

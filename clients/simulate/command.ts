@@ -91,6 +91,7 @@ export function optionsFrom(texts: {
   readonly only?: string | undefined
   readonly backup?: boolean | undefined
   readonly mirror?: boolean | undefined
+  readonly defaults?: boolean | undefined
 }): SimOptions {
   const { clients = 'all' } = texts
   const brokers = wholeFrom('brokers', texts.brokers, 1)
@@ -99,6 +100,7 @@ export function optionsFrom(texts: {
   const special = texts.mirror ? '--mirror' : texts.backup ? '--backup' : null
   if (special !== null && (features.length > 0 || texts.machines !== undefined || clients !== 'all'))
     throw refused(`${special} has its own clusters and clients, so it takes no --with, --machines or --clients`)
+  if (special !== null && texts.defaults) throw refused(`${special} has its own settings, so it takes no --defaults`)
   const runs = wholeFrom('runs', texts.runs, 1)
   const hours = numberFrom('hours', texts.hours, 0)
   if (hours > HOURS_MOST) throw refused(`--hours must be at most ${HOURS_MOST}, not ${texts.hours}`)
@@ -113,6 +115,7 @@ export function optionsFrom(texts: {
     ...(features.length === 0 ? {} : { features }),
     ...(texts.mirror ? { hasMirror: true } : {}),
     ...(texts.backup ? { hasDisasters: true } : {}),
+    ...(texts.defaults ? { usesDefaults: true } : {}),
     kinds: kindsFrom(texts.faults, brokers, texts.backup ? BACKUP_KINDS : kindsWith(features, texts.mirror), special),
     ...(clients === 'all' ? {} : { clients: clientsFrom(clients) }),
     everyMs: 1000 * numberFrom('every', texts.every, 0.1),

@@ -74,6 +74,7 @@ export function commandFor(
   if (brokers !== 3) words.push(`--brokers ${brokers}`)
   if (options.hasMirror) words.push('--mirror')
   if (options.hasDisasters) words.push('--backup')
+  if (options.usesDefaults) words.push('--defaults')
   if (machines !== undefined) words.push(`--machines ${machines}`)
   if (features.length > 0) words.push(`--with ${features.join(',')}`)
   if (clients.join() !== USUAL_CLIENTS.join()) words.push(`--clients ${clients.join(',')}`)

@@ -39,6 +39,8 @@ const HEAL_LIMIT_MS = 180_000
 /** The allowed difference between the leader counts of two brokers after balancing. The counts need not be equal,
  *  because balancing also considers load. */
 const BALANCED_SPREAD = 2
+/** In a growing cluster, the last node starts at most this long after the faults have begun. */
+const LATEST_JOIN_MS = 20_000
 /** If two acknowledgements are further apart than this, the time between them does not count as time under load. */
 const ACK_GAP_MS = 5000
 
@@ -66,12 +68,15 @@ class Run {
   readonly #faults: readonly Fault[]
   #injector: Injector | null = null
   #startedMs = 0
+  /** True until all partitions of a cluster that began with one node have all their replicas. */
+  #isGrowing: boolean
 
   constructor(options: RunOptions) {
     this.#o = options
     const { seed, ms, kinds, everyMs = EVERY_MS, rest = 1, clients = USUAL_CLIENTS } = options
     const layout = layoutOf(options, seed)
-    const copies = copiesFor(seed, layout.replicationFactor)
+    const copies = copiesFor(seed, layout)
+    this.#isGrowing = layout.grows
     this.#world = new SimulatedCluster({
       seed,
       layout,
@@ -83,7 +88,7 @@ class Run {
     this.#frame = new Frame(options, this.#world, {
       limitMs: HEAL_LIMIT_MS,
       complaint: what =>
-        `${HEAL_LIMIT_MS / 1000} s after healing, not yet true: ${what}; ${this.#lack() ?? 'cluster is healthy'}`
+        `${HEAL_LIMIT_MS / 1000} s after healing, not yet true: ${what}; ${this.#lack() ?? (this.#isGrowing ? this.#lackOfReplicas() : null) ?? 'cluster is healthy'}`
     })
     if (layout.features.includes('tiering')) {
       this.#store = new SimStore(this.#world.client('store').process, this.#frame.fail)
@@ -101,7 +106,7 @@ class Run {
           topic.startsWith(MISTAKE_PREFIX) ||
           this.#workload.queue?.removesFrom(topic) === true
       },
-      copies
+      copies: layout.grows ? 1 : copies
     })
     this.#watched = this.#world.nodes.map(each => new WatchedNode(each))
     const parts = { world: this.#world, watch: this.#watch, history: this.#history, tiers: this.#tiers }
@@ -130,9 +135,9 @@ class Run {
   async #phases(): Promise<void> {
     const world = this.#world
     world.afterEach = () => this.#look()
-    await world.start()
+    await world.start(this.#isGrowing ? [world.node(1)] : world.nodes)
     await world.until(this.#workload.createTopic(), START_LIMIT_MS)
-    this.#checkPlacement(1)
+    if (!this.#isGrowing) this.#checkPlacement(1)
     this.#workload.begin(this.#o.seed % 5 === 3 ? 0 : 2, this.#frame.fail)
     this.#startedMs = world.nowMs
     const injector = this.#prepare()
@@ -150,6 +155,10 @@ class Run {
       for (const ledger of this.#watch.ledgers.values()) ledger.mirrors.get(node + 1)?.damaged(ledger.end)
     })
     this.#injector = injector
+    if (this.#isGrowing) {
+      const dice = world.dice.of('growth')
+      for (const { id } of world.nodes.slice(1)) injector.join(id - 1, dice.between(2000, LATEST_JOIN_MS))
+    }
     this.#arena.deleter = this.#newDeleter(injector)
     this.#arena.hotTopic = TOPIC
     this.#workload.beginChanges(
@@ -160,6 +169,7 @@ class Run {
     const changes = world.layout.features.length > 0 ? this.#watch.onChange : null
     for (const fault of this.#faults) {
       scheduleFault(world.agenda, { commits: this.#workload.commits, changes }, fault, node => {
+        if (this.#isGrowing && (LOSES_A_COPY.has(fault.kind) || fault.kind === 'clock-jump')) return
         const endangersQuorum = LOSES_A_COPY.has(fault.kind) && this.#workload.voterChanger?.survivesLoss === false
         if (!endangersQuorum || fault.kind === 'failed-directory') injector.strike(fault, node)
       })
@@ -167,6 +177,7 @@ class Run {
     const leaders = new SettledLeaders(!world.layout.features.includes('voters'))
     this.#frame.watchFaults(injector, () => {
       const isWhole = this.#lack() === null
+      if (this.#isGrowing && isWhole) this.#lookAtGrowth()
       // A node with a slow disk can still be in sync while it records that its directory has failed.
       if (injector.damaged >= 0 && isWhole && !this.#arena.hasOfflineDirectory(injector.damaged)) injector.recovered()
       this.#arena.checkDirectories(injector.damaged)
@@ -182,6 +193,27 @@ class Run {
       })
     })
     return injector
+  }
+
+  #lookAtGrowth(): void {
+    const { layout } = this.#world
+    if (this.#lackOfReplicas() !== null) return
+    this.#isGrowing = false
+    this.#watch.requireCopies(copiesFor(this.#o.seed, layout))
+    this.#workload.beginOperator(this.#frame.fail)
+  }
+
+  #lackOfReplicas(): string | null {
+    const { replicationFactor } = this.#world.layout
+    for (const { id, services } of this.#world.brokers) {
+      for (const { name, partitions } of services?.metadata.image.topicsById.values() ?? []) {
+        // These have the factor that their creator has chosen.
+        if (name.startsWith(ARCHIVE_PREFIX)) continue
+        const short = partitions.find(each => each.replicas.length - each.addingReplicas.length < replicationFactor)
+        if (short !== undefined) return `${name} has only the replicas [${short.replicas}] according to node ${id}`
+      }
+    }
+    return null
   }
 
   #newDeleter({ struck }: Injector): TopicDeleter {
@@ -208,7 +240,7 @@ class Run {
   }
 
   #lookAtAvailability(injector: Injector, isWhole: boolean): void {
-    if (this.#frame.hasFailed || injector.isHealing) return
+    if (this.#frame.hasFailed || injector.isHealing || this.#isGrowing) return
     const { firstVoters, nodes } = this.#world.layout
     if (!(this.#workload.voterChanger?.survivesLoss ?? firstVoters.length >= Math.min(LEAST_FOR_LOSS, nodes.length))) {
       this.#availability.suspend()
@@ -250,6 +282,7 @@ class Run {
     const workload = this.#workload
     const frame = this.#frame
     await frame.expect('every node is back', () => injector.isQuiet)
+    if (this.#isGrowing) await frame.expect('every topic has followed the growth', () => !this.#isGrowing)
     await frame.finish('every writer has its responses', workload.stopWriters())
     await frame.finish('every reassignment is finished', workload.stopOperator())
     await frame.expect('the cluster is whole', () => this.#lack() === null)

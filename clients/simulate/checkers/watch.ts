@@ -70,12 +70,14 @@ export class Watch {
    *  log. */
   readonly onChange = new Set<(nodeId: number) => void>()
   directoryMoves = 0
+  #copies: number
   readonly #images = new Images()
   readonly #o: WatchOptions
   readonly #lives = new Map<number, { life: number; seen: Map<ReplicaView, Seen>; imageVersion: number }>()
 
   constructor(options: WatchOptions) {
     this.#o = options
+    this.#copies = options.copies
     this.voters = new Voters(this.ledger(`${METADATA_TOPIC}-0`))
   }
 
@@ -86,10 +88,16 @@ export class Watch {
     const { nodeIds, topics } = this.#o
     // The ledger does not count copies of the metadata log. voters.ts counts them instead, because only copies
     // on voters count.
-    const copies = topic === METADATA_TOPIC ? 0 : this.#o.copies
+    const copies = topic === METADATA_TOPIC ? 0 : this.#copies
     const ledger = new Ledger({ name, topic, copies, nodeIds, isOfWriters: topics.has(topic) })
     this.ledgers.set(name, ledger)
     return ledger
+  }
+
+  /** Applies to the batches that are committed from now on. */
+  requireCopies(copies: number): void {
+    this.#copies = copies
+    for (const ledger of this.ledgers.values()) if (ledger.topic !== METADATA_TOPIC) ledger.copies = copies
   }
 
   /** Called after an event on that node. */

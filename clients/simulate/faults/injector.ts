@@ -122,6 +122,11 @@ export class Injector {
     void this.#restart(node, downMs)
   }
 
+  /** Starts a node that has never run. */
+  join(node: number, afterMs: number): void {
+    void this.#bringBack(node, afterMs)
+  }
+
   /** Called periodically. Restarts a broker whose directory fault has ended, because a broker uses a failed directory
    *  again only after a restart. */
   repair(): void {

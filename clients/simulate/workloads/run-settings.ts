@@ -21,7 +21,8 @@ export const SKEW_MS = 50
 
 /** Returns min.insync.replicas. It is 1, Apache Kafka's default, for every seventh seed. Other settings depend on the
  *  seed modulo 2 or 4. Seven has no common factor with these numbers, so all combinations occur. */
-export function copiesFor(seed: number, replicationFactor: number): number {
+export function copiesFor(seed: number, { replicationFactor, usesDefaults }: Layout): number {
+  if (usesDefaults) return replicationFactor >= LEAST_FOR_LOSS ? 2 : 1
   return seed % 7 === 5 ? 1 : Math.min(2, replicationFactor)
 }
 
@@ -82,28 +83,37 @@ const SOON_OLD = { 'log.flush.offset.checkpoint.interval.ms': 20_000, 'moldau.lo
 
 const RACK_AWARE = 'org.apache.kafka.common.replica.RackAwareReplicaSelector'
 
+function replicationFor(seed: number, layout: Layout): Record<string, number> {
+  const { replicationFactor } = layout
+  const copies = copiesFor(seed, layout)
+  return {
+    'offsets.topic.replication.factor': replicationFactor,
+    'share.coordinator.state.topic.replication.factor': replicationFactor,
+    'share.coordinator.state.topic.min.isr': copies,
+    'transaction.state.log.replication.factor': replicationFactor,
+    'transaction.state.log.min.isr': copies,
+    'default.replication.factor': replicationFactor,
+    'min.insync.replicas': copies
+  }
+}
+
 /** The broker settings for a run. Sizes are small and delays are short, so that a short run tests more. */
 export function settingsFor(
   seed: number,
-  { replicationFactor, features }: Layout,
+  layout: Layout,
   rest: number,
   clients: readonly ClientKind[]
 ): Record<string, string | number> {
+  const { features } = layout
   return {
-    'offsets.topic.replication.factor': replicationFactor,
+    ...(layout.usesDefaults ? {} : replicationFor(seed, layout)),
     'offsets.topic.num.partitions': offsetsPartitionsFor(clients),
     // The checkers compare the internal topics batch by batch. A wrong clock would roll them, and have them compacted.
     'log.roll.ms': Number.MAX_SAFE_INTEGER,
     ...GROUP_SETTINGS,
     ...QUEUE_SETTINGS,
-    'share.coordinator.state.topic.replication.factor': replicationFactor,
-    'share.coordinator.state.topic.min.isr': copiesFor(seed, replicationFactor),
-    'transaction.state.log.replication.factor': replicationFactor,
-    'transaction.state.log.min.isr': copiesFor(seed, replicationFactor),
     'transaction.state.log.num.partitions': 2,
     'transaction.abort.timed.out.transaction.cleanup.interval.ms': 1000,
-    'default.replication.factor': replicationFactor,
-    'min.insync.replicas': copiesFor(seed, replicationFactor),
     'group.initial.rebalance.delay.ms': 300,
     'auto.create.topics.enable': 'false',
     'log.retention.check.interval.ms': 30_000,

@@ -156,13 +156,14 @@ export class Workload {
 
   async createTopic(): Promise<void> {
     const courier = this.#courier('admin')
-    const { partitions, replicationFactor } = this.#world.layout
+    const { layout } = this.#world
     const configs = [
-      { name: 'min.insync.replicas', value: String(this.#copies) },
+      ...(layout.usesDefaults ? [] : [{ name: 'min.insync.replicas', value: String(this.#copies) }]),
       { name: 'segment.ms', value: String(this.#dice.pick([20_000, 60_000, 600_000]) / (this.#tiers ? 10 : 1)) },
       ...Object.entries(this.#tiering).map(([name, value]) => ({ name, value }))
     ]
-    const topic = { name: TOPIC, numPartitions: partitions, replicationFactor, configs }
+    const replicationFactor = layout.usesDefaults ? -1 : layout.replicationFactor
+    const topic = { name: TOPIC, numPartitions: layout.partitions, replicationFactor, configs }
     for (;;) {
       const request = { topics: [topic], timeoutMs: 10_000 }
       const answer = await courier.ask(courier.anyNode(), createTopics, CREATE_VERSION, request, 12_000)
@@ -284,7 +285,7 @@ export class Workload {
       this.#run(member, onFailed)
     }
     this.#beginVerifiers(onFailed)
-    this.#beginOperator(onFailed)
+    if (!this.#world.layout.grows) this.beginOperator(onFailed)
   }
 
   #beginTransactions(level: Protocol, onFailed: (error: unknown) => void): void {
@@ -365,13 +366,17 @@ export class Workload {
     this.#writing.push(verifier.run().catch(onFailed))
   }
 
-  #beginOperator(onFailed: (error: unknown) => void): void {
+  /** Its reassignments choose a replication factor, so a growing cluster gets them only when it has grown. */
+  beginOperator(onFailed: (error: unknown) => void): void {
+    if (!this.#clients.includes('basic')) return
     const courier = this.#courier('operator')
     const { operations } = this
-    const { partitions, replicationFactor } = this.#world.layout
+    const { partitions, replicationFactor, usesDefaults } = this.#world.layout
+    // By default, two replicas accept records with one in sync, and a lost disk would lose them.
+    const fewestReplicas = usesDefaults ? replicationFactor : 2
     // A large cluster gets more operations.
     const of = { topic: TOPIC, partitions, replicationFactor, rest: (this.#rest * INPUTS) / partitions }
-    this.#operator = new Operator({ courier, operations, ...of })
+    this.#operator = new Operator({ courier, operations, fewestReplicas, ...of })
     this.#operating = this.#operator.run().catch(onFailed)
     if (this.#world.brokers.length < LEAST_FOR_PAIRS) return
     this.#replicaAdder = new ReplicaAdder(this.#courier('replica-adder'), this.#rest)

@@ -45,6 +45,8 @@ export interface LayoutOptions {
   readonly hasMirror?: boolean
   /** Clusters that follow each other on one object store. */
   readonly hasDisasters?: boolean
+  /** No setting and no topic names a replication factor or min.insync.replicas. */
+  readonly usesDefaults?: boolean
   /** Whose rules the disks follow. By default the seed decides. */
   readonly system?: System
 }
@@ -55,6 +57,9 @@ export interface Layout {
   readonly features: readonly Feature[]
   readonly system: System
   readonly sharesMachines: boolean
+  readonly usesDefaults: boolean
+  /** Node 1 starts alone, and the others join during the faults. */
+  readonly grows: boolean
   readonly firstVoters: readonly number[]
   /** The nodes that can be voters at some time. */
   readonly candidates: readonly number[]
@@ -67,7 +72,8 @@ export interface Layout {
 export function layoutOf({ brokers, machines = brokers, features = [], ...o }: LayoutOptions, seed = 0): Layout {
   const system = o.system ?? SYSTEMS[seed % SYSTEMS.length]!
   const sharesMachines = machines < brokers
-  const isPlain = brokers <= SMALL && !sharesMachines && features.length === 0
+  const { usesDefaults = false } = o
+  const isPlain = brokers <= SMALL && !sharesMachines && features.length === 0 && !usesDefaults
   const replicationFactor = isPlain ? brokers : Math.min(USUAL_COPIES, machines)
   const changesVoters = features.includes('voters')
   const ids = Array.from({ length: brokers + (changesVoters ? CANDIDATES.controllers : 0) }, (_, index) => index + 1)
@@ -91,6 +97,8 @@ export function layoutOf({ brokers, machines = brokers, features = [], ...o }: L
     features,
     system,
     sharesMachines,
+    usesDefaults,
+    grows: usesDefaults && changesVoters && firstVoters.length === 1,
     firstVoters,
     candidates,
     replicationFactor,

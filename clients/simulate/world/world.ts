@@ -135,8 +135,8 @@ export class SimulatedCluster {
 
   /** Starts every node that is down, and waits until all are in service. If a node fails to start, throws that node's
    *  error. */
-  async start(): Promise<void> {
-    const starting = this.nodes.filter(each => each.process === null).map(each => each.start())
+  async start(nodes = this.nodes): Promise<void> {
+    const starting = nodes.filter(each => each.process === null).map(each => each.start())
     await this.until(Promise.all(starting), START_LIMIT_MS)
     for (const { failure } of this.nodes) if (failure !== null) throw failure
   }

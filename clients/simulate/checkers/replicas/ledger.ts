@@ -24,7 +24,7 @@ export interface LedgerOptions {
 export class Ledger {
   readonly name: string
   readonly topic: string
-  readonly copies: number
+  copies: number
   readonly isOfWriters: boolean
   readonly known: Rows
   /** The committed batches. */

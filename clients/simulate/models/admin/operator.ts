@@ -29,6 +29,8 @@ export interface OperatorOptions {
   readonly topic: string
   readonly partitions: number
   readonly replicationFactor: number
+  /** The fewest replicas that keep all acknowledged records when a disk is lost. */
+  readonly fewestReplicas: number
   /** The pause between two operations is multiplied by this number. */
   readonly rest: number
 }
@@ -75,9 +77,9 @@ export class Operator {
       case 3:
         return this.#move([random.below(this.#o.partitions)], () => this.#shuffled())
       case 4:
-        // Two replicas are enough to keep all acknowledged records. A later operation adds a third replica again.
+        // A later operation adds a third replica again.
         return this.#move([random.below(this.#o.partitions)], () =>
-          this.#shuffled().slice(0, Math.max(2, random.below(4)))
+          this.#shuffled().slice(0, Math.max(this.#o.fewestReplicas, random.below(4)))
         )
       case 5:
         return this.#move([random.below(this.#o.partitions)], () => null)
