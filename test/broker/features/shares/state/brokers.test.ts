@@ -38,7 +38,7 @@ test('FindCoordinator creates __share_group_state from the settings, with at mos
     'cleanup.policy': 'delete',
     'retention.ms': '-1',
     'retention.bytes': '-1',
-    'min.insync.replicas': '1',
+    'min.insync.replicas': '2',
     'segment.bytes': '2000000'
   })
 })
