@@ -139,7 +139,7 @@ test('members whose positions cannot be told apart keep them if their coordinato
   }))
 
 test('a member does not use up its retries for the sake of a lost reader whose position is ambiguous', t =>
-  Scene.play(1, [[1, 2, 3]], async scene => {
+  Scene.play(6, [[1, 2, 3]], async scene => {
     const billing = await scene.read(scene.groupAt(1, 'billing'))
     await scene.read(scene.groupAt(1, 'tail'), { autoCommit: false })
     await scene.send({ everyMs: 4000 })
