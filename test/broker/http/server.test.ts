@@ -118,7 +118,8 @@ test('/metrics has the metrics of replicas, of the broker and of the cluster', a
       image: Object.assign(new MetadataImage(), {
         topicsById: new Map([['x', topic]]),
         topicsByName: new Map([['orders', topic]])
-      })
+      }),
+      topicConfigs: () => new Map()
     },
     partitions: {
       isOffline: (_topic: unknown, index: number): boolean => index >= 3,
