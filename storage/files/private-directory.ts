@@ -1,8 +1,8 @@
 // The permissions of data. Nothing that a broker writes is open to other accounts. The top directory decides about the
 // group, so one chmod gives a backup program access, also to later partitions.
 import { existsSync, mkdirSync, statSync } from 'node:fs'
-import { chmod, stat } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { chmod, lchown, lstat, readdir, stat } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 
 /** The umask applies too. */
 export const FILE_MODE = 0o660
@@ -43,5 +43,19 @@ export async function closeToOthers(directory: string, top = directory): Promise
     if ((mode & removed) !== 0 && (mode & STICKY) === 0) await chmod(directory, mode & 0o7777 & ~removed)
   } catch {
     // New files are closed to others anyway.
+  }
+}
+
+/** Gives root's files to the owner of their directory. After a command under sudo, the broker's account could not
+ *  read them. Follows no symbolic link, and leaves files that are also linked elsewhere. */
+export async function returnToOwner(directory: string): Promise<void> {
+  if (process.getuid?.() !== 0 || !existsSync(directory)) return
+  const { uid, gid } = await stat(directory)
+  if (uid === 0) return
+  for (const name of await readdir(directory)) {
+    const path = join(directory, name)
+    const entry = await lstat(path)
+    if (entry.uid === 0 && (entry.isDirectory() || entry.nlink === 1)) await lchown(path, uid, gid)
+    if (entry.isDirectory()) await returnToOwner(path)
   }
 }

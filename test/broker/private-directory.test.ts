@@ -1,8 +1,8 @@
 // The permissions of a broker's data directory.
-import { chmodSync, mkdirSync, readdirSync, statSync } from 'node:fs'
+import { chmodSync, chownSync, mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
-import { closeToOthers, makePrivateDirectory } from '../../storage/files/private-directory.ts'
+import { closeToOthers, makePrivateDirectory, returnToOwner } from '../../storage/files/private-directory.ts'
 import { BrokerProcess } from '../harness/broker-process.ts'
 import { startBroker } from '../harness/brokers.ts'
 import { temporaryDirectory } from '../harness/directories.ts'
@@ -81,4 +81,19 @@ test('only a directory that is open to everyone is closed', needsLinux('file mod
     after.push((statSync(directory).mode & 0o7777).toString(8))
   }
   t.strictSame(after, ['700', '700', '750', '1777', '2770'])
+})
+
+test("root's files go to the owner of the data directory", {
+  skip: process.getuid?.() !== 0 && 'only root can change owners'
+}, async t => {
+  const root = temporaryDirectory()
+  const directory = join(root, 'data')
+  const elsewhere = join(root, 'elsewhere')
+  const snapshot = join(directory, 'metadata', 'snapshot')
+  mkdirSync(join(directory, 'metadata'), { recursive: true })
+  for (const each of [snapshot, elsewhere]) writeFileSync(each, '')
+  symlinkSync(elsewhere, join(directory, 'link'))
+  chownSync(directory, 1000, 1000)
+  await returnToOwner(directory)
+  t.strictSame([statSync(snapshot).uid, statSync(elsewhere).uid], [1000, 0])
 })

@@ -16,6 +16,7 @@ import { listed } from '../../../protocol/listing.ts'
 import { openLevelStore } from '../../../storage/catalog/directory/snapshot-cache.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { withUnixRules } from '../../../storage/files/files-windows.ts'
+import { returnToOwner } from '../../../storage/files/private-directory.ts'
 import { readInputFile } from '../../input-file.ts'
 import { addressText } from '../../remote/addresses.ts'
 import { networkOfNode } from '../../remote/node-login.ts'
@@ -61,7 +62,11 @@ export async function recover(file: string | undefined, flags: RecoverFlags): Pr
     if (!flags.dryRun)
       await confirm(flags, () => ({ lines: [], question: `Make node ${config.nodeId} the only voter?` }))
   }
-  const recovery = await keepingAlive(flags.dryRun ? previewRecovery(options) : recoverQuorum(options, approve))
+  const work = flags.dryRun ? previewRecovery(options) : recoverQuorum(options, approve)
+  const recovery = await keepingAlive(work).finally(async () => {
+    if (flags.dryRun) return
+    for (const each of new Set([config.dataDirectory, ...config.logDirectories])) await returnToOwner(each)
+  })
   if (flags.dryRun && recovery.isNeeded) await approve(recovery)
   printLine(outcomeOf(recovery, flags))
 }
