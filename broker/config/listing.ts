@@ -153,7 +153,7 @@ A single node has these defaults, with or without a file:
 
 ${asLines(Object.entries(WITHOUT_FILE))}
 
-Beside a file that specifies another node, only \`log.dirs\` remains. A file that advertises a network address listens on all addresses.
+Beside a file that specifies another node, only \`log.dirs\` remains. A controller listener turns the HTTP default off. A file that advertises a network address listens on all addresses.
 `
 
 function asLines(rows: readonly (readonly [string, string])[]): string {

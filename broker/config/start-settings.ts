@@ -14,9 +14,15 @@ import type { Sources } from './sources/sources.ts'
 const KEY = 'moldau.cluster.id'
 
 export async function loadStartSettings(named: Sources, disk: Disk = new NodeFiles()): Promise<LoadedConfig> {
+  const loaded = await loadRunningSettings(named, disk)
+  await refuseDataInTmp(loaded.config, disk)
+  return loaded
+}
+
+/** For a node that may already run, which data in /tmp does not concern. */
+export async function loadRunningSettings(named: Sources, disk: Disk = new NodeFiles()): Promise<LoadedConfig> {
   const completed = await completeSources(named, disk)
   const { config, warnings } = await loadForDirectory(completed.sources, disk)
-  await refuseDataInTmp(config, disk)
   return { config, warnings: [...completed.warnings, ...warnings] }
 }
 
@@ -36,7 +42,7 @@ export async function refuseDataInTmp(config: BrokerConfig, disk: Disk): Promise
   const own = path.resolve(config.logDirectories[0] as string)
   failSetting(
     `the settings name no log.dirs, and ${former} has data that a reboot may delete; ` +
-      `move it to ${own} or elsewhere, or leave it behind, and set log.dirs to the directory to use`
+      `move it to a new directory and set log.dirs to that, or leave it behind with log.dirs=${own}`
   )
 }
 

@@ -5,7 +5,7 @@
 import type { Command } from 'commander'
 import type { BrokerConfig, Listener } from '../../broker/config/config.ts'
 import { readSettingsFile } from '../../broker/config/sources/file-text.ts'
-import { loadStartSettings } from '../../broker/config/start-settings.ts'
+import { loadRunningSettings } from '../../broker/config/start-settings.ts'
 import type { Address, Network } from '../../broker/net/network.ts'
 import { DOCTOR_CLIENT_ID } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
@@ -35,7 +35,7 @@ export function define(command: Command): void {
 async function check(path: string | undefined, { set }: { readonly set: readonly string[] }): Promise<void> {
   const file = path === undefined ? undefined : readSettingsFile(path, readInputFile(path, 'settings file'))
   const running = file === undefined && set.length === 0 ? sourcesOfRunningBroker() : null
-  const { config } = await loadStartSettings(running ?? { file, set, env: process.env })
+  const { config } = await loadRunningSettings(running ?? { file, set, env: process.env })
   try {
     await checkListener(config)
   } catch (error) {

@@ -119,7 +119,9 @@ export function gather(sources: Sources): Gathered {
 
 /** The keys of WITHOUT_FILE that apply beside a file with these values. */
 function keysBesideFile(values: ReadonlyMap<string, Given>): string[] {
-  const keys = ['moldau.http.listener', 'group.initial.rebalance.delay.ms']
+  const keys = ['group.initial.rebalance.delay.ms']
+  // Other nodes can join through a controller listener, and one of them may use the HTTP port on this machine.
+  if (!values.has('controller.listener.names')) keys.push('moldau.http.listener')
   if (!values.has('log.dir')) keys.push('log.dirs')
   // An address for other machines asks for them to get in.
   const advertised = readList(values.get('advertised.listeners')?.text ?? '')

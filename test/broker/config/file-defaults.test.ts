@@ -33,6 +33,8 @@ test('a settings file changes only what it names', async t => {
   t.strictSame(valuesWith('advertised.listeners=PLAINTEXT://localhost:9092'), plain)
   t.strictSame(valuesWith('advertised.listeners=PLAINTEXT://kafka-1:9092'), { ...plain, host: '' })
   t.strictSame(valuesWith('advertised.listeners=PLAINTEXT://:9092'), { ...plain, host: '' })
+  const voter = valuesWith('controller.listener.names=C', 'listeners=PLAINTEXT://localhost:9092,C://localhost:9093')
+  t.strictSame(voter, { ...plain, http: 'off' }, 'a node that others can join')
   t.strictSame(valuesWith(...JOINING), { ...plain, host: '', http: 'off', delayMs: 3000 }, 'a node of a cluster')
 })
 
