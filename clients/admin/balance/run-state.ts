@@ -75,10 +75,18 @@ export async function endRun(remote: Requests, { runId, running = [], drained = 
 }
 
 /** Stops a run that another process has started, even if that process has died. Returns the number of cancelled moves,
- *  or null if there is no run. */
+ *  or null if there is no run. Without a run, the listed moves are the controller's, which would begin them again, and
+ *  the rate is the operator's. Both stay. */
 export async function stopRun(remote: Requests): Promise<number | null> {
-  const { runId, partitions } = await runStateOf(remote)
-  if (runId !== null || partitions.length > 0) return (await endRun(remote, { runId })) ?? (await stopRun(remote))
+  const { runId } = await runStateOf(remote)
+  if (runId !== null) return (await endRun(remote, { runId })) ?? (await stopRun(remote))
   await endCordons(remote, [])
   return null
+}
+
+/** The number of partitions to which the controller is adding replicas by itself. */
+export async function growingPartitions(remote: Requests): Promise<number> {
+  const { runId, partitions } = await runStateOf(remote)
+  if (runId !== null || partitions.length === 0) return 0
+  return (await reassignmentsOf(remote)).filter(each => partitions.includes(nameOf(each))).length
 }

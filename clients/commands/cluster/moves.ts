@@ -9,7 +9,7 @@ import type { MoveProgress } from '../../admin/balance/execution.ts'
 import { bytesToCopy, type Goal, namesText } from '../../admin/balance/layout.ts'
 import { brokersFrom, checkNodes, type NodeStep, performStep, removalSteps } from '../../admin/balance/membership.ts'
 import { type Rebalanced, type RebalanceOptions, rebalance } from '../../admin/balance/run.ts'
-import { stopRun } from '../../admin/balance/run-state.ts'
+import { growingPartitions, stopRun } from '../../admin/balance/run-state.ts'
 import { raiseMinimumOfStateTopics } from '../../admin/balance/state-topics.ts'
 import { parseThrottle, THROTTLE } from '../../admin/balance/throttle.ts'
 import { parseTopicChoice, partitionsIn, type TopicChoice } from '../../admin/partitions/choice.ts'
@@ -149,9 +149,15 @@ async function moveTopics(choices: readonly TopicChoice[], flags: Flags, command
 
 async function stop(remote: Remote, { output }: Flags): Promise<void> {
   const cancelled = await stopRun(remote)
-  if (output === 'json') printJson({ wasRunning: cancelled !== null, cancelled: cancelled ?? 0 })
-  else if (cancelled === null) printLine('no balance, drain or replace is running')
-  else printLine(`stopped; cancelled ${plural(cancelled, 'unfinished move')}`)
+  if (output === 'json') return printJson({ wasRunning: cancelled !== null, cancelled: cancelled ?? 0 })
+  if (cancelled !== null) return printLine(`stopped; cancelled ${plural(cancelled, 'unfinished move')}`)
+  printLine('no balance, drain or replace is running')
+  const growing = await growingPartitions(remote)
+  if (growing === 0) return
+  printLine(
+    `the controller continues to add replicas to ${plural(growing, 'partition')}; ` +
+      'to limit the copies: moldau config set broker moldau.balance.rate=BYTES_PER_SECOND'
+  )
 }
 
 async function reach(remote: Remote, goal: Goal, flags: Flags): Promise<void> {

@@ -118,6 +118,23 @@ test('an earlier balance run neither overwrites nor removes the stored state of 
   await stopRun(remote)
 })
 
+test("without a run, --stop leaves the controller's copies and the operator's rate", async t => {
+  const [{ replicas: from } = { replicas: [] }] = await partitions()
+  const state = { runId: null, partitions: ['a:0'], rate: 0 }
+  await alterSettings(remote, ALL_BROKERS, [{ name: 'moldau.balance.rate', value: '0' }], [])
+  await addPartitions(remote, ['a:0'])
+  await untilState(state)
+  await reassign(remote, [{ topic: 'a', partition: 0, to: [1, 2, 3] }])
+  shows(t, await run(cluster, ['cluster', 'balance', '--stop']), {
+    code: 0,
+    out: /^no balance, drain or replace is running\nthe controller continues to add replicas to 1 partition;/
+  })
+  t.strictSame([await runStateOf(remote), (await reassignmentsOf(remote)).length], [state, 1])
+  await endRun(remote, { runId: null })
+  await untilState(NO_STATE)
+  await until(async () => isDeepStrictEqual((await partitions())[0]?.replicas, from))
+})
+
 test('a move is skipped if the replicas of its partition changed after planning', async t => {
   const before = await partitions()
   const move = { topic: 'a', partition: 0, leader: 1, bytes: 0, bytesIn: 0, from: [1, 2], to: [2, 3] }
@@ -170,6 +187,7 @@ test('if too few in-sync replicas block a move, the progress report names the st
   await cluster.node(3).stop()
   const move = { topic: 'pair', partition: 0, leader: 1, bytes: 0, bytesIn: 0, from: [1, 3], to: [2, 3] }
   const execution = new Execution({ remote, clock: systemClock }, [move], [])
+  await beginRun(remote, 'blocked', Number.POSITIVE_INFINITY)
   await execution.advance(0, [])
   await until(async () => (await topicsOf(remote, ['pair']))[0]?.partitions[0]?.isr.includes(2))
   t.strictSame((await execution.progress()).missing, [3])
