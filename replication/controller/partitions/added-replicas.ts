@@ -72,9 +72,13 @@ export function decideAddedReplicas(
   const listed = (settings.get(PARTITIONS) ?? '').split(',').filter(name => name !== '')
   const unfinished = listed.filter(name => isUnfinished(image, name))
   const rate = Number(settings.get(RATE) ?? DEFAULT_MOVE_RATE)
-  const moves = plannedMoves(image, reports, rate, rules).slice(0, Math.max(0, LISTED_MAX - unfinished.length))
-  const begun = moves.map(({ topic, partitionId }) => `${topic.name}:${partitionId}`)
-  const value = [...unfinished, ...begun].join(',')
+  const planned = plannedMoves(image, reports, { rate, unfinished }, rules)
+  const moves = [
+    ...planned.filter(move => unfinished.includes(nameOf(move))),
+    ...planned.filter(move => !unfinished.includes(nameOf(move))).slice(0, Math.max(0, LISTED_MAX - unfinished.length))
+  ]
+  const begun = moves.map(nameOf)
+  const value = [...new Set([...unfinished, ...begun])].join(',')
   const list = { resourceType: ResourceType.BROKER, resourceName: '', name: PARTITIONS, value: value || null }
   const records = [
     ...(value === listed.join(',') ? [] : [recordFor(image)('ConfigRecord', list)]),
@@ -82,6 +86,10 @@ export function decideAddedReplicas(
     ...endedGoals(image, rules)
   ]
   return { records, response: begun }
+}
+
+function nameOf({ topic, partitionId }: Move): string {
+  return `${topic.name}:${partitionId}`
 }
 
 function isUnfinished(image: MetadataImage, name: string): boolean {
@@ -104,10 +112,11 @@ function endedGoals(image: MetadataImage, rules: Rules): MetadataRecord[] {
 function plannedMoves(
   image: MetadataImage,
   reports: ReadonlyMap<BrokerId, GrowthReport>,
-  rate: number,
+  { rate, unfinished }: { readonly rate: number; readonly unfinished: readonly string[] },
   rules: Rules
 ): Move[] {
   const running: Move[] = []
+  const blocked: Move[] = []
   const short: Move[] = []
   for (const [leader, { shortPartitions }] of reports) {
     for (const { topicId, partitionId, bytes } of shortPartitions) {
@@ -121,12 +130,15 @@ function plannedMoves(
       const move = { topic, partitionId, leader, bytes: Math.max(0, bytes), bytesIn: 0, from, to }
       if (!isReassigning(partition)) short.push(move)
       else if (to.length > from.length) running.push(move)
+      const kept = replicas.filter(id => !isReplaceable(image, partition, id))
+      if (kept.length < replicas.length && unfinished.includes(nameOf(move))) blocked.push({ ...move, from: kept })
     }
   }
-  if (short.length === 0) return []
+  if (short.length + blocked.length === 0) return []
   const targets = new Targets(image, reports, rules)
   for (const move of running) targets.count(move)
-  const waiting = short.sort((a, b) => a.bytes - b.bytes).map(move => targets.extended(move))
+  // The blocked moves come first, because they may fill the list, and then no other move can begin.
+  const waiting = [...blocked, ...short.sort((a, b) => a.bytes - b.bytes)].map(move => targets.extended(move))
   return nextMoves(
     waiting.filter(({ from, to }) => to.length > from.length),
     running,
@@ -134,9 +146,20 @@ function plannedMoves(
   )
 }
 
-function reassignment(image: MetadataImage, { topic, partitionId, from, to }: Move, rules: Rules): MetadataRecord {
-  assert.deepEqual(to.slice(0, from.length), topic.partitions[partitionId]?.replicas, 'no replica is removed')
-  const addingReplicas = to.slice(from.length).sort((a, b) => a - b)
+/** Whether another broker may take the place of a replica that is being added. A reassignment waits for all such
+ *  replicas, so one on a broker that never returns would block it. */
+function isReplaceable(image: MetadataImage, partition: Partition, id: BrokerId): boolean {
+  const { addingReplicas, removingReplicas, isr, elr } = partition
+  if (removingReplicas.length > 0 || !addingReplicas.includes(id)) return false
+  return !isr.includes(id) && !elr.includes(id) && (image.brokers.get(id)?.fenced ?? true)
+}
+
+function reassignment(image: MetadataImage, { topic, partitionId, to }: Move, rules: Rules): MetadataRecord {
+  const partition = topic.partitions[partitionId]!
+  const { replicas, addingReplicas: earlier } = partition
+  for (const id of replicas)
+    assert(to.includes(id) || isReplaceable(image, partition, id), 'no needed replica is removed')
+  const addingReplicas = to.filter(id => earlier.includes(id) || !replicas.includes(id)).sort((a, b) => a - b)
   const record = partitionChange(image, topic, partitionId, { election: 'online', replicas: to, addingReplicas }, rules)
   assert(record !== null, 'added replicas change the partition')
   return record

@@ -163,7 +163,52 @@ test('replicas are added only where there is room, a few at a time, and not besi
   t.strictSame(grow(on, MB, { 2: 1.5 * MB, 3: 0 }), [], 'the running copy needs its room')
   t.strictSame(grow(on, 200 * MB), [], 'a large copy uses the whole rate')
   heartbeat(on, 2, { wantFence: true })
-  t.strictSame(grow(on, 200 * MB), ['a:1'], 'a copy to a stopped broker uses none')
+  t.strictSame(grow(on, 200 * MB), ['a:0'], 'a copy to a stopped broker uses none')
+})
+
+test('another machine takes the place of a fenced broker that was being added', async t => {
+  const blocked = (begin: (on: ControllerState) => unknown = grow): ControllerState => {
+    const on = clusterOf([1])
+    create(on, 'a')
+    for (const id of [2, 3]) join(on, id)
+    begin(on)
+    setIsr(on, () => [1, 2])
+    heartbeat(on, 3, { wantFence: true })
+    return on
+  }
+  const on = blocked()
+  const state = () => [partition(on).replicas, partition(on).addingReplicas, partition(on).isr].map(String)
+  t.strictSame(grow(on), [], 'without another machine, the copy waits for its broker')
+  join(on, 4)
+  t.strictSame(grow(on), ['a:0'])
+  t.strictSame(state(), ['1,2,4', '2,4', '1,2'])
+  t.equal(clusterSetting(on, 'moldau.balance.partitions'), 'a:0')
+  t.strictSame(grow(on), [])
+  setIsr(on)
+  t.strictSame(state(), ['1,2,4', '', '1,2,4'])
+
+  const ofOperator = blocked(on => [grow(on), set(on, 'moldau.balance.partitions', null)])
+  join(ofOperator, 4)
+  t.strictSame(grow(ofOperator), [], 'a move that is not listed is left alone')
+})
+
+test('blocked moves get another broker even if they fill the list', async t => {
+  const on = clusterOf([1])
+  create(on, 'a', { numPartitions: 160 })
+  join(on, 2)
+  grow(on)
+  heartbeat(on, 2, { wantFence: true })
+  const others = Array.from({ length: 50 }, (_, index) => ({ partitionIndex: 50 + index, replicas: [1, 2] }))
+  for (const { partitionIndex, replicas } of others) {
+    const topic = on.image.topicsByName.get('a')!
+    const record = partitionChange(on.image, topic, partitionIndex, { replicas, addingReplicas: [2] }, on.rules)
+    run(on, { records: [record!], response: null })
+  }
+  const listed = Array.from({ length: 100 }, (_, index) => `a:${index}`).join(',')
+  set(on, 'moldau.balance.partitions', listed)
+  join(on, 4)
+  t.equal(grow(on).length, 50)
+  t.equal(clusterSetting(on, 'moldau.balance.partitions'), listed)
 })
 
 test('added replicas go to other racks and machines', async t => {
@@ -236,9 +281,8 @@ test('a 1 that someone has chosen stays, and so does that of a cluster with olde
     'for the topic': [on => set(on, MIN_ISR, '1', ofTopic), [1, 0]],
     'repeated by the legacy request': [on => run(on, decideAlterConfigs(on.image, repeated, false, on.rules)), [2, 2]],
     "the topic's own 2 is removed": [on => [set(on, MIN_ISR, '2', ofTopic), set(on, MIN_ISR, null, ofTopic)], [2, 2]],
-    "in a broker's file": [on => join(on, 4, { minIsr: 1 }), [1, 2]],
-    'in a file, and removed again': [on => [join(on, 4, { minIsr: 1 }), join(on, 4)], [2, 2]],
-    "in a controller's file": [asController(controllerFeatures(false, 1)), [1, 2]],
+    "in one broker's file": [on => join(on, 4, { minIsr: 1 }), [2, 2]],
+    "in a controller's file": [asController(controllerFeatures(false, 1)), [2, 2]],
     'an older broker': [on => restartAs(on, 4, controllerFeatures(true).slice(0, -1)), [1, 2]],
     'a broker that was a controller of Kafka': [asController(KAFKA_FEATURES, 4), [2, 2]],
     'a controller of Kafka': [asController(KAFKA_FEATURES), [1, 2]]
