@@ -281,7 +281,7 @@ async function enter(
   if (guardsDirectory) await checkClusterSecurity(config, controller.metadata.image, catalog, files)
   running.services.authorizer.loaded()
   await security.loaded()
-  tellMinInsyncReplicas(config, controller.raisesMinIsr, logger)
+  tellMinInsyncReplicas(config, controller.metadata.image, controller.raisesMinIsr, logger)
   const node = { nodeId: config.nodeId, clusterId: catalog.clusterId, directory: catalog.directory }
   if (!config.isBroker) {
     // A controller-only node has no broker epoch, but writes the epoch file anyway. If the metadata log is lost later,

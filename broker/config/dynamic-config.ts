@@ -2,8 +2,9 @@
 // topics are applied in broker/partitions.
 
 import { ResourceType } from '../../protocol/constants.ts'
+import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { MIN_ISR } from '../../replication/metadata/min-isr.ts'
+import { givenMinIsrOf, isMinIsrStored, MIN_ISR } from '../../replication/metadata/min-isr.ts'
 import type { Logger } from '../runtime/logger.ts'
 import type { BrokerConfig } from './config.ts'
 
@@ -38,12 +39,21 @@ export function givenMinIsr(config: BrokerConfig): number {
 
 /** With eligible leader replicas, the whole cluster has one min.insync.replicas (KIP-966). The registration of a node
  *  raises it to the node's own value, and never lowers it. Call this once, after the metadata has been read. */
-export function tellMinInsyncReplicas(config: BrokerConfig, mayRaise: boolean, logger: Logger): void {
+export function tellMinInsyncReplicas(
+  config: BrokerConfig,
+  image: MetadataImage,
+  mayRaise: boolean,
+  logger: Logger
+): void {
   const asked = givenMinIsr(config)
+  const tell = (reason: string): void => {
+    const warning = `${MIN_ISR}=${asked} has no effect: ${reason}; to change it: moldau config set broker ${MIN_ISR}=${asked}`
+    logger.warn({ warning }, 'settings')
+  }
+  const without = [...image.brokers.values()].find(each => each.brokerId !== config.nodeId && givenMinIsrOf(each) === 0)
   const holds = Number(config.clusterDefaults.get(MIN_ISR) ?? asked)
-  if (asked === 0 || asked === holds || (asked > holds && mayRaise)) return
-  const warning =
-    `${MIN_ISR}=${asked} has no effect: the cluster-wide setting is ${holds}; ` +
-    `to change it: moldau config set broker ${MIN_ISR}=${asked}`
-  logger.warn({ warning }, 'settings')
+  if (asked === 0 || (asked > holds && mayRaise)) return
+  if (asked !== holds) tell(`the cluster-wide setting is ${holds}`)
+  else if (asked === 1 && without !== undefined && !isMinIsrStored(image))
+    tell(`the default applies while broker ${without.brokerId} does not have this setting too`)
 }

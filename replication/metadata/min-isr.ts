@@ -30,15 +30,22 @@ export function givenMinIsrOf({ features }: Registration): number | null {
   return features.findLast(each => each.name === MARK)?.maxSupportedVersion ?? null
 }
 
-/** Whether no node and no request has set the cluster's value, and every node knows the default. A leader that did
- *  not know it would commit records without the replicas that the controller lists as eligible. */
-export function isMinIsrUnset(image: MetadataImage): boolean {
+/** Whether the metadata has a cluster-wide value that someone has chosen. */
+export function isMinIsrStored(image: MetadataImage): boolean {
   const stored = image.configs(ResourceType.BROKER, '').get(MIN_ISR)
-  if (stored !== undefined && (Number(stored) !== 1 || chosenOneEntry.read(image) !== null)) return false
-  for (const broker of image.brokers.values()) if (givenMinIsrOf(broker) !== 0) return false
+  return stored !== undefined && (Number(stored) !== 1 || chosenOneEntry.read(image) !== null)
+}
+
+/** Whether nobody has set the cluster's value, and every node knows the default. A leader that did not know it would
+ *  commit records without the replicas that the controller lists as eligible. The brokers' own settings end the default
+ *  only if all of them have a value, so that one forgotten file cannot lower it for the cluster. */
+export function isMinIsrUnset(image: MetadataImage): boolean {
+  if (isMinIsrStored(image)) return false
+  const given = Array.from(image.brokers.values(), givenMinIsrOf)
+  if (given.includes(null) || (given.length > 0 && !given.includes(0))) return false
   // A node that has given up the controller role keeps the registration of its last controller.
   for (const [id, controller] of image.controllers) {
-    if (!image.brokers.has(id) && givenMinIsrOf(controller) !== 0) return false
+    if (!image.brokers.has(id) && givenMinIsrOf(controller) === null) return false
   }
   return true
 }

@@ -20,19 +20,20 @@ import { hasReplicationGoals } from '../../../replication/metadata/replication-g
 
 const LIMIT_MS = 120_000
 const CONTROLLER = 4
+const SPARE = 5
 const settings = {
   'offsets.topic.num.partitions': 2,
   'transaction.state.log.num.partitions': 2,
   'share.coordinator.state.topic.num.partitions': 2
 }
 
-/** The brokers 1 to 3, and a dedicated controller. */
+/** The brokers 1 to 3, a dedicated controller, and a spare broker. */
 class Site {
   readonly world: SimulatedCluster
   readonly #client: ReturnType<SimulatedCluster['client']>
 
   constructor(t: Test) {
-    const plain = layoutOf({ brokers: 4 })
+    const plain = layoutOf({ brokers: 5 })
     const nodes = plain.nodes.map(each => ({
       ...each,
       isBroker: each.id !== CONTROLLER,
@@ -61,6 +62,14 @@ class Site {
 
   async start(...ids: number[]): Promise<void> {
     await this.done(Promise.all(ids.map(id => this.world.node(id).start())))
+  }
+
+  async restart(id: number, own: Record<string, string>): Promise<void> {
+    const node = this.world.node(id)
+    await this.stop(id)
+    node.plan = { ...node.plan, settings: own }
+    await this.start(id)
+    await this.world.run(5000)
   }
 
   async stop(...ids: number[]): Promise<void> {
@@ -169,22 +178,23 @@ test('the copies are throttled, and wait for room', async t => {
 
 test('a leader does not commit without an eligible leader replica when the default ends', async t => {
   const site = await grown(t)
+  await site.start(SPARE)
+  for (const id of [1, 2, 3]) {
+    await site.restart(id, { [MIN_ISR]: '1' })
+    await site.whenInSync(3)
+  }
+  t.equal(site.world.heard.get('settings'), 3, 'each is warned, because the spare broker lacks the setting')
+  t.equal(await site.shown(ResourceType.TOPIC, 'orders', MIN_ISR), '2')
   await site.stop(2, 3)
-  await site.stop(CONTROLLER)
-  const node = site.world.node(CONTROLLER)
-  node.plan = { ...node.plan, settings: { [MIN_ISR]: '1' } }
-  await site.start(CONTROLLER)
-  await site.world.run(5000)
+  await site.restart(SPARE, { [MIN_ISR]: '1' })
+  t.equal(site.world.heard.get('settings'), 3, 'the last one is not')
   t.equal(await site.shown(ResourceType.TOPIC, 'orders', MIN_ISR), '1')
   t.equal(await site.write(), 'NOT_ENOUGH_REPLICAS')
   await site.start(2)
   await site.whenInSync(2)
   await site.stop(2)
   t.equal(await site.write(), 'NONE')
-  await site.stop(CONTROLLER)
-  node.plan = { ...node.plan, settings: {} }
-  await site.start(CONTROLLER)
-  await site.world.run(5000)
+  await site.restart(SPARE, {})
   t.equal(await site.write(), 'NOT_ENOUGH_REPLICAS', 'the default returns without a change of the partition')
 })
 

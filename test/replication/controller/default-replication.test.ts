@@ -290,6 +290,19 @@ test('a 1 that someone has chosen stays, and so does that of a cluster with olde
   for (const [name, [act, expected]] of Object.entries(acts)) t.strictSame(after(act), expected, name)
 })
 
+test("a 1 in the settings files counts only while it is in every broker's", async t => {
+  const on = clusterOf([])
+  for (const id of [1, 2, 3]) join(on, id, { minIsr: 1 })
+  create(on, 'a')
+  t.equal(minIsrOf(on), 1)
+  join(on, 4)
+  t.equal(minIsrOf(on), 2)
+  heartbeat(on, 4, { wantFence: true })
+  t.equal(minIsrOf(on), 2, 'a broker that is down counts')
+  join(on, 4, { minIsr: 1 })
+  t.equal(minIsrOf(on), 1)
+})
+
 test("a starting node raises the cluster's min.insync.replicas to its own, and never lowers it", async t => {
   const on = clusterOf([1, 2, 3])
   const incarnationId = on.rules.random.uuid()
