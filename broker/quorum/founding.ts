@@ -1,6 +1,6 @@
 // Keeps an empty node that is configured as the only voter from becoming a second cluster. It may be the first node of
 // a cluster that has grown, and have lost its disk. Only the requests of the other nodes show that.
-import { type BrokerId, type LeaderEpoch, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
+import { type BrokerId, type LeaderEpoch, type Offset, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { Quorum } from '../../replication/quorum/state.ts'
 import { isOnlyVoter } from '../../replication/quorum/voters.ts'
 import type { Clock } from '../runtime/clock.ts'
@@ -17,6 +17,9 @@ export interface FoundingOptions {
   readonly clock: Clock
   /** True if this node has neither records nor a vote. */
   readonly isEmpty: boolean
+  /** True if this directory has the mark of stored/growth-mark.ts. */
+  readonly hasGrown: boolean
+  readonly recoveryOffset: () => Offset
   readonly awaitsCalls: boolean
   /** Called once, if another cluster addresses this node as its voter after this node has started its own. */
   readonly onSecondCluster: () => void
@@ -32,10 +35,10 @@ export class Founding {
   #wake = (): void => {}
 
   constructor(o: FoundingOptions) {
-    const { awaitsCalls, isEmpty, quorum } = o
+    const { awaitsCalls, hasGrown, isEmpty, quorum } = o
     this.#o = o
-    if (!isEmpty || !isOnlyVoter(quorum.voterSet, quorum)) this.#stage = 'over'
-    else this.#stage = awaitsCalls && quorum.voterSet.kraftVersion === 0 ? 'listening' : 'founded'
+    if ((hasGrown && !isEmpty) || !isOnlyVoter(quorum.voterSet, quorum)) this.#stage = 'over'
+    else this.#stage = isEmpty && awaitsCalls && quorum.voterSet.kraftVersion === 0 ? 'listening' : 'founded'
   }
 
   get mustListen(): boolean {
@@ -64,12 +67,23 @@ export class Founding {
     if (this.#stage === 'listening') {
       this.#stage = 'called'
       this.#wake()
-    } else if (this.#stage === 'founded' && voter && voter.directoryId !== ZERO_UUID) {
-      // Static voters and observers prove nothing here: their settings may name this address by mistake. A dynamic
-      // voter was recorded only after it had responded at this address.
+    } else if (this.#stage === 'founded' && voter && this.#provesOtherCluster(voter.directoryId)) {
       this.#stage = 'over'
       onSecondCluster()
     }
+  }
+
+  /** `directoryId` is that of the voter that the caller expects. */
+  #provesOtherCluster(directoryId: Uuid): boolean {
+    const { isEmpty, quorum, recoveryOffset } = this.#o
+    // The settings of static voters may name this address by mistake. A dynamic voter was recorded only after it had
+    // responded at this address.
+    if (directoryId === ZERO_UUID) return false
+    // After a recovery, the former voters are the ones that are wrong.
+    if (recoveryOffset() > 0) return false
+    // A caller that knows this directory belongs to this cluster: for example, node 2 has fetched the record that makes
+    // it a voter, and this node has lost that record in a power failure.
+    return isEmpty || directoryId !== quorum.directoryId
   }
 
   /** Called when this node stops, or when its own cluster gets other voters. */

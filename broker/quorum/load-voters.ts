@@ -49,6 +49,8 @@ export interface LoadedVoters {
   readonly voters: VoterHistory
   /** True if this node is certainly the only voter. */
   readonly isAlone: boolean
+  /** True if the directory has the growth mark. */
+  readonly hasGrown: boolean
 }
 
 /** Throws ERR_WRONG_DIRECTORY if the settings contradict the directory. */
@@ -78,7 +80,7 @@ export async function loadVoters(
     const why = 'this node is the only voter of its cluster, so process.roles must contain controller'
     throw new MoldauError('ERR_WRONG_DIRECTORY', `${directory}: ${why}`)
   }
-  return { voters: history, isAlone }
+  return { voters: history, isAlone, hasGrown }
 }
 
 async function formattedVoters({
@@ -133,7 +135,7 @@ function checkStaticVoters({ log, setup: { self } }: LoadOptions, state: QuorumS
 export async function loadVote(
   o: LoadOptions,
   stored: StoredVote | null,
-  { voters, isAlone }: LoadedVoters
+  { voters, isAlone }: Omit<LoadedVoters, 'hasGrown'>
 ): Promise<LoadedVote> {
   const { files, log, isFormatted, wasUsedBefore, logger } = o
   const hasRecords = log.logEndOffset > 0

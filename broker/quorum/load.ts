@@ -26,6 +26,7 @@ export interface LoadedMetadata {
   readonly uncommitted: UncommittedBatches
   readonly voters: VoterHistory
   readonly vote: LoadedVote
+  readonly hasGrown: boolean
   readonly snapshotEndOffset: Offset
   /** The size of all batches after the snapshot. */
   readonly sizeInBytes: number
@@ -42,7 +43,7 @@ export async function loadMetadata(o: LoadOptions, snapshots: MetadataSnapshots)
   const batches: MetadataBatch[] = []
   for await (const batch of batchesFrom(log, snapshotEndOffset)) batches.push(batch)
   const state = await readQuorumState(files, log.directory)
-  const { voters, isAlone } = await loadVoters(o, state, snapshot, batches)
+  const { voters, isAlone, hasGrown } = await loadVoters(o, state, snapshot, batches)
   // The snapshot of a recovery replaces the log, as a leader's snapshot does.
   const isRecovery = snapshot !== null && recoveryOffsetOf(image) === snapshotEndOffset
   if (snapshotEndOffset > log.logEndOffset) await beginAtSnapshot(log, snapshotEndOffset, isAlone && !isRecovery)
@@ -57,7 +58,7 @@ export async function loadMetadata(o: LoadOptions, snapshots: MetadataSnapshots)
   checkFeatures(image)
   const cache = new MetadataCache(image, isAlone ? log.logEndOffset : snapshotEndOffset, delta)
   const vote = await loadVote(o, state, { voters, isAlone })
-  return { cache, uncommitted, voters, vote, snapshotEndOffset, sizeInBytes }
+  return { cache, uncommitted, voters, vote, hasGrown, snapshotEndOffset, sizeInBytes }
 }
 
 /** The records with which the directory was formatted. Uses the first file in `paths` that contains records. */

@@ -89,6 +89,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     this.#participant = new Participant({
       ...o,
       ...vote,
+      hasGrown: loaded.hasGrown,
       log,
       clusterId: () => this.clusterId,
       recoveryOffset: () => recoveryOffsetOf(cache.image),

@@ -59,6 +59,7 @@ export interface ParticipantOptions {
   readonly stored: StoredVote | null
   readonly isFormatted: boolean
   readonly hadMetadata?: boolean
+  readonly hasGrown: boolean
   readonly timeouts: QuorumTimeouts
   readonly requestTimeoutMs: () => number
   readonly fetchMaxBytes: () => number

@@ -25,7 +25,7 @@ function refusal(directory: string): MoldauError {
     'this node started a new cluster on an empty directory, but another cluster has it as a voter',
     'to rejoin that cluster, name its voters in controller.quorum.bootstrap.servers instead of this node, and start ' +
       'with empty log directories, keeping the present ones for any records that clients have written here',
-    `to run this node as a separate cluster, delete ${fileOf(directory)}`
+    `to run this node as a separate cluster, remove it from the voters of the other one, and delete ${fileOf(directory)}`
   ]
   return new MoldauError('ERR_WRONG_DIRECTORY', `${path.dirname(directory)}: ${parts.join('; ')}`)
 }

@@ -2,10 +2,12 @@
 import assert from 'node:assert/strict'
 import { type Test, test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
+import { Founding, type FoundingOptions } from '../../../broker/quorum/founding.ts'
 import type { MetadataLog } from '../../../broker/quorum/metadata-log.ts'
 import { awaitsCalls } from '../../../broker/quorum/setup.ts'
 import { formatNode } from '../../../broker/startup/format.ts'
 import { isSelfVoter } from '../../../replication/quorum/state.ts'
+import { dynamicVoters, voterOf } from '../../../replication/quorum/voters.ts'
 import { shows } from '../../harness/shows.ts'
 import { formed, leaderOf, PORT, type QuorumNode, QuorumWorld, SMALL } from './quorum-world.ts'
 
@@ -82,12 +84,18 @@ for (const added of [[], [2]]) {
 test('an emptied first node that has started a second cluster stops when it is called, and stays stopped', async t => {
   const isolated = await grown(t)
   const named = await grown(t, { ofFirst: [`controller.quorum.voters=1@node-1:${PORT}`] })
-  for (const world of [isolated, named]) {
+  const restarted = await grown(t)
+  for (const world of [isolated, named, restarted]) {
     const node = world.node(1)
     for (const each of world.nodes) each.kill()
     node.wipe()
     await world.until(node.start())
     t.ok(await world.waitFor(() => isReady(node)), 'nobody calls')
+    if (world === restarted) {
+      node.kill()
+      await world.until(node.start())
+      t.ok(await world.waitFor(() => isReady(node)))
+    }
     for (const id of [2, 3]) await world.until(world.node(id).start())
     await world.waitFor(() => node.failure !== null)
     shows(t, node.failure, { code: 'ERR_WRONG_DIRECTORY', message: /another cluster has it as a voter/ })
@@ -95,6 +103,29 @@ test('an emptied first node that has started a second cluster stops when it is c
     await world.until(node.start())
     shows(t, node.failure, { code: 'ERR_WRONG_DIRECTORY', message: /another cluster has it as a voter/ })
   }
+})
+
+test('a node that has restarted as the only voter is not stopped by its former voters', async t => {
+  const calls = { 'a lost directory': 'lost', 'its own directory': 'own' }
+  const stops = (facts: { hasGrown?: boolean; recoveryOffset?: () => number }) =>
+    Object.entries(calls).flatMap(([name, directoryId]) => {
+      const voterSet = dynamicVoters([voterOf(1, 'own', [])], 5)
+      const stopped: string[] = []
+      const founding = new Founding({
+        quorum: { nodeId: 1, directoryId: 'own', voterSet },
+        isEmpty: false,
+        hasGrown: false,
+        awaitsCalls: true,
+        recoveryOffset: () => 0,
+        onSecondCluster: () => stopped.push(name),
+        ...facts
+      } as unknown as FoundingOptions)
+      founding.hear({ epoch: 3, voter: { nodeId: 1, directoryId } })
+      return stopped
+    })
+  t.strictSame(stops({}), ['a lost directory'], 'it never had other voters')
+  t.strictSame(stops({ hasGrown: true }), [], 'the other voters were removed')
+  t.strictSame(stops({ recoveryOffset: () => 5 }), [], 'it was recovered')
 })
 
 test('a single node is not stopped by static voters that list it by mistake', async t => {
