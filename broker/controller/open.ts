@@ -67,7 +67,8 @@ export async function openController(parts: ControllerParts): Promise<Controller
     incarnationId,
     controllerEndPoints,
     isBroker: config.isBroker,
-    givenMinIsr: givenMinIsr(config)
+    givenMinIsr: givenMinIsr(config),
+    machine: config.get('moldau.machine')
   }
   const newClusterId = (): Uuid => metadataLog.namedClusterId ?? random.uuid()
   // A controller-only node lacks the security settings of the brokers' listeners, so its probe can only test whether a

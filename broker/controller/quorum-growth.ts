@@ -6,8 +6,10 @@ import { isFailure } from '../../protocol/failure.ts'
 import { type BrokerId, ZERO_UUID } from '../../protocol/types.ts'
 import { type Outcome, refused } from '../../replication/controller/decision.ts'
 import { decideUpdateFeatures } from '../../replication/controller/features/update-features.ts'
+import { REPLICA_STATE } from '../../replication/metadata/feature-state.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
-import { runsKafka } from '../../replication/metadata/programs.ts'
+import { givenMinIsrOf } from '../../replication/metadata/min-isr.ts'
+import { kafkaNodes, markedMachineOf, runsKafka } from '../../replication/metadata/programs.ts'
 import type { Replica } from '../../replication/quorum/state.ts'
 import { KRAFT_VERSION, type Voter, voterOf } from '../../replication/quorum/voters.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -23,20 +25,33 @@ const CHECK_MS = 250
 /** The upgradeType of UpdateFeatures. */
 const UPGRADE = 1
 
+/** Exists from before the upgrade of kraft.version until the quorum has three voters, so that a controller can tell an
+ *  interrupted growth from voters that someone has chosen. */
+export const growingEntry = REPLICA_STATE.entry<true>('quorum', 'is-growing')
+
+/** The name of a controller's machine, or its node id if it names none. Null if that is not known. */
+function machineOf(image: MetadataImage, nodeId: BrokerId): string | BrokerId | null {
+  const controller = image.controllers.get(nodeId)
+  if (controller && givenMinIsrOf(controller) !== null) return markedMachineOf(controller) ?? nodeId
+  // A release without the mark of min.insync.replicas registers only the machine of its broker.
+  const broker = image.brokers.get(nodeId)
+  return broker ? (broker.machine ?? nodeId) : null
+}
+
 /** The nodes to add, or none if they would not make three voters. `fetching` are the observers that are running. */
 export function nextVoters(
   image: MetadataImage,
   voterIds: readonly BrokerId[],
   fetching: readonly Pick<Replica, 'nodeId' | 'directoryId'>[]
 ): Voter[] {
-  const machineOf = (nodeId: BrokerId) => image.brokers.get(nodeId)?.machine ?? nodeId
-  const machines = new Set(voterIds.map(machineOf))
+  const machines = new Set(voterIds.map(nodeId => machineOf(image, nodeId)))
   const added: Voter[] = []
   for (const { nodeId, directoryId } of fetching.toSorted((left, right) => left.nodeId - right.nodeId)) {
     const controller = image.controllers.get(nodeId)
     if (!controller || runsKafka(controller) || controller.endPoints.length === 0 || directoryId === ZERO_UUID) continue
-    if (machines.has(machineOf(nodeId))) continue
-    machines.add(machineOf(nodeId))
+    const machine = machineOf(image, nodeId)
+    if (machine === null || machines.has(machine)) continue
+    machines.add(machine)
     added.push(voterOf(nodeId, directoryId, controller.endPoints))
   }
   const missing = Math.max(0, VOTERS - voterIds.length)
@@ -50,11 +65,9 @@ interface GrowthParts {
 }
 
 export function growQuorum(controller: Controller, { config, clock, logger }: GrowthParts): void {
-  if (config.voters.length > 0 || !allowsJoining(config)) return
+  const mayGrow = config.voters.length === 0 && allowsJoining(config)
   const { metadata, metadataLog } = controller
   let timer: Timer | null = null
-  /** True from this process's upgrade of kraft.version until the quorum has three voters. */
-  let hasBegun = false
   let lastRefusal: string | null = null
 
   const add = async (voters: readonly Voter[]): Promise<Outcome | null> => {
@@ -66,7 +79,6 @@ export function growQuorum(controller: Controller, { config, clock, logger }: Gr
     if (metadataLog.kraftVersion === 0) {
       const outcome = await upgrade(controller)
       if (outcome.errorCode !== ErrorCode.NONE) return outcome
-      hasBegun = true
     }
     for (const { nodeId: voterId, directoryId: voterDirectoryId, endpoints } of voters) {
       const key = { clusterId: null, voterId, voterDirectoryId, listeners: [...endpoints] }
@@ -87,14 +99,20 @@ export function growQuorum(controller: Controller, { config, clock, logger }: Gr
     const why = voters.length === 0 ? null : ((await add(voters))?.errorMessage ?? null)
     if (why !== null && why !== lastRefusal) logger.warn({ why }, 'voter-change-refused')
     lastRefusal = why
+    if (isFinished())
+      await controller.decideUnlimited(image => ({ records: [growingEntry.record(image, null)], response: null }))
   }
+  const hasBegun = (): boolean => growingEntry.read(metadata.image) !== null
+  const isFinished = (): boolean => controller.isActive && metadataLog.voters.length >= VOTERS && hasBegun()
   const isDue = (): boolean => {
-    hasBegun &&= metadataLog.voters.length < VOTERS
-    const isUnchosen = hasBegun || (metadataLog.voterSet.kraftVersion === 0 && metadataLog.isOnlyVoter)
-    return controller.isActive && isUnchosen && metadata.image.controllers.size >= VOTERS
+    const { image } = metadata
+    if (!mayGrow || !controller.isActive || image.controllers.size < VOTERS) return false
+    const isUnchosen = hasBegun() || (metadataLog.voterSet.kraftVersion === 0 && metadataLog.isOnlyVoter)
+    // The snapshots of Kafka's nodes would lack the entry.
+    return isUnchosen && kafkaNodes(image, metadataLog.voters).length === 0
   }
   const schedule = (): void => {
-    if (!isDue() || timer !== null) return
+    if (timer !== null || !(isDue() || isFinished())) return
     timer = clock.after(CHECK_MS, async () => {
       await check().catch(error => {
         if (!isFailure(error)) logger.error({ err: error }, 'voter-change-refused')
@@ -113,5 +131,6 @@ async function upgrade(controller: Controller): Promise<Outcome> {
   const trial = { featureUpdates, timeoutMs: CHANGE_LIMIT_MS, validateOnly: true }
   const checked = await controller.decide((image, rules) => decideUpdateFeatures(image, trial, metadataLog, rules))
   if (checked.errorCode) return refused(checked.errorCode, checked.errorMessage ?? 'kraft.version cannot be raised')
+  await controller.decideUnlimited(image => ({ records: [growingEntry.record(image, true)], response: null }))
   return await metadataLog.voterRequests.change({ kind: 'upgrade', registered: new Map() })
 }

@@ -207,7 +207,7 @@ export class Registration {
   /** Registers this node's controller (KIP-919). */
   async registerController(): Promise<void> {
     const { channel, nodeId, incarnationId, controllerEndPoints, logger } = this.#o
-    const features = controllerFeatures(this.#o.isBroker, this.#o.givenMinIsr)
+    const features = controllerFeatures(this.#o.isBroker, this.#o.givenMinIsr, this.#o.machine)
     const self = { controllerId: nodeId, incarnationId, listeners: [...controllerEndPoints], features }
     while (!this.#isStopping) {
       const level = this.#metadata?.image.metadataVersion

@@ -17,6 +17,7 @@ import {
   KNOWS_MIRRORS,
   LISTS_QUEUE_TOPICS,
   MOVES_MIRRORS,
+  machineMarks,
   ORDERS_QUEUES,
   REPLACES_TOPICS,
   runsKafka
@@ -45,6 +46,8 @@ export interface ControllerFacts {
   readonly isBroker: boolean
   /** The min.insync.replicas in the node's own settings. Absent or 0: none. */
   readonly givenMinIsr?: number
+  /** moldau.machine */
+  readonly machine?: string | null
   readonly controllerEndPoints: readonly Endpoint[]
 }
 
@@ -91,7 +94,7 @@ export function decideActivation(image: MetadataImage, facts: ActivationFacts): 
   if (clusterIdOf(image) === null) setForAll(CLUSTER_ID, facts.newClusterId())
   const { nodeId, incarnationId, controllerEndPoints } = facts
   if (level >= LEVEL_WITH_CONTROLLERS && image.controllers.get(nodeId)?.incarnationId !== incarnationId) {
-    const features = controllerFeatures(facts.isBroker, facts.givenMinIsr)
+    const features = controllerFeatures(facts.isBroker, facts.givenMinIsr, facts.machine)
     records.push(
       ...raisedMinIsr(image, { features }),
       registered(level, nodeId, incarnationId, controllerEndPoints, features)
@@ -164,7 +167,11 @@ export const OWN_FEATURES: Registration['features'] = FEATURES.map(({ name, minV
 /** Marks a controller-only node. ControllerRegistration has no field for roles, and Kafka ignores unknown features. */
 const WITHOUT_BROKER = { name: 'moldau.without.broker', minSupportedVersion: 0, maxSupportedVersion: 1 }
 
-export function controllerFeatures(isBroker: boolean, givenMinIsr = 0): Registration['features'] {
+export function controllerFeatures(
+  isBroker: boolean,
+  givenMinIsr = 0,
+  machine: string | null = null
+): Registration['features'] {
   return [
     ...OWN_FEATURES,
     KNOWS_TIERING,
@@ -176,6 +183,7 @@ export function controllerFeatures(isBroker: boolean, givenMinIsr = 0): Registra
     REPLACES_TOPICS,
     LISTS_QUEUE_TOPICS,
     ...(isBroker ? [] : [WITHOUT_BROKER]),
+    ...machineMarks(machine),
     minIsrMark(givenMinIsr)
   ]
 }

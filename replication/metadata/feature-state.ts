@@ -84,7 +84,8 @@ export const STORE_STATE = new FeatureState(100)
 export const MIRROR_STATE = new FeatureState(101)
 /** The topics of the share groups that have dead letters or are paused. */
 export const QUEUE_STATE = new FeatureState(102)
-/** The topics that get more replicas when machines join, and whether min.insync.replicas=1 was chosen. */
+/** The topics that get more replicas when machines join, whether the quorum is growing, and whether
+ *  min.insync.replicas=1 was chosen. */
 export const REPLICA_STATE = new FeatureState(103)
 
 /** Splits ASCII text into values that fit into an entry each. */

@@ -95,6 +95,17 @@ export const DEFERS_STARTS = mark('moldau.defers.starts')
 /** The node knows the entries of replacements.ts. */
 export const REPLACES_TOPICS = mark('moldau.replaces.topics')
 
+const MACHINE_PREFIX = 'moldau.machine='
+
+/** Carries a controller's moldau.machine, for which ControllerRegistration has no field. */
+export function machineMarks(machine: string | null) {
+  return machine === null ? [] : [mark(MACHINE_PREFIX + machine)]
+}
+
+export function markedMachineOf({ features }: Registration): string | null {
+  return features.find(({ name }) => name.startsWith(MACHINE_PREFIX))?.name.slice(MACHINE_PREFIX.length) ?? null
+}
+
 export function hasMark({ features }: Registration, { name }: { name: string }): boolean {
   return features.some(each => each.name === name)
 }

@@ -2,15 +2,21 @@
 import { type Test, test } from 'tap'
 import { type Broker, startBroker } from '../../../broker/broker.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
-import { nextVoters } from '../../../broker/controller/quorum-growth.ts'
+import { growingEntry, nextVoters } from '../../../broker/controller/quorum-growth.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
+import { controllerFeatures } from '../../../replication/controller/activation.ts'
+import { DONE } from '../../../replication/controller/decision.ts'
+import type { MetadataImage } from '../../../replication/metadata/image.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { freePorts } from '../../harness/ports.ts'
 import { until } from '../../harness/waiting.ts'
 
+const DEDICATED = 'process.roles=controller'
+
 /** Starts a node that names only the first one as its bootstrap server. */
 async function starter(t: Test) {
   const ports = await freePorts(5)
+  const directories = ports.map(() => temporaryDirectory())
   const logger = createLogger({ level: 'error', to: { write: line => t.fail(line) } })
   const brokers: Broker[] = []
   t.teardown(async () => {
@@ -19,10 +25,10 @@ async function starter(t: Test) {
   return async (id: number, ...more: string[]): Promise<Broker> => {
     const set = [
       `node.id=${id}`,
-      `listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:${ports[id - 1]}`,
+      `listeners=${more.includes(DEDICATED) ? '' : 'PLAINTEXT://127.0.0.1:0,'}CONTROLLER://127.0.0.1:${ports[id - 1]}`,
       'controller.listener.names=CONTROLLER',
       `controller.quorum.bootstrap.servers=127.0.0.1:${ports[0]}`,
-      `log.dirs=${temporaryDirectory()}`,
+      `log.dirs=${directories[id - 1]}`,
       ...more
     ]
     const broker = await startBroker({
@@ -50,4 +56,41 @@ test('a single voter adds two others at once, each on a machine of its own, and 
   await until(() => metadataLog.voters.length === 3, 'the quorum has grown')
   t.strictSame(metadataLog.voters, [1, 3, 4])
   t.strictSame([next([1], [4]), next([1, 3], [4]), next([2, 3, 4], [1])], [[], [4], []])
+})
+
+test('controllers without a broker count by their machines too', async t => {
+  const start = await starter(t)
+  const { metadata, metadataLog } = (await start(1, 'moldau.machine=a')).services.controller
+  for (const [index, machine] of ['a', 'b', 'b', 'c'].entries())
+    await start(index + 2, DEDICATED, `moldau.machine=${machine}`)
+  await until(() => metadataLog.voters.length === 3, 'the quorum has grown')
+  t.strictSame(metadataLog.voters, [1, 3, 5])
+  const fetching = [2, 3].map(nodeId => ({ nodeId, directoryId: `directory-${nodeId}` }))
+  const features = controllerFeatures(true).slice(0, -1)
+  const controllers = new Map(Array.from(metadata.image.controllers, ([id, each]) => [id, { ...each, features }]))
+  const next = (machines: string[]) => {
+    const brokers = new Map(machines.map((machine, index) => [index + 1, { machine }]))
+    return nextVoters({ controllers, brokers } as unknown as MetadataImage, [1], fetching).map(each => each.nodeId)
+  }
+  t.strictSame(
+    [['a'], ['a', 'b', 'b'], ['a', 'b', 'c']].map(next),
+    [[], [], [2, 3]],
+    'an older release needs its broker'
+  )
+})
+
+test('a growth that was interrupted after the upgrade continues after a restart, and then ends', async t => {
+  const start = await starter(t)
+  const first = await start(1)
+  const additions = t.capture(first.services.controller.metadataLog.voterRequests, 'onAdd', async () => DONE)
+  await start(2)
+  await start(3)
+  await until(() => additions.calls.length > 0, 'kraft.version is 1')
+  await first.stop()
+  const { metadata, metadataLog } = (await start(1)).services.controller
+  await until(
+    () => metadataLog.voters.length === 3 && growingEntry.read(metadata.image) === null,
+    'the growth has ended'
+  )
+  t.strictSame(metadataLog.voters, [1, 2, 3])
 })
