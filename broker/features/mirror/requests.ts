@@ -21,6 +21,7 @@ import type { MirrorParts } from './parts.ts'
 import type { Matcher } from './patterns.ts'
 import { readAcls } from './rounds/acls.ts'
 import { KnownSettings } from './rounds/known-settings.ts'
+import { releaseNote, wantsSchemas } from './rounds/registry.ts'
 import { planTopics, registryTopic } from './rounds/topic-plan.ts'
 import { skipSchemaIds, skipUnknownSchemaIds } from './schema-ids.ts'
 import { seal, unseal } from './source/secrets.ts'
@@ -117,24 +118,27 @@ async function update(
   const isMoved = settings.from !== undefined && JSON.stringify(settings.from) !== JSON.stringify(mirror.settings.from)
   if (isMoved && hasLogin && properties === null)
     refuse(['the stored credentials are not sent to other addresses; give --config again'])
+  const choice = settings.copiesSchemas === undefined ? {} : { omitsSchemas: !settings.copiesSchemas }
   const preview =
     isMoved || properties !== null || movedTopics
       ? await look(
           mirrors,
           name,
-          { ...mirror.settings, ...settings },
+          { ...mirror.settings, ...settings, ...choice },
           properties ?? storedProperties(parts, mirror),
           movedTopics ? null : sourceClusterId
         )
       : { sourceClusterId, topics: [], notes: [] }
-  const choice = settings.copiesSchemas === undefined ? {} : { omitsSchemas: !settings.copiesSchemas }
   await take(parts, mirror, {
     kind: 'update',
     settings: { ...settings, ...choice },
     login: properties && loginOf(parts, properties)
   })
   if (movedTopics) await moveSource(mirrors, mirror, preview.sourceClusterId, movedTopics)
-  return preview
+  const registry = registryTopic(parts)
+  const isWanted = wantsSchemas({ ...mirror.settings, ...settings, ...choice }, registry)
+  if (isWanted || !mirrors.topicsOf(name).has(registry)) return preview
+  return { ...preview, notes: [...new Set([...preview.notes, releaseNote(mirror, registry)])] }
 }
 
 /** The next round takes the new ids of the topics. Their leaders compare the last batches before they go on. */

@@ -2,7 +2,7 @@
 import type { Mirror, TopicEnds } from '../../../protocol/calls/mirror-description.ts'
 import { ignoreFailure } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
-import { isPromotedName } from '../../../replication/metadata/mirror-state.ts'
+import { isPromoted, isPromotedName, mirrorsOf } from '../../../replication/metadata/mirror-state.ts'
 import type { Mirrors } from './mirrors.ts'
 import type { MirrorParts } from './parts.ts'
 import { registryTopic } from './rounds/topic-plan.ts'
@@ -21,7 +21,11 @@ export async function skipSchemaIds(mirrors: Mirrors, mirror: Mirror, ends: Topi
   const topic = registryTopic(parts)
   const isCopied = mirror.settings.copiesSchemas || mirrors.topicsOf(mirror.name).has(topic)
   if (!isCopied || isPromotedName(parts.metadata.image, mirror.name, topic)) return
-  const hasAll = ends.some(([name, known]) => name === topic && known !== null)
+  // Otherwise both registries would give id 8 after id 7, and the other mirror would copy records with the source's 8.
+  const isSourceFollowed = mirrorsOf(parts.metadata.image).some(
+    each => each.id !== mirror.id && each.sourceClusterId === mirror.sourceClusterId && !isPromoted(each)
+  )
+  const hasAll = !isSourceFollowed && ends.some(([name, known]) => name === topic && known !== null)
   const nowMs = hasAll
     ? await mirrors.running(mirror)?.source().then(lastFailoverAt).catch(ignoreFailure)
     : Math.floor(parts.clock.nowMs())

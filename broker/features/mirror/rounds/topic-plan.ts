@@ -6,7 +6,7 @@ import { ErrorCode, errorName } from '../../../../protocol/errors.ts'
 import { type Offset, type Uuid, ZERO_UUID } from '../../../../protocol/types.ts'
 import type { CopiedTopic } from '../../../../replication/controller/mirrors/mirror-topics.ts'
 import type { Replication } from '../../../../replication/controller/topics/auto-create.ts'
-import { isPromotedName, mirrorOf, writingMirrorOf } from '../../../../replication/metadata/mirror-state.ts'
+import { isPromotedName, writingMirrorOf } from '../../../../replication/metadata/mirror-state.ts'
 import type { Topic } from '../../../../replication/metadata/partition.ts'
 import type { OwnTopic } from '../context.ts'
 import type { MirrorParts } from '../parts.ts'
@@ -14,6 +14,7 @@ import { type Matcher, matcherOfList } from '../patterns.ts'
 import type { Described } from '../source/settings.ts'
 import type { Source, SourceMetadata, SourceTopic } from '../source/source.ts'
 import type { KnownSettings } from './known-settings.ts'
+import { isCopyOfSource, registryRefusal, releaseNote, wantsSchemas } from './registry.ts'
 import { copiesAt, type Origins, originsAt, reversalRefusal } from './reversal.ts'
 import type { Obstacle } from './rounds.ts'
 import { copiedSettings, KEEPS_ALL } from './topic-settings.ts'
@@ -40,9 +41,6 @@ const NOT_SHOWN: readonly Described[] = [ErrorCode.TOPIC_AUTHORIZATION_FAILED, E
 const UNKNOWN_SETTINGS =
   'the source does not show the settings (its user needs DescribeConfigs), so nothing expires or is compacted here'
 const TAKEN = 'delete it here, or exclude it from the mirror'
-const OWN_SCHEMAS =
-  "both clusters have schemas, so copied records could decode with the wrong ones; give --no-schemas if 'moldau " +
-  "schema import' has copied them or the topics use none, and otherwise mirror into a cluster without schemas"
 
 export function planTopics(o: Planning, metadata: SourceMetadata): Promise<TopicPlan> {
   return new Planner(o).plan(metadata)
@@ -80,7 +78,8 @@ class Planner {
     const own = this.#o.topics()
     const registry = registryTopic(parts)
     this.#sourceClusterId = clusterId
-    this.#hasSchemas = !mirror.settings.omitsSchemas && topics.some(each => each.name === registry)
+    const showsSchemas = topics.some(each => each.name === registry)
+    this.#hasSchemas = showsSchemas && wantsSchemas(mirror.settings, registry)
     for (const each of found) await this.#planTopic(each, own.get(each.name), described.get(each.name))
     const { notes, obstacles } = this.#plan
     for (const name of [...own.keys()]
@@ -94,17 +93,34 @@ class Planner {
     const isPromoted = (name: string | null): boolean => isPromotedName(parts.metadata.image, mirror.name, name ?? '')
     if (found.length === 0 && !topics.some(each => isPromoted(each.name)))
       notes.push("no topic matches, among those that the source's user may read")
-    if (mirror.settings.copiesSchemas && !topics.some(each => each.name === registry))
-      notes.push(`the source shows no topic ${registry}; copy the schemas with 'moldau schema import'`)
+    const ofSchemas = this.#schemasNote(showsSchemas, own.has(registry))
+    if (ofSchemas !== null) notes.push(ofSchemas)
     return this.#plan
   }
 
-  async #planTopic(
-    { name, topicId, partitions }: Named,
-    copy: OwnTopic | undefined,
-    described: Described | undefined
-  ): Promise<void> {
+  #schemasNote(showsSchemas: boolean, hasCopy: boolean): string | null {
     const { parts, mirror } = this.#o
+    const { image } = parts.metadata
+    const { copiesSchemas, omitsSchemas } = mirror.settings
+    const registry = registryTopic(parts)
+    const isWanted = wantsSchemas(mirror.settings, registry)
+    if (hasCopy && !isWanted) return releaseNote(mirror, registry)
+    const here = image.topicsByName.get(registry)
+    const isCopied = here !== undefined && isCopyOfSource(image, here, this.#sourceClusterId)
+    if (showsSchemas) {
+      if (isWanted || omitsSchemas || isCopied || isPromotedName(image, mirror.name, registry)) return null
+      return `topic ${registry} is excluded, so copied records could decode with the wrong schemas; give --schemas or --no-schemas`
+    }
+    const unseen = `the source shows no topic ${registry}`
+    const remedy = "copy the schemas with 'moldau schema import'"
+    if (here !== undefined && !isCopied && !omitsSchemas)
+      return `${unseen}, so copied records could decode with the wrong schemas of this cluster; if they use schemas, ${remedy}; --no-schemas ends this note`
+    return copiesSchemas ? `${unseen}; ${remedy}` : null
+  }
+
+  async #planTopic(there: Named, copy: OwnTopic | undefined, described: Described | undefined): Promise<void> {
+    const { parts, mirror } = this.#o
+    const { name, topicId, partitions } = there
     const { created, changed, obstacles } = this.#plan
     const isGone = described === undefined || described === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     if (isGone || (copy && !isSameTopic(copy, topicId)) || isPromotedName(parts.metadata.image, mirror.name, name))
@@ -122,7 +138,7 @@ class Planner {
       if (this.#origins.mirrored.has(name)) return this.#note(name, 'is reversed as soon as the source has promoted it')
     }
     const present = copy ? undefined : parts.metadata.image.topicsByName.get(name)
-    if (present) return await this.#planReversal(present, topicId, described)
+    if (present) return await this.#planReversal(present, there, described)
     const sourceTopicId = topicId === ZERO_UUID ? (copy?.sourceTopicId ?? topicId) : topicId
     const topic = {
       name,
@@ -134,17 +150,23 @@ class Planner {
     else if (hasChanged(copy, topic)) changed.push({ topicId: copy.topic.topicId, topic })
   }
 
-  async #planReversal(present: Topic, sourceTopicId: Uuid, described: Described): Promise<void> {
-    const { parts, mirror } = this.#o
+  async #planReversal(present: Topic, there: Named, described: Described): Promise<void> {
+    const { parts, mirror, source } = this.#o
+    const sourceTopicId = there.topicId
     const { name, topicId, partitions } = present
     const { reversed, obstacles } = this.#plan
     if (!mirror.settings.isReverse || writingMirrorOf(parts.metadata.image, topicId) !== null) {
       // A topic that was made here reaches the source through a reverse mirror.
       this.#copiesThere ??= await copiesAt(parts, this.#o.source)
       if (this.#copiesThere.has(name) && writingMirrorOf(parts.metadata.image, topicId) === null) return
-      if (name !== registryTopic(parts))
-        obstacles.push({ topic: name, text: `topic ${name} exists here already; ${TAKEN}` })
-      else if (!this.#isCopyOfSource(topicId)) obstacles.push({ topic: name, text: OWN_SCHEMAS })
+      const text =
+        name === registryTopic(parts)
+          ? await registryRefusal(parts.metadata.image, present, there, {
+              source,
+              sourceClusterId: this.#sourceClusterId
+            })
+          : `topic ${name} exists here already; ${TAKEN}`
+      if (text !== null) obstacles.push({ topic: name, text })
       return
     }
     const origin = this.#origins?.promoted.get(sourceTopicId)
@@ -166,13 +188,6 @@ class Planner {
     )
     const topic = { name, sourceTopicId, partitionCount: partitions.length, settings, createdMs: origin.promotedMs }
     reversed.push({ topicId, topic: { ...topic, isReversed: true }, ends: origin.ends })
-  }
-
-  /** Whether another mirror keeps the topic equal to that of the same source. */
-  #isCopyOfSource(topicId: Uuid): boolean {
-    const { image } = this.#o.parts.metadata
-    const name = writingMirrorOf(image, topicId)
-    return name !== null && mirrorOf(image, name)?.sourceClusterId === this.#sourceClusterId
   }
 
   #settingsOf(name: string, copy: OwnTopic | undefined, described: Described): CopiedTopic['settings'] {
@@ -203,7 +218,7 @@ export function topicChoice(parts: MirrorParts, { name: mirror, settings }: Plan
   const isExcluded = matcherOfList(settings.excludedTopics)
   return name => {
     if (isPromotedName(parts.metadata.image, mirror, name)) return false
-    if (name === registryTopic(parts)) return settings.copiesSchemas || !settings.omitsSchemas
+    if (name === registryTopic(parts)) return wantsSchemas(settings, name)
     return !name.startsWith('__') && isIncluded(name) && !isExcluded(name)
   }
 }
