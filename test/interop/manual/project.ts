@@ -26,7 +26,7 @@ export async function checkInstallation(scratch: string, checks: Checks): Promis
       npm_config_prefer_offline: 'true',
       npm_config_audit: 'false'
     }
-    const { code, stdout, stderr } = await run('bash', ['-ec', command], { cwd, env, ...LONG })
+    const { code, stdout, stderr } = await run('bash', ['--norc', '-ec', command], { cwd, env, ...LONG })
     assert.equal(code, 0, `${command}\n${stdout}${stderr}`)
   }
   const install = async (project: string, command: string): Promise<void> => {

@@ -1,4 +1,5 @@
 // Runs command lines as a reader of the manual would: in bash, in one directory, with `moldau` on the path.
+// Without --norc, bash reads the user's .bashrc when its input is a socket, as the pipes of Node.js are.
 import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -48,7 +49,7 @@ export class Terminal {
 
   attempt(line: string, input = ''): Promise<Outcome> {
     const options = { cwd: this.directory, env: this.#env, limitMs: LIMIT_MS, input }
-    return run('bash', ['-o', 'pipefail', '-ec', line], options)
+    return run('bash', ['--norc', '-o', 'pipefail', '-ec', line], options)
   }
 
   /** Returns both streams of output. Rejects unless the exit code is 0. */
@@ -66,7 +67,7 @@ export class Terminal {
   /** Starts a program that runs until it is stopped. */
   start(name: string, line: string): void {
     const output = join(this.directory, `output-${this.#started++}`)
-    const child = launch('bash', ['-c', `exec env ${line}`], { cwd: this.directory, env: this.#env, output })
+    const child = launch('bash', ['--norc', '-c', `exec env ${line}`], { cwd: this.directory, env: this.#env, output })
     this.#running.set(name, { child, output })
   }
 
