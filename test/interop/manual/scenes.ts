@@ -45,8 +45,12 @@ export const SCENES: Readonly<Record<string, Scene>> = {
       terminal.write('invoice.pdf', ['%PDF'])
     },
     before: {
-      'moldau topic trim': terminal =>
-        terminal.run(`${ORDERS} -p 0 && moldau topic create copy documents -p 3 --if-not-exists`),
+      'moldau topic trim': async terminal => {
+        // The first record after the trim is a day old, so later examples that read recent hours lack nothing.
+        const old = `${JSON.stringify({ value: 'old', timestamp: Date.now() - 86_400_000 })}\n`
+        await terminal.run('moldau produce orders --json -p 0', old.repeat(2))
+        await terminal.run(`${ORDERS} -p 0 && moldau topic create copy documents -p 3 --if-not-exists`)
+      },
       'moldau group describe': terminal => terminal.run(BILLING),
       'moldau transaction list': terminal =>
         terminal.run(`node -e "const { Kafka } = require('kafkajs')

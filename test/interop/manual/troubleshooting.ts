@@ -26,7 +26,7 @@ const MISTAKES = {
   'Not authorized to access topics': 's/shop.orders/other/',
   'larger than the max message size': 's/value: .tea./value: Buffer.alloc(2e6)/',
   'Transactional Id authorization failed':
-    's/idempotent: true/&, transactionalId: "other"/; s/producer.send/producer.transaction/',
+    's/kafka.producer(/&{ transactionalId: "other" }/; s/producer.send/producer.transaction/',
   'Not authorized to access group':
     's/await producer.send.*/await kafka.consumer({ groupId: "other" }).run(); process.exit()/'
 }
