@@ -1,52 +1,138 @@
 // Parts that several forms and lists have in common.
 import type { ComponentChildren } from 'preact'
-import { useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { Dialog, Field, inputOf, Loading, Problem, Terminal, useAction } from './ui.tsx'
 
-interface ActionProps {
+interface FormProps {
   readonly title: string
-  /** The text of the button. */
-  readonly verb: string
   readonly isDangerous?: boolean
   readonly isIncomplete?: boolean
+  /** What the form depends on. It cannot be submitted while one of them is loading or has failed. */
+  readonly needs?: readonly { readonly data: unknown; readonly error: string | null }[]
   /** The equivalent `moldau` command. */
   readonly command: string | readonly string[]
-  readonly action: () => Promise<void>
   readonly onClose: () => void
   readonly children?: ComponentChildren
 }
 
+interface ActionProps extends FormProps {
+  /** The text of the button. */
+  readonly verb: string
+  readonly action: () => Promise<void>
+  /** For a dialog that stays open: `text` reports the success until `input` changes. */
+  readonly success?: { readonly text: string; readonly input: unknown }
+  /** Runs the action when the dialog opens. */
+  readonly startsAtOnce?: boolean
+}
+
 /** A dialog with a form whose submit button runs one action. */
-export function ActionDialog({
-  title,
-  verb,
-  isDangerous,
-  isIncomplete,
-  command,
-  action,
-  onClose,
-  children
-}: ActionProps) {
+export function ActionDialog(props: ActionProps) {
+  const { title, verb, isDangerous, needs = [], command, action, success, onClose, children } = props
   const { isBusy, error, run } = useAction()
+  const input = JSON.stringify(success?.input)
+  const [done, setDone] = useState({ input, times: 0 })
+  const times = success !== undefined && done.input === input ? done.times : 0
+  const missing = needs.find(each => each.error !== null) ?? needs.find(each => each.data === null)
+  const isIncomplete = props.isIncomplete === true || missing !== undefined
+  const start = (): void => {
+    if (isIncomplete) return
+    void run(async () => {
+      await action()
+      setDone({ input, times: times + 1 })
+    })
+  }
   const submit = (event: Event): void => {
     event.preventDefault()
-    void run(action)
+    if (times === 0) start()
   }
+  useLayoutEffect(() => {
+    if (props.startsAtOnce) start()
+  }, [])
+  const outcome = useRef<HTMLDivElement>(null)
+  useEffect(() => {
+    if (times > 0 || error !== null) outcome.current?.scrollIntoView({ block: 'center' })
+  }, [times, error])
   return (
-    <Dialog title={title} onClose={onClose}>
+    <Dialog title={title} isBusy={isBusy} onClose={onClose}>
       <form onSubmit={submit}>
         {children}
-        {error !== null && <Problem text={error} />}
+        <div ref={outcome}>
+          {missing !== undefined && <ListStatus {...missing} />}
+          {error !== null && <Problem text={error} />}
+          {times > 0 && (
+            <p class="notice ok" role="status">
+              {success?.text}
+              {times > 1 ? ` (${times} times)` : ''}.{' '}
+              <button type="button" class="small" aria-disabled={isBusy} onClick={start}>
+                Repeat
+              </button>
+            </p>
+          )}
+        </div>
         {[command].flat().map(each => (
           <Terminal command={each} />
         ))}
         <footer>
-          <button class={isDangerous ? 'danger' : 'main'} disabled={isBusy || isIncomplete}>
+          {/* A button that becomes `disabled` loses the focus. */}
+          <button class={isDangerous ? 'danger' : 'main'} disabled={isIncomplete} aria-disabled={isBusy || times > 0}>
             {verb}
           </button>
         </footer>
       </form>
     </Dialog>
+  )
+}
+
+interface PreviewProps<Plan> extends FormProps {
+  /** The input. A plan is shown and executed only while this equals the input that it was made for. */
+  readonly asked: unknown
+  readonly preview: () => Promise<Plan>
+  /** Requests the first preview when the dialog opens. */
+  readonly startsAtOnce?: boolean
+  readonly show: (plan: Plan) => ComponentChildren
+  /** The text of the button that confirms. */
+  readonly verb: (plan: Plan) => string
+  readonly allows?: (plan: Plan) => boolean
+  /** Executes the plan. What it returns replaces the form. */
+  readonly action: (plan: Plan) => Promise<ComponentChildren>
+}
+
+/** A dialog whose button first requests a preview, and then executes the plan that is shown. */
+export function PreviewDialog<Plan>({ asked, preview, show, verb, allows, action, ...form }: PreviewProps<Plan>) {
+  const input = JSON.stringify(asked)
+  const [found, setFound] = useState<{ input: string; plan: Plan } | null>(null)
+  const [isPlanning, setPlanning] = useState(false)
+  const [result, setResult] = useState<ComponentChildren>(null)
+  const shown = found?.input === input ? found : null
+  const step = async (): Promise<void> => {
+    // After a failure, the plan may be outdated or partly executed, so the button offers a new preview.
+    if (shown !== null) return setResult(await action(shown.plan).finally(() => setFound(null)))
+    setPlanning(true)
+    setFound({ input, plan: await preview().finally(() => setPlanning(false)) })
+  }
+  if (result) {
+    return (
+      <Dialog title={form.title} onClose={form.onClose}>
+        {result}
+        <footer>
+          <button type="button" class="main" autofocus onClick={form.onClose}>
+            Done
+          </button>
+        </footer>
+      </Dialog>
+    )
+  }
+  return (
+    <ActionDialog
+      {...form}
+      verb={shown === null ? 'Preview' : verb(shown.plan)}
+      isDangerous={shown !== null && form.isDangerous === true}
+      isIncomplete={form.isIncomplete === true || (shown !== null && allows?.(shown.plan) === false)}
+      action={step}
+    >
+      {form.children}
+      {shown === null ? isPlanning && <Loading /> : show(shown.plan)}
+    </ActionDialog>
   )
 }
 

@@ -160,14 +160,25 @@ async function copyText(text: string): Promise<void> {
 
 interface DialogProps {
   readonly title: string
+  /** While a request is in flight, Escape does nothing, because its outcome would not be seen. */
+  readonly isBusy?: boolean
   readonly onClose: () => void
   readonly children?: ComponentChildren
 }
 
-/** A dialog that closes when the user presses Escape or clicks outside it. The focus then returns to where it was. */
-export function Dialog({ title, onClose, children }: DialogProps) {
+/** The second click of a double click would repeat a fast action, or confirm a preview that nobody has read. */
+function ignoreSecondClick(event: MouseEvent): void {
+  if (event.detail < 2 || (event.target as Element).closest('button') === null) return
+  event.preventDefault()
+  event.stopPropagation()
+}
+
+/**
+ * A dialog that closes with Escape or its button, and then returns the focus to where it was. A click beside it does
+ * nothing, so that no input is lost by accident.
+ */
+export function Dialog({ title, isBusy, onClose, children }: DialogProps) {
   const dialog = useRef<HTMLDialogElement>(null)
-  const pressed = useRef<EventTarget | null>(null)
   // The clean-up of a layout effect runs while the dialog is still in the document.
   useLayoutEffect(() => {
     const shown = dialog.current
@@ -179,19 +190,22 @@ export function Dialog({ title, onClose, children }: DialogProps) {
       if (target instanceof HTMLElement) target.focus({ preventScroll: true })
     }
   }, [])
-  const onMouseDown = (event: MouseEvent): void => {
-    pressed.current = event.target
-  }
-  // Selecting text in a field may end outside of the dialog, which also counts as a click.
-  const onClick = (event: MouseEvent): void => {
-    if (event.target === dialog.current && pressed.current === dialog.current) onClose()
+  const onKeyDown = (event: KeyboardEvent): void => {
+    const isHeldEnter = event.key === 'Enter' && event.repeat && !(event.target instanceof HTMLTextAreaElement)
+    if (isHeldEnter || (event.key === 'Escape' && isBusy)) event.preventDefault()
   }
   // A file input sends `cancel` too.
   const onCancel = (event: Event): void => {
     if (event.target === dialog.current) onClose()
   }
   return (
-    <dialog ref={dialog} aria-label={title} onCancel={onCancel} onMouseDown={onMouseDown} onClick={onClick}>
+    <dialog
+      ref={dialog}
+      aria-label={title}
+      onCancel={onCancel}
+      onKeyDown={onKeyDown}
+      onClickCapture={ignoreSecondClick}
+    >
       <div class="dialog">
         <header>
           <h2>{title}</h2>
@@ -211,11 +225,15 @@ interface ActionState {
   readonly run: (work: () => Promise<void>) => Promise<void>
 }
 
-/** Runs an action, and stores its error so that the page can show it. */
+/** Runs one action at a time, and stores its error so that the page can show it. */
 export function useAction(): ActionState {
   const [isBusy, setBusy] = useState(false)
   const [error, setError] = useState<string | null>(null)
+  // Two events can arrive before the next rendering, and both would find `isBusy` false.
+  const isRunning = useRef(false)
   const run = async (work: () => Promise<void>): Promise<void> => {
+    if (isRunning.current) return
+    isRunning.current = true
     setBusy(true)
     setError(null)
     try {
@@ -223,6 +241,7 @@ export function useAction(): ActionState {
     } catch (failure) {
       setError(messageOf(failure))
     }
+    isRunning.current = false
     setBusy(false)
   }
   return { isBusy, error, run }
