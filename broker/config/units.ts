@@ -9,6 +9,9 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   w: 604_800_000
 }
 const AGE = /^(?:\d+(?:\.\d+)?(?:ms|s|m|h|d|w))+$/
+/** A unit as in "7 days" or "1h 30min". A capital M could mean months. */
+const SPELLED =
+  /(?<=\d) *((?:[Mm]illisecond|[Ss]econd|[Mm]inute|[Hh]our|[Dd]ay|[Ww]eek|sec|min)s?|ms|[smhdw])(?![a-z]) */g
 const IN_BYTES = /\.(bytes|bytes\.per\.second|throttled\.rate)$/
 const UNIT_BYTES: Readonly<Record<string, number>> = { k: 1024, m: 1024 ** 2, g: 1024 ** 3, t: 1024 ** 4 }
 
@@ -25,7 +28,11 @@ export function parseAge(text: string): number | null {
  *  bytes or in bytes per second. */
 export function plainValue(name: string, text: string): string {
   if (name.endsWith('.ms')) {
-    const ms = parseAge(text)
+    // Longer numbers would be rounded, such as Long.MAX_VALUE, which means no limit.
+    if (/^\d{16,}ms$/.test(text)) return text.slice(0, -2)
+    const ms = parseAge(
+      text.replace(SPELLED, (_, word: string) => (/^mil|^ms/i.test(word) ? 'ms' : word[0]!.toLowerCase()))
+    )
     return ms === null ? text : String(Math.round(ms))
   }
   return IN_BYTES.test(name) ? plainBytes(text) : text

@@ -1,4 +1,5 @@
 // moldau apply: gives a cluster the nodes, topics, users and ACLs of a file.
+
 import type { Command } from 'commander'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { VoterNotAdded } from '../admin/apply/nodes.ts'
@@ -6,11 +7,13 @@ import { runPlan } from '../admin/apply/plan.ts'
 import { stepsOf } from '../admin/apply/steps.ts'
 import { hasErrorCode, mayPass, type Remote } from '../remote/remote.ts'
 import { readDeclared } from './apply-file.ts'
+import { type ConfirmFlags, yesOption } from './base/confirm.ts'
 import { type ConnectionFlags, withConnection, withRemote } from './base/connection-flags.ts'
 import { printLine } from './base/print.ts'
+import { confirmLosses } from './base/settings-change.ts'
 import { repeatUntilDone, waitOption } from './base/waiting.ts'
 
-interface ApplyFlags extends ConnectionFlags {
+interface ApplyFlags extends ConnectionFlags, ConfirmFlags {
   readonly wait: number
   readonly dryRun?: boolean
 }
@@ -20,6 +23,7 @@ export function define(command: Command): void {
     .argument('<FILE>', 'JSON with the lists brokers, voters, topics, users and acls')
     .option('--dry-run', 'only check and show what would be created, changed and deleted')
     .addOption(waitOption('how long to wait for the cluster and the listed nodes'))
+    .addOption(yesOption())
     .action(apply)
 }
 
@@ -32,7 +36,12 @@ async function apply(path: string, flags: ApplyFlags): Promise<void> {
     printed.add(line)
   }
   for (const plan of stepsOf(readDeclared(path, 'FILE'))) {
-    const attempt = async (remote: Remote) => runPlan(await plan(remote), report, flags)
+    const attempt = async (remote: Remote): Promise<string | null> => {
+      const planned = await plan(remote)
+      const losses = planned.changes.flatMap(each => each.loss ?? [])
+      await confirmLosses(remote, losses, { ...flags, yes: flags.yes === true || flags.dryRun === true })
+      return await runPlan(planned, report, flags)
+    }
     await repeatUntilDone(endMs - performance.now(), () => withRemote(flags, attempt).catch(reasonToWait))
   }
   if (!flags.dryRun) printLine(`applied ${path}`)

@@ -1,11 +1,13 @@
 // moldau config get, set and delete: settings of topics, brokers and groups of a running cluster.
+
 import { type Command, InvalidArgumentError } from 'commander'
 import { settingOf } from '../../broker/config/settings/table.ts'
 import { underlyingKey } from '../../broker/config/sources/sources.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import { checkResource, checkSettingNames } from '../admin/settings.ts'
-import { alterSettings, type Resource, settingsOf, titleOf } from '../remote/configs.ts'
+import { checkResource } from '../admin/settings.ts'
+import { type Resource, settingsOf, titleOf } from '../remote/configs.ts'
 import { hintFor } from '../remote/topics.ts'
+import { type ConfirmFlags, yesOption } from './base/confirm.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,
@@ -14,7 +16,8 @@ import {
   withRemote
 } from './base/connection-flags.ts'
 import { printJson, printLine, printTable } from './base/print.ts'
-import { collectSettings, type TypedSetting } from './base/settings-text.ts'
+import { changeSettings } from './base/settings-change.ts'
+import { collectSettings, settingText, type TypedSetting } from './base/settings-text.ts'
 
 const OF = 'topic:NAME, broker:ID, broker (the defaults of all brokers), or group:NAME'
 
@@ -29,11 +32,13 @@ export function define(command: Command): void {
     .description('Change settings while the cluster runs.')
     .argument('<OF>', OF, resource)
     .argument('<name=value...>', 'for example retention.ms=7d', collectSettings)
+    .addOption(yesOption())
     .action(set)
   withConnection(command.command('delete'))
     .description('Reset settings to their defaults.')
     .argument('<OF>', OF, resource)
     .argument('<SETTING...>')
+    .addOption(yesOption())
     .action(remove)
 }
 
@@ -79,15 +84,14 @@ async function change(
   of: Resource,
   settings: readonly TypedSetting[],
   unset: readonly string[],
-  flags: ConnectionFlags
+  flags: ConnectionFlags & ConfirmFlags
 ): Promise<void> {
   await withRemote(flags, async remote => {
     await checkResource(remote, of)
-    await checkSettingNames(remote, of, [...settings.map(each => each.name), ...unset])
-    await alterSettings(remote, of, settings, unset)
+    await changeSettings(remote, of, { set: settings, unset }, flags)
   })
   const changes = [
-    ...settings.map(({ name, value }) => (isSecret(name) ? `${name} has a new value` : `${name}=${value}`)),
+    ...settings.map(({ name, value }) => (isSecret(name) ? `${name} has a new value` : settingText({ name, value }))),
     ...unset.map(name => `${name} has its default`)
   ]
   printLine(`changed ${titleOf(of)}: ${changes.join(', ')}`)

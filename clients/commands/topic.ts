@@ -7,10 +7,10 @@ import { mirrorsOfTopics } from '../admin/mirror/requests.ts'
 import { completeReplicas } from '../admin/partitions/elections.ts'
 import { type Tiers, tiersOf } from '../admin/partitions/tiers.ts'
 import { ageText, bytesText, plural } from '../admin/quantities.ts'
-import { checkSettingNames } from '../admin/settings.ts'
+import { ignoredRetention } from '../admin/retention-change.ts'
 import { addPartitions, createEach, deleteEach } from '../admin/topics.ts'
 import { allJobsIn, discardWarnings } from '../admin/unfinished-jobs.ts'
-import { alterSettings, ofTopic, settingsOf } from '../remote/configs.ts'
+import { ofTopic, settingsOf } from '../remote/configs.ts'
 import { unlessDenied } from '../remote/denied.ts'
 import { boundsOf } from '../remote/places.ts'
 import type { Remote } from '../remote/remote.ts'
@@ -27,7 +27,8 @@ import {
 import { topicLosses } from './base/losses.ts'
 import { note, printJson, printLine, printTable } from './base/print.ts'
 import { noteWarnings } from './base/record-flags.ts'
-import { collectSettings, collectWords, type TypedSetting } from './base/settings-text.ts'
+import { changeSettings } from './base/settings-change.ts'
+import { collectSettings, collectWords, settingText, type TypedSetting } from './base/settings-text.ts'
 import { defineTopicMove } from './cluster/moves.ts'
 import { definePurge, defineUndelete, listDeleted, PURGE_NOTE, purgeJustDeleted } from './deleted-topics.ts'
 import { defineElect } from './partitions/elect.ts'
@@ -62,6 +63,7 @@ export function define(command: Command): void {
     .option('-p, --partitions <N>', 'the new number of partitions; it can only grow', count)
     .option('-s, --set <name=value>', 'a setting; may be repeated', collectSettings, [])
     .option('-u, --unset <name>', 'reset a setting to its default; may be repeated', collectWords, [])
+    .addOption(yesOption())
     .action(alter)
   withConnection(command.command('delete'))
     .description('Delete topics with all their records.')
@@ -210,15 +212,24 @@ async function create(names: readonly string[], flags: CreateFlags): Promise<voi
   await withRemote(flags, async remote => {
     const failures: Error[] = []
     for (const { name, partitions: made, error } of await createEach(remote, drafts)) {
-      if (error === null) printLine(`created ${name}${made > 0 ? ` with ${plural(made, 'partition')}` : ''}`)
-      else if (error.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS && flags.ifNotExists) printLine(`${name} exists`)
+      if (error === null) {
+        printLine(`created ${name}${made > 0 ? ` with ${plural(made, 'partition')}` : ''}`)
+        noteWarnings([...shortRetention(settings), ...(await ignoredRetention(remote, name, settings))])
+      } else if (error.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS && flags.ifNotExists) printLine(`${name} exists`)
       else failures.push(error)
     }
     throwAll(failures)
   })
 }
 
-interface AlterFlags extends ConnectionFlags {
+/** Kafka's unit is the millisecond, but whoever types 7 or 30 means days. */
+function shortRetention(settings: readonly TypedSetting[]): string[] {
+  return settings
+    .filter(({ name, value }) => name === 'retention.ms' && /^[1-9]\d{0,2}$/.test(value))
+    .map(({ value }) => `records are deleted after ${value} milliseconds; for days, write retention.ms=${value}d`)
+}
+
+interface AlterFlags extends ConnectionFlags, ConfirmFlags {
   readonly partitions?: number
   readonly set: readonly TypedSetting[]
   readonly unset: readonly string[]
@@ -231,14 +242,11 @@ async function alter(name: string, flags: AlterFlags, command: Command): Promise
   }
   await withRemote(flags, async remote => {
     await topicsOf(remote, [name])
-    if (set.length + unset.length > 0) {
-      await checkSettingNames(remote, ofTopic(name), [...set.map(each => each.name), ...unset])
-      await alterSettings(remote, ofTopic(name), set, unset)
-    }
+    if (set.length + unset.length > 0) await changeSettings(remote, ofTopic(name), flags, flags)
     if (partitions !== undefined) await addPartitions(remote, name, partitions)
     const changes = [
       ...(partitions === undefined ? [] : [plural(partitions, 'partition')]),
-      ...set.map(each => `${each.name}=${each.value}`),
+      ...set.map(settingText),
       ...unset.map(each => `${each} has its default`)
     ]
     printLine(`changed ${name}: ${changes.join(', ')}`)

@@ -9,6 +9,8 @@ export interface Change {
   readonly intended: readonly string[]
   /** The lines of a real run. */
   readonly done: readonly string[]
+  /** The records that the change deletes. */
+  readonly loss?: string
   /** Changes nothing, and rejects if `make` is known to fail. */
   check(): Promise<unknown>
   make(): Promise<unknown>

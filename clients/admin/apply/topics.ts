@@ -8,6 +8,7 @@ import { alterSettings, ofTopic, settingsOf } from '../../remote/configs.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { plural } from '../quantities.ts'
+import { retentionLoss } from '../retention-change.ts'
 import { splitChanges } from '../settings.ts'
 import { addPartitions, createEach } from '../topics.ts'
 import { drainedAmong } from './nodes.ts'
@@ -81,11 +82,13 @@ async function newSettings(remote: Remote, topic: WantedTopic): Promise<Change[]
   const unset = wanted.unset.filter(each => own.has(each))
   const all = [...set, ...unset.map(each => ({ name: each, value: 'the default' }))]
   if (all.length === 0) return []
+  const loss = await retentionLoss(remote, ofTopic(name), { set, unset })
   const before = (key: string): string => own.get(key) ?? 'the default'
   return [
     {
       intended: all.map(each => `change topic ${name}: ${each.name} from ${before(each.name)} to ${each.value}`),
       done: [`changed topic ${name}: ${all.map(each => each.name).join(', ')}`],
+      ...(loss !== null && { loss: loss.text }),
       check: () => alterSettings(remote, ofTopic(name), set, unset, { validateOnly: true }),
       make: () => alterSettings(remote, ofTopic(name), set, unset)
     }

@@ -1,6 +1,8 @@
 // Settings as people type them: name=value, where times and sizes may have a unit.
+
 import { InvalidArgumentError } from 'commander'
 import { plainBytes, plainValue } from '../../../broker/config/units.ts'
+import { ageText, bytesText } from '../../admin/quantities.ts'
 
 export interface TypedSetting {
   readonly name: string
@@ -33,4 +35,12 @@ export function parseByteRate(text: string): number {
   const bytes = plainBytes(text.replace(/\/s$/, '').replace(/(?<=^\d+) ?B$/, ''))
   if (!/^[1-9]\d{0,14}$/.test(bytes)) throw new InvalidArgumentError('It must be a size such as 50MB, or none.')
   return Number(bytes)
+}
+
+/** `name=value`, and what the value means if it is an amount: retention.ms=7 (7ms). */
+export function settingText({ name, value }: TypedSetting): string {
+  const amount = Number(value)
+  if (!(amount > 0 && Number.isSafeInteger(amount))) return `${name}=${value}`
+  if (name.endsWith('.ms')) return `${name}=${value} (${amount < 1000 ? `${amount}ms` : ageText(amount)})`
+  return name.endsWith('.bytes') ? `${name}=${value} (${bytesText(amount)})` : `${name}=${value}`
 }

@@ -1,6 +1,6 @@
 // What /api accepts and returns about brokers, the quorum, and moves of partitions.
 import { type Static, Type } from 'typebox'
-import { count, nullable, Setting, SettingChanges } from './contract.ts'
+import { Confirmation, count, nullable, Setting, SettingChanges } from './contract.ts'
 import { CertificateList } from './security.ts'
 
 const ids = (description: string) => Type.Array(count(), { description })
@@ -82,7 +82,7 @@ export const BrokerDetails = Type.Object({
   )
 })
 
-export const BrokerChange = Type.Object({ settings: SettingChanges }, { additionalProperties: false })
+export const BrokerChange = Type.Object({ settings: SettingChanges, ...Confirmation }, { additionalProperties: false })
 
 export const Quorum = Type.Object({
   leader: count(),

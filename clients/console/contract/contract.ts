@@ -209,10 +209,31 @@ export const SettingChanges = Type.Record(Type.String(), orNull(Type.String()), 
   description: 'Null returns a setting to its default'
 })
 
+/** For a change of settings that may delete records. */
+export const Confirmation = {
+  dryRun: Type.Optional(Type.Boolean()),
+  maxDeleted: Type.Optional(Type.Integer({ minimum: 0, description: 'Records that may be deleted; by default 0' }))
+}
+
+export const SettingsResult = Type.Object({
+  done: Type.Boolean(),
+  loss: Type.Optional(
+    Type.Object(
+      {
+        records: nullable(count('Null if they cannot be counted; any `maxDeleted` above 0 accepts that')),
+        text: Type.String()
+      },
+      { description: 'The existing records that the change deletes' }
+    )
+  ),
+  warnings: Type.Optional(Type.Array(Type.String()))
+})
+
 export const TopicChange = Type.Object(
   {
     partitions: Type.Optional(Type.Integer({ minimum: 1, description: 'The new partition count; it can only grow' })),
-    settings: Type.Optional(SettingChanges)
+    settings: Type.Optional(SettingChanges),
+    ...Confirmation
   },
   { additionalProperties: false }
 )
@@ -397,6 +418,7 @@ export type Setting = Static<typeof Setting>
 export type Partition = Static<typeof Partition>
 export type Topic = Static<typeof Topic>
 export type TopicDraft = Static<typeof TopicDraft>
+export type SettingsResult = Static<typeof SettingsResult>
 export type TopicChange = Static<typeof TopicChange>
 export type FilterMistake = Static<typeof FilterMistake>
 export type Bytes = Static<typeof Bytes>

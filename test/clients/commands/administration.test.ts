@@ -30,7 +30,9 @@ test('moldau topic creates, describes, alters and deletes topics', async t => {
   t.strictSame(made, {
     code: 0,
     out: 'created orders with 3 partitions\ncreated payments with 3 partitions\n',
-    err: ''
+    err: ['orders', 'payments']
+      .map(each => `moldau: retention.ms has no effect on topic ${each} unless cleanup.policy is compact,delete\n`)
+      .join('')
   })
   shows(t, await moldau('topic', 'create', 'orders'), { code: 1, out: '', err: /^moldau: topic orders: .*exists.*\n$/ })
   t.equal((await moldau('topic', 'create', 'orders', '--if-not-exists')).code, 0)

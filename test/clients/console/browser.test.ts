@@ -37,7 +37,7 @@ test('a topic can be created, changed and deleted in the console', options, asyn
   await page.getByRole('button', { name: 'Change retention.ms' }).click()
   await page.getByRole('textbox', { name: 'retention.ms' }).fill('soon')
   await page.getByRole('button', { name: 'Save' }).click()
-  await page.getByRole('alert').getByText(/soon/).waitFor()
+  await page.getByText("'soon' is not a duration").waitFor()
   await page.getByRole('textbox', { name: 'retention.ms' }).fill('1h')
   await page.getByRole('button', { name: 'Save' }).click()
   await page.getByText('3600000').waitFor()

@@ -136,7 +136,8 @@ test('the console shows and changes a cluster of three nodes', longOnly, async t
   await t.test('the page takes a broker into use again, and balances', { skip: WITHOUT_CHROMIUM }, async t => {
     const page = await openPage(t, `${address}/#/cluster/brokers/1/settings`)
     await page.getByRole('button', { name: 'Change cordoned.log.dirs' }).click()
-    await page.getByRole('button', { name: 'Use the default' }).click()
+    await page.getByLabel('Use the default').check()
+    await page.getByRole('button', { name: 'Save' }).click()
     await read('brokers/1', BrokerDetails, each => each.disks?.[0]?.state === 'online')
     await page.goto(`${address}/#/cluster`)
     await page.getByRole('button', { name: 'Balance' }).click()

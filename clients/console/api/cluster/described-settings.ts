@@ -15,12 +15,15 @@ const UNITS: readonly (readonly [RegExp, NonNullable<Setting['unit']>])[] = [
 
 export function describedSettings(type: Resource['type'], settings: readonly RemoteSetting[]): Setting[] {
   const rank = ({ isSetHere, source }: RemoteSetting): number => (isSetHere ? 0 : source === 'default' ? 2 : 1)
+  const keepsAll = settings.some(each => each.name === 'cleanup.policy' && each.value?.includes('delete') === false)
   return settings
     .toSorted((a, b) => rank(a) - rank(b))
     .map(each => {
       const general = each.name.replace(/^listener\.name\.[^.]+\./, '')
       const known = settingOf(type, general) ?? (type === 'broker' ? settingOf('broker quota', general) : undefined)
-      const effect = known?.ignored ? ` Without effect: ${known.ignored}.` : ''
+      const isIgnoredLimit = keepsAll && /^retention\.(ms|bytes)$/.test(each.name)
+      const ignored = isIgnoredLimit ? 'cleanup.policy does not include delete' : known?.ignored
+      const effect = ignored ? ` Without effect: ${ignored}.` : ''
       return {
         ...each,
         description: known === undefined ? null : known.doc + effect,

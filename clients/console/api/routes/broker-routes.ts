@@ -1,16 +1,18 @@
 // The routes under /api/brokers, and /api/quorum.
+
 import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
-import { checkResource, checkSettingNames, splitChanges } from '../../../admin/settings.ts'
+import { checkResource, checkSettingNames } from '../../../admin/settings.ts'
 import { addressText } from '../../../remote/addresses.ts'
-import { alterSettings } from '../../../remote/configs.ts'
 import { isDenied } from '../../../remote/denied.ts'
 import { describeQuorum, type QuorumDescription, type QuorumMember } from '../../../remote/quorum.ts'
 import { ResponseError } from '../../../remote/remote.ts'
 import { BrokerChange, BrokerDetails, BrokerList, Quorum } from '../../contract/cluster.ts'
+import { SettingsResult } from '../../contract/contract.ts'
 import { brokerDetails, brokerRows } from '../cluster/broker-details.ts'
 import { NO_CONTROLLER, promptly, requireDescribe } from '../cluster/prompt.ts'
-import { Done, type Route, route } from './route.ts'
+import { changeSettings } from '../cluster/settings-change.ts'
+import { type Route, route } from './route.ts'
 
 const Numbered = Type.Object({ broker: Type.Integer({ minimum: 0 }) })
 const DESCRIBE = 'Describe on the cluster'
@@ -43,16 +45,14 @@ export const brokerRoutes: readonly Route[] = [
     needs: 'Describe on the cluster, and DescribeConfigs and AlterConfigs on it',
     params: Numbered,
     body: BrokerChange,
-    response: Done,
+    response: SettingsResult,
     handle: async ({ params, body }, cluster) => {
       requireDescribe(cluster)
       const remote = await cluster.remote()
       const broker = { type: 'broker', name: String(params.broker) } as const
       await checkResource(remote, broker)
       await checkSettingNames(remote, broker, Object.keys(body.settings))
-      const { set, unset } = splitChanges(body.settings)
-      await alterSettings(remote, broker, set, unset)
-      return { done: true }
+      return await changeSettings(remote, broker, body)
     }
   }),
   route({

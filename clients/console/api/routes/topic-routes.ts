@@ -1,21 +1,23 @@
 // The routes under /api/topics: list the topics, describe one with its partitions and settings, and make changes.
+
 import { Type } from 'typebox'
 import { plainValue } from '../../../../broker/config/units.ts'
 import { statusesOf } from '../../../admin/checks/observations.ts'
 import { isProgressGroup } from '../../../admin/dead-letters.ts'
 import { tiersIn } from '../../../admin/partitions/tiers.ts'
-import { splitChanges } from '../../../admin/settings.ts'
+import { ignoredRetention } from '../../../admin/retention-change.ts'
 import { addPartitions, createEach, deleteEach } from '../../../admin/topics.ts'
-import { alterSettings, ofTopic, settingsOf } from '../../../remote/configs.ts'
+import { ofTopic, settingsOf } from '../../../remote/configs.ts'
 import { unlessDenied } from '../../../remote/denied.ts'
 import { boundsOf } from '../../../remote/places.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import { keyOf, offsetsAt, type TopicInfo, topicsOf } from '../../../remote/topics.ts'
-import { Topic, TopicChange, TopicDraft, TopicList, type TopicRow } from '../../contract/contract.ts'
+import { SettingsResult, Topic, TopicChange, TopicDraft, TopicList, type TopicRow } from '../../contract/contract.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
 import { deletionOf, type OldestSegment, type Retention } from '../cluster/deletion.ts'
 import { describedSettings } from '../cluster/described-settings.ts'
 import { nullIfFailed } from '../cluster/one-broker.ts'
+import { changeSettings } from '../cluster/settings-change.ts'
 import { type Contents, contentsOf } from '../cluster/topic-contents.ts'
 import { replicasOn, type Sizes, storeSizeOf, totalBytes } from '../cluster/topic-sizes.ts'
 import { Done, type Route, route } from './route.ts'
@@ -93,14 +95,16 @@ export const topicRoutes: readonly Route[] = [
     summary: 'Create a topic',
     needs: 'Create on topic {name} or on the cluster',
     body: TopicDraft,
-    response: Done,
+    response: SettingsResult,
     handle: async ({ body }, cluster) => {
       const settings = Object.entries(body.settings ?? {}).map(([name, value]) => {
         return { name, value: plainValue(name, value) }
       })
-      const [created] = await createEach(await cluster.remote(), [{ ...body, settings }])
+      const remote = await cluster.remote()
+      const [created] = await createEach(remote, [{ ...body, settings }])
       if (created?.error) throw created.error
-      return { done: true }
+      const warnings = await ignoredRetention(remote, body.name, settings)
+      return { done: true, ...(warnings.length > 0 && { warnings }) }
     }
   }),
   route({
@@ -119,14 +123,14 @@ export const topicRoutes: readonly Route[] = [
     needs: 'AlterConfigs on topic {topic} to change settings, and Alter to add partitions',
     params: Named,
     body: TopicChange,
-    response: Done,
+    response: SettingsResult,
     handle: async ({ params: { topic }, body }, cluster) => {
       const remote = await cluster.remote()
       await topicsOf(remote, [topic])
-      const { set, unset } = splitChanges(body.settings ?? {})
-      if (set.length + unset.length > 0) await alterSettings(remote, ofTopic(topic), set, unset)
-      if (body.partitions !== undefined) await addPartitions(remote, topic, body.partitions)
-      return { done: true }
+      const result = await changeSettings(remote, ofTopic(topic), body)
+      if (body.partitions !== undefined)
+        await addPartitions(remote, topic, body.partitions, { validateOnly: !result.done })
+      return result
     }
   }),
   route({

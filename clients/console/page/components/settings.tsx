@@ -2,14 +2,16 @@
 // Each can be changed or returned to its default.
 
 import { useState } from 'preact/hooks'
-import type { Setting } from '../../contract/contract.ts'
+import type { Setting, SettingsResult } from '../../contract/contract.ts'
 import { pathOf } from '../../contract/paths.ts'
 import { request } from '../state/api.ts'
 import { capital, count } from '../text/format.ts'
 import { amountText } from '../text/setting-value.ts'
 import { commandLine } from '../text/terminal.ts'
-import { TextField } from './forms.tsx'
-import { type Column, Dialog, Empty, inputOf, Problem, Table, Terminal, useAction } from './ui.tsx'
+import { type AmountUnit, editableDuration, readAmount } from '../text/typed-amount.ts'
+import { AmountField } from './amount-field.tsx'
+import { ActionDialog, TextField } from './forms.tsx'
+import { type Column, Empty, inputOf, Table } from './ui.tsx'
 
 interface Owner {
   readonly type: 'topic' | 'group' | 'broker'
@@ -77,7 +79,9 @@ export function Settings({ owner, settings, mayChange, bootstrap, reload }: Prop
   }
   const resource = owner.type === 'broker' ? 'the cluster' : `this ${owner.type}`
   if (settings === null) return <Empty title={`You need DescribeConfigs on ${resource} to see these settings.`} />
-  const rows = settings.filter(each => `${each.name} ${each.description}`.toLowerCase().includes(search.toLowerCase()))
+  const rows = settings.filter(each =>
+    `${each.name} ${each.description}`.toLowerCase().includes(search.trim().toLowerCase())
+  )
   const columns = mayChange ? [...COLUMNS, change] : COLUMNS
   return (
     <div class="settings">
@@ -116,64 +120,76 @@ interface ChangeProps {
   readonly onClose: () => void
 }
 
-function Change({
-  owner,
-  setting: { name, value, isSetHere, isSecret, description, unit },
-  bootstrap,
-  onClose
-}: ChangeProps) {
+type Loss = NonNullable<SettingsResult['loss']>
+
+/** Records go on ageing while the user reads the warning, so a confirmation also covers this share more. */
+const AGEING = 0.1
+
+function Change({ owner, setting, bootstrap, onClose }: ChangeProps) {
+  const { name, value, isSetHere, isSecret, description, unit } = setting
   // Saving an untouched field would override an inherited value, or erase a secret. Typing the same value does set it.
-  const [edited, setTyped] = useState<string | null>(null)
-  const typed = edited ?? value ?? ''
-  const { isBusy, error, run } = useAction()
-  const save = (next: string | null): void => {
-    void run(async () => {
-      await request('PATCH', pathOf(owner.type, owner.name), { settings: { [name]: next } })
-      onClose()
-    })
+  const [edited, setEdited] = useState<string | null>(null)
+  const [isReset, setReset] = useState(false)
+  const [warned, setWarned] = useState<{ next: string | null; loss: Loss } | null>(null)
+  const typed = edited ?? (unit === 'milliseconds' ? editableDuration(value ?? '') : (value ?? ''))
+  const next = isReset ? null : isSecret ? typed : plainAmount(typed, unit)
+  const loss = warned?.next === next ? warned.loss : null
+  const save = async (): Promise<void> => {
+    if (edited === null && !isReset) return onClose()
+    const send = (more: object): Promise<SettingsResult> =>
+      request('PATCH', pathOf(owner.type, owner.name), { settings: { [name]: next }, ...more })
+    if (loss === null && owner.type !== 'group') {
+      const preview = await send({ dryRun: true })
+      if (preview.loss !== undefined) return setWarned({ next, loss: preview.loss })
+    }
+    const accepted = loss === null ? {} : { maxDeleted: Math.floor((loss.records ?? 1) * (1 + AGEING)) }
+    await send(accepted).finally(() => setWarned(null))
+    onClose()
   }
-  const submit = (event: Event): void => {
-    event.preventDefault()
-    if (edited === null) onClose()
-    else save(edited)
-  }
-  const hint = name.endsWith('.ms')
-    ? 'Milliseconds, or with a unit: 7d, 12h, 30m'
-    : name.endsWith('.bytes')
-      ? 'Bytes, or with a unit: 1GB, 500MB'
-      : capital(unit ?? '')
+  const of = `${owner.type}:${owner.name}`
+  const words = next === null ? ['delete', of, name] : ['set', of, `${name}=${isSecret ? 'SECRET' : typed.trim()}`]
   return (
-    <Dialog title={`Change ${name} of ${owner.type} ${owner.name}`} onClose={onClose}>
-      <form onSubmit={submit}>
-        {description !== null && <p>{description}</p>}
-        <TextField
-          label={name}
-          hint={hint}
-          {...(isSecret && { type: 'password' })}
-          autofocus
-          value={typed}
-          set={setTyped}
-        />
-        {error !== null && <Problem text={error} />}
-        <Terminal
-          command={commandLine(bootstrap, [
-            'config',
-            'set',
-            `${owner.type}:${owner.name}`,
-            `${name}=${isSecret ? 'SECRET' : typed}`
-          ])}
-        />
-        <footer>
-          {isSetHere && (
-            <button type="button" disabled={isBusy} onClick={() => save(null)}>
-              Use the default
-            </button>
-          )}
-          <button class="main" disabled={isBusy}>
-            Save
-          </button>
-        </footer>
-      </form>
-    </Dialog>
+    <ActionDialog
+      title={`Change ${name} of ${owner.type} ${owner.name}`}
+      verb={loss === null ? 'Save' : 'Save, and delete the records'}
+      isDangerous={loss !== null}
+      command={commandLine(bootstrap, ['config', ...words])}
+      action={save}
+      onClose={onClose}
+    >
+      {description !== null && <p>{description}</p>}
+      {!isReset && <ValueField setting={setting} value={typed} set={setEdited} />}
+      {isSetHere && (
+        <label class="check">
+          <input type="checkbox" checked={isReset} onChange={() => setReset(!isReset)} />
+          Use the default
+        </label>
+      )}
+      {loss !== null && (
+        <p class="notice warning" role="alert">
+          {capital(loss.text)}.
+        </p>
+      )}
+    </ActionDialog>
   )
+}
+
+const isAmount = (unit: Setting['unit']): unit is AmountUnit =>
+  unit === 'milliseconds' || unit === 'bytes' || unit === 'bytes per second'
+
+/** The broker's API finds a unit only in the usual names of settings. */
+function plainAmount(typed: string, unit: Setting['unit']): string {
+  const reading = isAmount(unit) ? readAmount(typed, unit) : null
+  return reading !== null && 'value' in reading ? reading.value : typed.trim()
+}
+
+function ValueField({ setting, ...field }: { setting: Setting; value: string; set: (value: string) => void }) {
+  const { name, unit, isSecret } = setting
+  if (!isAmount(unit)) {
+    return (
+      <TextField label={name} hint={capital(unit ?? '')} {...(isSecret && { type: 'password' })} autofocus {...field} />
+    )
+  }
+  const hint = unit === 'milliseconds' ? 'With a unit: 7d, 12h, 30s, 500ms' : `${capital(unit)}, or with a unit: 500MB`
+  return <AmountField label={name} unit={unit} hint={hint} autofocus {...field} />
 }
