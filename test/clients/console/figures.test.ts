@@ -88,6 +88,8 @@ test('a lag that varies around one level has no trend', t => {
   t.equal(trendOf([2900, 3700, 3750, 3790, 3780, 3900], [0, 80, 85, 90, 95, 100]), 10, 'no page was open for a while')
   t.equal(trendOf([0, 1, 2, 3, 4, 5].map(each => 1_000_000 + each * 50)), 10, 'a large lag grows slowly')
   t.equal(trendOf([90_010, 90_005, 90_000]), -1, 'a slow reader catches up')
+  t.equal(trendOf([293, 270, 270, 250, 243]), -2.5, 'two measurements are equal')
+  t.equal(trendOf([293, 270, 270, 270, 270, 270]), 0, 'the group has stopped')
   t.end()
 })
 

@@ -174,8 +174,9 @@ function isSteady(points: readonly LagPoint[]): boolean {
   const steps = points.slice(1).map((each, index) => each.lag - points[index]!.lag)
   const alwaysRises = steps.length >= RISES_MIN && steps.every(each => each > 0)
   const grows = (gap(early, late, 'lag') > noise || alwaysRises) && gap(early, late, 'behindMs') > 0
-  // A group that reads slowly through a large lag is catching up, however small the difference is.
-  const shrinks = gap(late, early, 'lag') > noise || steps.every(each => each < 0)
+  // A group that reads slowly through a large lag is catching up, however small the difference is. Two measurements
+  // between the same two commits are equal.
+  const shrinks = gap(late, early, 'lag') > (steps.every(each => each <= 0) ? 0 : noise)
   return !grows && !shrinks
 }
 
