@@ -1,5 +1,6 @@
 // The API behind the console, as a fastify application that does not listen on a socket. The broker's HTTP server
 // forwards requests to it.
+
 import assert from 'node:assert/strict'
 import swagger from '@fastify/swagger'
 import Fastify, {
@@ -36,6 +37,7 @@ import type { Route } from './routes/route.ts'
 import { securityRoutes } from './routes/security-routes.ts'
 import { subjectRoutes } from './routes/subject-routes.ts'
 import { topicRoutes } from './routes/topic-routes.ts'
+import { validationText } from './routes/validation.ts'
 
 export interface Api {
   respond(id: number, security: RequestSecurity | null, request: InjectOptions): Promise<LightMyRequestResponse>
@@ -225,6 +227,6 @@ function failureOf(error: FastifyError | MoldauError): { status: number; body: F
     return { status: statuses[error.code] ?? 503, body: { error: error.message, code: error.code } }
   }
   const { statusCode = 500, message, validation } = error as FastifyError
-  const text = validation ? `invalid request: ${message}` : message
+  const text = validation ? validationText(validation) : message
   return { status: statusCode, body: { error: text, code: statusCode < 500 ? 'ERR_USAGE' : 'ERR_INTERNAL' } }
 }

@@ -78,7 +78,11 @@ test('a request to /api that cannot succeed gets a status and one line that says
     ['groups/none/seek', {}, 400, /either `to` or `by`/],
     ['topics', { name: 'orders' }, 409, /exists/],
     ['topics', { name: 'a b' }, 422, /a b/],
-    ['topics', { nam: 'x' }, 400, /name/],
+    ['topics', { nam: 'x' }, 400, /^the field `name` is missing$/],
+    ['topics', { name: '' }, 400, /^the name must not be empty$/],
+    ['topics', { name: 'x', partitions: 1.5 }, 400, /^the number of partitions must be a whole number$/],
+    ['topics?sort=age', undefined, 400, /^the sort must be one of name, records, bytes, partitions$/],
+    ['moves/preview', { replicationFactor: 0 }, 400, /^the replication factor must be at least 1$/],
     ['topics/orders/records', { value: '?', isBase64: true }, 400, /base64/],
     ['replays', { topic: 'orders', into: 'x', from: 'start' }, 404, /there is no topic 'x'/],
     ['nothing', undefined, 404, /no such page/]
