@@ -102,7 +102,7 @@ function sentence(question: AccessQuestion, isAllowed: boolean, reason: string):
 }
 
 /** Reads the settings of one broker. All brokers of a cluster are expected to have the same settings. */
-async function authorizerSettings(remote: Remote): Promise<Omit<AccessRules, 'acls'>> {
+export async function authorizerSettings(remote: Remote): Promise<Omit<AccessRules, 'acls'>> {
   const hidden = { superUsers: null, allowsIfNoAcl: null }
   const [broker] = (await remote.metadata([])).brokers
   if (broker === undefined) return hidden

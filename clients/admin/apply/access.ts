@@ -1,10 +1,12 @@
 // Gives the listed users their passwords and exactly the listed ACLs. A cluster-wide setting remembers what earlier
 // runs have listed, so a user that is taken out of the file loses its login and its ACLs, and other users keep theirs.
+
 import { readList } from '../../../broker/config/settings/setting.ts'
 import { aclText, addAcls, javaHost, listAcls, type NamedAcl, removeAcls, sorted } from '../../remote/acls.ts'
 import { ALL_BROKERS, alterSettings, settingsOf } from '../../remote/configs.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { deleteUser, listUsers, setPassword } from '../../remote/users.ts'
+import { checkAdministratorRemains } from '../last-administrator.ts'
 import { type Change, checkMayAlterCluster, type Plan } from './plan.ts'
 
 export interface Login {
@@ -23,7 +25,7 @@ export function planUsers(remote: Remote, logins: readonly Login[]): Promise<Pla
       intended: [`delete the user ${name}`],
       done: [`deleted the user ${name}`],
       check: () => checkMayAlterCluster(remote, `user ${name}`),
-      make: () => deleteUser(remote, name)
+      make: () => checkAdministratorRemains(remote, { deletedUser: name }).then(() => deleteUser(remote, name))
     })
     const others = logins.filter(each => each.name !== remote.network.user?.name)
     const updates = others.map(each => passwordChange(remote, each, present))
@@ -61,7 +63,7 @@ export function planAcls(remote: Remote, acls: readonly NamedAcl[]): Promise<Pla
         intended: linesOf('add', added),
         done: linesOf('added', added),
         check,
-        make: () => addAcls(remote, added)
+        make: () => checkAdministratorRemains(remote, { added }).then(() => addAcls(remote, added))
       }
     }
     const removed = without(present, wanted)
@@ -69,7 +71,7 @@ export function planAcls(remote: Remote, acls: readonly NamedAcl[]): Promise<Pla
       intended: linesOf('remove', removed),
       done: linesOf('removed', removed),
       check,
-      make: () => removeAcls(remote, removed)
+      make: () => checkAdministratorRemains(remote, { removed }).then(() => removeAcls(remote, removed))
     }
     // New denials come first, so that no new right is in force without them.
     return [addition('DENY'), addition('ALLOW'), removal].filter(each => each.done.length > 0)

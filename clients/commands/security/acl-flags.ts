@@ -1,9 +1,11 @@
 // Defines and interprets the flags with which `moldau acl` names resources and operations.
+
 import { type Command, InvalidArgumentError } from 'commander'
 import { AclOperation, CLUSTER_NAME, OPERATIONS_OF, type ResourceKind, WILDCARD } from '../../../protocol/acls.ts'
 import { rangeOf } from '../../../protocol/address-ranges.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { ROLES } from '../../admin/acl-roles.ts'
+import { checkAclNames } from '../../admin/typed-names.ts'
 import { type NamedAcl, principalOf, resourceText } from '../../remote/acls.ts'
 
 type Operation = NamedAcl['operation']
@@ -100,7 +102,10 @@ export function aclsOf(
   flags: AclFlags & { readonly host?: readonly string[] }
 ): NamedAcl[] {
   const permissions = permissionsOf(flags, permission === 'ALLOW' ? 'all' : 'essential')
-  for (const each of permissions) checkNoPattern(each)
+  for (const each of permissions) {
+    checkNoPattern(each)
+    checkAclNames({ principal, ...each })
+  }
   return permissions.flatMap(each => (flags.host ?? [WILDCARD]).map(host => ({ principal, permission, ...each, host })))
 }
 

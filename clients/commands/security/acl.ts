@@ -1,8 +1,10 @@
 // moldau acl: list, allow, deny, remove, check.
+
 import { type Command, Option } from 'commander'
 import { EVERY_USER, OPERATIONS_OF } from '../../../protocol/acls.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { type AccessQuestion, checkAccess } from '../../admin/access-check.ts'
+import { checkAdministratorRemains } from '../../admin/last-administrator.ts'
 import {
   type AclSelection,
   aclText,
@@ -117,7 +119,10 @@ async function selected(remote: Remote, selections: readonly AclSelection[]): Pr
 
 async function add(permission: NamedAcl['permission'], principal: string, flags: ChangeFlags): Promise<void> {
   const acls = aclsOf(permission, principal, flags)
-  await withRemote(flags, remote => addAcls(remote, acls))
+  await withRemote(flags, async remote => {
+    await checkAdministratorRemains(remote, { added: acls })
+    await addAcls(remote, acls)
+  })
   report('added', acls, flags)
   if (permission === 'ALLOW' && flags.consumer && flags.group === undefined) {
     note('To read as a member of a group, the user also needs --consumer --group NAME.')
@@ -137,7 +142,11 @@ async function remove(principal: string, flags: RemoveFlags): Promise<void> {
   const selections = (flags.all ? [{}] : named).flatMap(each =>
     hosts.map((host): AclSelection => ({ principal, permission, ...each, ...host }))
   )
-  const acls = await withRemote(flags, remote => (flags.dryRun ? selected : removeAcls)(remote, selections))
+  const acls = await withRemote(flags, async remote => {
+    const removed = await selected(remote, selections)
+    await checkAdministratorRemains(remote, { removed })
+    return flags.dryRun ? removed : await removeAcls(remote, selections)
+  })
   if (acls.length === 0) {
     const advice = 'moldau acl list shows the ACLs; add --deny for DENY ACLs, or --prefix for prefixed ones'
     throw new MoldauError('ERR_UNKNOWN_NAME', `${principal} has no such ACL; ${advice}`)

@@ -1,9 +1,11 @@
 // moldau quota: list, set, remove.
+
 import { isDeepStrictEqual } from 'node:util'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { plainBytes } from '../../../broker/config/units.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { bytesText } from '../../admin/quantities.ts'
+import { checkUnpadded } from '../../admin/typed-names.ts'
 import { alterQuota, entityText, listQuotas, type QuotaEntity } from '../../remote/quotas.ts'
 import {
   type ConnectionFlags,
@@ -117,6 +119,7 @@ async function set(limits: Limits, flags: Flags): Promise<void> {
   const entity = requiredEntityOf(flags)
   const [starred] = Object.entries(entity).find(([, name]) => name === '*') ?? []
   if (starred !== undefined) throw new MoldauError('ERR_USAGE', `a quota has no wildcard; write --default-${starred}`)
+  for (const name of Object.values(entity)) checkUnpadded(name ?? '')
   await withRemote(flags, remote => alterQuota(remote, entity, limits))
   for (const [limit, value] of Object.entries(limits))
     printLine(`${entityText(entity)}: ${limit} is ${valueText(limit, value)}`)

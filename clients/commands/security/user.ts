@@ -10,10 +10,12 @@ import {
   SCRAM_MECHANISMS,
   type ScramMechanism
 } from '../../../protocol/scram.ts'
+import { checkAdministratorRemains } from '../../admin/last-administrator.ts'
 import { plural } from '../../admin/quantities.ts'
 import { MECHANISM, scramJaas } from '../../admin/secure/client-settings.ts'
 import { createFile } from '../../admin/secure/private-files.ts'
 import { propertiesText } from '../../admin/secure/properties-edit.ts'
+import { checkUnpadded } from '../../admin/typed-names.ts'
 import { listAcls } from '../../remote/acls.ts'
 import { addressText } from '../../remote/addresses.ts'
 import { type Remote, ResponseError } from '../../remote/remote.ts'
@@ -87,6 +89,7 @@ async function add(name: string, flags: AddFlags): Promise<void> {
   const password = flags.passwordStdin ? await readPassword() : generatePassword()
   const existed = await withRemote(flags, async (remote, properties) => {
     const exists = (await listUsers(remote, [name])).length > 0
+    if (!exists) checkUnpadded(name)
     if (exists && !flags.replace) {
       throw new MoldauError('ERR_REQUEST_FAILED', `the user ${name} exists; --replace gives it a new password`)
     }
@@ -131,6 +134,7 @@ async function remove(name: string, flags: ConnectionFlags): Promise<void> {
       if (error instanceof ResponseError) return []
       throw error
     })
+    await checkAdministratorRemains(remote, { deletedUser: name })
     await deleteUser(remote, name)
     printLine(`deleted the user ${name}`)
     if (acls.length === 0) return

@@ -1,4 +1,5 @@
 // /api/users, /api/acls, /api/quotas and /api/certificates.
+
 import { Type } from 'typebox'
 import { plainBytes } from '../../../../broker/config/units.ts'
 import { WILDCARD } from '../../../../protocol/acls.ts'
@@ -7,7 +8,9 @@ import { ErrorCode } from '../../../../protocol/errors.ts'
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { checkAccess } from '../../../admin/access-check.ts'
 import { expiryLevel } from '../../../admin/checks/expiry.ts'
+import { checkAdministratorRemains } from '../../../admin/last-administrator.ts'
 import { javaSettings, kafkajsCode, librdkafkaSettings } from '../../../admin/secure/client-settings.ts'
+import { checkAclNames, checkUnpadded } from '../../../admin/typed-names.ts'
 import { aclText, addAcls, listAcls, principalOf, removeAcls } from '../../../remote/acls.ts'
 import { alterQuota, entityText, listQuotas, type QuotaEntity } from '../../../remote/quotas.ts'
 import { ResponseError } from '../../../remote/remote.ts'
@@ -54,6 +57,7 @@ export const securityRoutes: readonly Route[] = [
     body: UserDraft,
     response: NewPassword,
     handle: async ({ body: { name, password } }, cluster) => {
+      checkUnpadded(name)
       const remote = await cluster.remote()
       const [existing] = await listUsers(remote, [name])
       if (existing !== undefined)
@@ -84,7 +88,9 @@ export const securityRoutes: readonly Route[] = [
     params: Named,
     response: Done,
     handle: async ({ params }, cluster) => {
-      await deleteUser(await cluster.remote(), params.user)
+      const remote = await cluster.remote()
+      await checkAdministratorRemains(remote, { deletedUser: params.user }, cluster.caller)
+      await deleteUser(remote, params.user)
       return { done: true }
     }
   }),
@@ -114,7 +120,10 @@ export const securityRoutes: readonly Route[] = [
     body: Type.Object({ acls: Type.Array(Acl, { minItems: 1, maxItems: 1000 }) }),
     response: Done,
     handle: async ({ body }, cluster) => {
-      await addAcls(await cluster.remote(), body.acls.map(checkedAcl))
+      const remote = await cluster.remote()
+      const added = body.acls.map(checkedAcl)
+      await checkAdministratorRemains(remote, { added }, cluster.caller)
+      await addAcls(remote, added)
       return { done: true }
     }
   }),
@@ -128,7 +137,9 @@ export const securityRoutes: readonly Route[] = [
     handle: async ({ query }, cluster) => {
       // A principal that already has a type prefix is not normalized, so that every listed ACL can be removed.
       const acl = query.principal.includes(':') ? query : { ...query, principal: principalOf(query.principal) }
-      const removed = await removeAcls(await cluster.remote(), [acl])
+      const remote = await cluster.remote()
+      await checkAdministratorRemains(remote, { removed: [acl] }, cluster.caller)
+      const removed = await removeAcls(remote, [acl])
       if (removed.length === 0) throw new MoldauError('ERR_UNKNOWN_NAME', `there is no ACL "${aclText(acl)}"`)
       return { done: true }
     }
@@ -213,6 +224,7 @@ function checkedAcl(acl: Acl): Acl {
       `'${resourceName}' would be compared literally; use * alone, or a prefix without *`
     )
   }
+  checkAclNames(acl)
   return withPrincipals(acl)
 }
 
@@ -230,6 +242,7 @@ function withPrincipals<T extends Acl | AccessQuestion>(subject: T): T {
 /** Refuses the wildcard `*` and the prefix `User:`. They are valid in an ACL, but in a quota they would match no
  *  client. */
 function checkEntity(entity: QuotaEntity): void {
+  for (const name of Object.values(entity)) checkUnpadded(name ?? '')
   if (Object.values(entity).includes(WILDCARD))
     throw new MoldauError('ERR_USAGE', 'a quota has no wildcard; set the default instead')
   if (entity.user?.startsWith('User:')) throw new MoldauError('ERR_USAGE', "omit 'User:' from the user of a quota")

@@ -7,10 +7,11 @@ import { Empty, Loading, Problem, Terminal, useAction } from '../components/ui.t
 import { get, queryText } from '../state/api.ts'
 import { usePermissions } from '../state/permissions.ts'
 import { capital } from '../text/format.ts'
-import { aclCommand, NO_SUBJECT, operationText, SubjectFields } from './acl-fields.tsx'
+import { aclCommand, NO_SUBJECT, operationText, SubjectFields, trimmed } from './acl-fields.tsx'
 
 export function AccessCheck({ bootstrap }: { bootstrap: string }) {
-  const [subject, setSubject] = useState(NO_SUBJECT)
+  const [typed, setSubject] = useState(NO_SUBJECT)
+  const subject = trimmed(typed)
   const [chosen, setChosen] = useState('WRITE')
   const [answer, setAnswer] = useState<(AccessAnswer & { path: string }) | null>(null)
   const { isBusy, error, run } = useAction()
@@ -29,7 +30,7 @@ export function AccessCheck({ bootstrap }: { bootstrap: string }) {
   return (
     <form class="access-check" onSubmit={submit}>
       <p class="muted">May a user do this, and by which rule?</p>
-      <SubjectFields subject={subject} set={setSubject} />
+      <SubjectFields subject={typed} set={setSubject} />
       <Choice label="Operation" options={options} value={operation} set={setChosen} />
       <p>
         <button class="main" disabled={isBusy}>

@@ -16,6 +16,11 @@ export const NO_SUBJECT: Subject = {
   patternType: 'LITERAL'
 }
 
+export function trimmed(subject: Subject): Subject {
+  const { principal, host, resourceName } = subject
+  return { ...subject, principal: principal.trim(), host: host.trim(), resourceName: resourceName.trim() }
+}
+
 export const RESOURCES: Readonly<Record<ResourceKind, string>> = {
   TOPIC: 'Topic',
   GROUP: 'Group',

@@ -7,10 +7,10 @@ import { ActionDialog, ListStatus } from '../components/forms.tsx'
 import { type Column, Empty, inputOf, Table } from '../components/ui.tsx'
 import { queryText, request, useList } from '../state/api.ts'
 import { usePermissions } from '../state/permissions.ts'
-import { goTo, linkTo, type Place } from '../state/router.ts'
+import { linkTo, type Place, showInstead } from '../state/router.ts'
 import { capital, plural } from '../text/format.ts'
 import { flag } from '../text/terminal.ts'
-import { aclCommand, NO_SUBJECT, operationText, RESOURCES, SubjectFields } from './acl-fields.tsx'
+import { aclCommand, NO_SUBJECT, operationText, RESOURCES, SubjectFields, trimmed } from './acl-fields.tsx'
 
 const REFRESH_MS = 5000
 
@@ -71,7 +71,7 @@ export function Acls({ place, bootstrap }: { place: Place; bootstrap: string }) 
           placeholder="Search: alice write orders"
           aria-label="Search ACLs"
           value={search}
-          onInput={inputOf(text => goTo(linkTo(place.path, { search: text })))}
+          onInput={inputOf(text => showInstead(linkTo(place.path, { search: text })))}
         />
         {mayAlter && (
           <div class="actions">
@@ -120,7 +120,8 @@ const ADVICE = {
 }
 
 function Add({ permission, bootstrap, onClose }: DialogProps & Pick<Acl, 'permission'>) {
-  const [subject, setSubject] = useState(NO_SUBJECT)
+  const [typed, setSubject] = useState(NO_SUBJECT)
+  const subject = trimmed(typed)
   const [checked, setChecked] = useState<Readonly<Record<string, boolean>>>({})
   const offered = [...OPERATIONS_OF[subject.resourceType], 'ALL' as const]
   const operations = offered.filter(each => checked[each])
@@ -137,7 +138,7 @@ function Add({ permission, bootstrap, onClose }: DialogProps & Pick<Acl, 'permis
       action={() => request('POST', 'acls', { acls }).then(onClose)}
       onClose={onClose}
     >
-      <SubjectFields subject={subject} set={setSubject} isPattern />
+      <SubjectFields subject={typed} set={setSubject} isPattern />
       <fieldset class="operations">
         <legend>Operations</legend>
         {offered.map(each => (

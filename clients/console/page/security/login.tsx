@@ -15,7 +15,7 @@ export function LoginPage({ isOptional = false }: { isOptional?: boolean }) {
   const submit = (event: Event): void => {
     event.preventDefault()
     void run(async () => {
-      await request('POST', 'session', isToken ? { token: secret.trim() } : { name, password: secret })
+      await request('POST', 'session', isToken ? { token: secret.trim() } : { name: name.trim(), password: secret })
       if (location.hash === LOGIN) goTo(linkTo([]))
       dispatchEvent(new Event(SESSION_CHANGED))
     })

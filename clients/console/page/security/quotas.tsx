@@ -2,6 +2,7 @@
 
 import { useState } from 'preact/hooks'
 import type { Quota, QuotaList } from '../../contract/security.ts'
+import { AmountField } from '../components/amount-field.tsx'
 import { ActionDialog, Choice, ListStatus, TextField, useFields } from '../components/forms.tsx'
 import { type Column, Empty, Table } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
@@ -85,20 +86,23 @@ export function Quotas({ bootstrap }: { bootstrap: string }) {
 }
 
 function Change({ quota, bootstrap, onClose }: { quota?: Quota; bootstrap: string; onClose: () => void }) {
-  const [entity, setEntity] = useState<Entity>(quota?.entity ?? { user: null })
+  const [typed, setEntity] = useState<Entity>({ user: null })
+  const entity: Entity =
+    quota?.entity ?? Object.fromEntries(Object.entries(typed).map(([type, name]) => [type, name?.trim() || null]))
   const { changes, field } = useFields(
     Object.fromEntries(Object.keys(LIMITS).map(name => [name, String(quota?.limits[name] ?? '')]))
   )
   const offered = Object.keys('ip' in entity ? OF_ADDRESSES : OF_CLIENTS)
-  const set = offered.filter(name => changes[name])
-  const removed = offered.filter(name => changes[name] === '')
-  const limits = Object.fromEntries([...set, ...removed].map(name => [name, changes[name] || null]))
+  const textOf = (name: string): string | undefined => changes[name]?.trim()
+  const set = offered.filter(textOf)
+  const removed = offered.filter(name => textOf(name) === '')
+  const limits = Object.fromEntries([...set, ...removed].map(name => [name, textOf(name) || null]))
   const flags = Object.entries(entity).flatMap(([type, name]) =>
     name === null ? [`--default-${type}`] : [`--${type}`, name]
   )
   const commands = [
     ...(set.length > 0 || removed.length === 0
-      ? [['set', ...flags, ...set.map(name => `${name}=${changes[name]}`)]]
+      ? [['set', ...flags, ...set.map(name => `${name}=${textOf(name)}`)]]
       : []),
     ...(removed.length > 0 ? [['remove', ...flags, ...removed]] : [])
   ]
@@ -112,19 +116,24 @@ function Change({ quota, bootstrap, onClose }: { quota?: Quota; bootstrap: strin
       onClose={onClose}
     >
       {quota === undefined ? (
-        <EntityFields entity={entity} set={setEntity} />
+        <EntityFields entity={typed} set={setEntity} />
       ) : (
         <p>Clear a field to remove its limit.</p>
       )}
       <div class="fields limits">
-        {offered.map(name => (
-          <TextField
-            label={LIMITS[name] ?? name}
-            hint={isInBytes(name) ? 'For example 500KB or 5MB' : undefined}
-            placeholder="not set"
-            {...field(name)}
-          />
-        ))}
+        {offered.map(name =>
+          isInBytes(name) ? (
+            <AmountField
+              label={LIMITS[name] ?? name}
+              unit="bytes per second"
+              hint="For example 500KB or 5MB"
+              placeholder="not set"
+              {...field(name)}
+            />
+          ) : (
+            <TextField label={LIMITS[name] ?? name} placeholder="not set" {...field(name)} />
+          )
+        )}
       </div>
     </ActionDialog>
   )

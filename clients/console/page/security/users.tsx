@@ -58,7 +58,7 @@ export function Users({ bootstrap }: { bootstrap: string }) {
         )
     }
   ]
-  const rows = data?.users.filter(each => each.name.toLowerCase().includes(search.toLowerCase()))
+  const rows = data?.users.filter(each => each.name.toLowerCase().includes(search.trim().toLowerCase()))
   return (
     <>
       <ListStatus data={data} error={error} />
@@ -112,7 +112,7 @@ function Password({ user, bootstrap, onClose }: DialogProps) {
       command={commandLine(bootstrap, [
         'user',
         'add',
-        name || 'NAME',
+        (isNew ? name.trim() : user) || 'NAME',
         ...flag('--replace', !isNew),
         ...flag('--password-stdin', chosen !== '')
       ])}
@@ -180,7 +180,7 @@ function Delete({ user, bootstrap, onClose }: DialogProps) {
       title={`Delete ${user}`}
       verb="Delete the user"
       isDangerous
-      isIncomplete={typed !== user}
+      isIncomplete={typed.trim() !== user.trim()}
       command={commandLine(bootstrap, ['user', 'delete', user])}
       action={() => request('DELETE', pathOf('user', user)).then(onClose)}
       onClose={onClose}

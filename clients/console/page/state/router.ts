@@ -38,3 +38,10 @@ export function usePlace(): Place {
 export function goTo(link: string): void {
   location.hash = link
 }
+
+/** For a search field or a sort order: adds no history entry. The view gets the new place before the next key, because a
+ *  field that is rendered with an older text loses its caret. */
+export function showInstead(link: string): void {
+  history.replaceState(history.state, '', link)
+  dispatchEvent(new Event('hashchange'))
+}
