@@ -12,6 +12,8 @@ export interface BrokerFacts {
   readonly isLive: boolean
   /** The space for new replicas; 0 if the broker accepts none. */
   readonly freeBytes: number
+  /** True if all its log directories are cordoned. */
+  readonly isCordoned?: boolean
   /** The other brokers on the same file system. They share the free space with this broker. */
   readonly sharesSpaceWith?: readonly BrokerId[]
 }

@@ -22,12 +22,13 @@ export type Loads = ReadonlyMap<string, Pick<PartitionFacts, 'load' | 'bytesIn'>
 
 interface Disks {
   readonly freeBytes: number
+  readonly isCordoned: boolean
   /** The names of the file systems that provide `freeBytes`. The names are unique only within one machine. */
   readonly volumes: readonly string[]
   readonly replicas: readonly (TopicPartition & { readonly bytes: number })[]
 }
 
-const NO_DISKS: Disks = { freeBytes: 0, volumes: [], replicas: [] }
+const NO_DISKS: Disks = { freeBytes: 0, isCordoned: false, volumes: [], replicas: [] }
 const IDLE = { load: 0, bytesIn: 0 }
 const OF_ONE_BROKER = { timeoutMs: 5000 }
 
@@ -104,12 +105,12 @@ async function brokersWithDisks(remote: Requests): Promise<{ broker: BrokerFacts
   const all = await Promise.all(
     brokers.map(async each => ({ ...each, ...(each.isFenced ? NO_DISKS : await disksOf(remote, each.brokerId, null)) }))
   )
-  return all.map(({ brokerId: id, rack, machine, isFenced, freeBytes, volumes, replicas }) => {
+  return all.map(({ brokerId: id, rack, machine, isFenced, freeBytes, isCordoned, volumes, replicas }) => {
     const sharesSpaceWith = all
       .filter(other => other.brokerId !== id && machine !== null && other.machine === machine)
       .filter(other => other.volumes.some(each => volumes.includes(each)))
       .map(other => other.brokerId)
-    return { broker: { id, rack, machine, isLive: !isFenced, freeBytes, sharesSpaceWith }, replicas }
+    return { broker: { id, rack, machine, isLive: !isFenced, freeBytes, isCordoned, sharesSpaceWith }, replicas }
   })
 }
 
@@ -153,5 +154,11 @@ export async function disksOf(
       usableBytes < 0 ? Number.POSITIVE_INFINITY : usableBytes
     ])
   )
-  return { freeBytes: [...free.values()].reduce((sum, each) => sum + each, 0), volumes: [...free.keys()], replicas }
+  const isCordoned = results.length > 0 && results.every(each => each.isCordoned)
+  return {
+    isCordoned,
+    freeBytes: [...free.values()].reduce((sum, each) => sum + each, 0),
+    volumes: [...free.keys()],
+    replicas
+  }
 }

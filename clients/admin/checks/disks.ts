@@ -44,6 +44,7 @@ export interface DiskForecast {
   /** Only present if the broker has several log directories. */
   readonly directory?: string
   readonly isOffline?: boolean
+  readonly isCordoned?: boolean
   readonly freeBytes: number
   readonly totalBytes: number
   /** Null if the disk will not be full within HORIZON_DAYS. */
@@ -122,7 +123,7 @@ async function disksOf(remote: Remote, broker: BrokerId): Promise<Disk[]> {
     throw error
   })
   const results = response?.results ?? []
-  return results.flatMap(({ errorCode, logDir, topics, usableBytes: freeBytes, totalBytes }) => {
+  return results.flatMap(({ errorCode, logDir, isCordoned, topics, usableBytes: freeBytes, totalBytes }) => {
     const isOffline = errorCode === ErrorCode.KAFKA_STORAGE_ERROR
     if (freeBytes < 0 && !isOffline) return []
     const replicas = topics.flatMap(({ name, partitions }) =>
@@ -136,7 +137,15 @@ async function disksOf(remote: Remote, broker: BrokerId): Promise<Disk[]> {
       })
     )
     return [
-      { broker, ...(results.length > 1 ? { directory: logDir } : {}), isOffline, freeBytes, totalBytes, replicas }
+      {
+        broker,
+        ...(results.length > 1 ? { directory: logDir } : {}),
+        isOffline,
+        isCordoned,
+        freeBytes,
+        totalBytes,
+        replicas
+      }
     ]
   })
 }

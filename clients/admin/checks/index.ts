@@ -1,6 +1,7 @@
 // The examination of a cluster behind `moldau doctor`, `moldau cluster` and the console's overview: first the causes
 // that a survey shows, then the checks that need more requests.
-import { isFailure } from '../../../protocol/failure.ts'
+
+import { isFailure, type MoldauError } from '../../../protocol/failure.ts'
 import { isDenied } from '../../remote/denied.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { addressFindings } from './addresses.ts'
@@ -13,6 +14,7 @@ import { checkDisks } from './disks.ts'
 import { type Finding, type NamedFinding, named, ordered, unchecked } from './finding.ts'
 import { checkGroups } from './groups.ts'
 import { checkMirrors } from './mirrors.ts'
+import { checkMoves } from './moves.ts'
 import { type Survey, statusesOf } from './observations.ts'
 import { checkPartitions } from './partitions.ts'
 import { checkPermissions } from './permissions.ts'
@@ -39,6 +41,7 @@ const CHECKS = {
   clocks: (_, { survey }) => clockFindings(survey),
   voters: (_, found) => [...voterFindings(found.survey, found), ...redundancyFindings(found.survey)],
   partitions: checkPartitions,
+  moves: checkMoves,
   disks: checkDisks,
   damage: (_, { survey }) => [...damageFindings(statusesOf(survey)), ...strayLogFindings(statusesOf(survey))],
   elections: (_, { survey }) => [
@@ -115,9 +118,17 @@ async function runCheck(
     if (!isFailure(error)) throw error
     if (error.code === 'ERR_CLOSED') return [unchecked(check, 'that was interrupted')]
     if (isDenied(error)) return [{ ...unchecked(check, error.message), isDenied: true }]
-    if (diagnosis.causes.length > 0) return [unchecked(check, error.message)]
+    if (diagnosis.causes.length > 0) return [unchecked(check, reasonInOutage(error, diagnosis))]
     return [{ level: 'problem', text: `the check of ${check} failed: ${error.message}` }]
   }
+}
+
+/** A healthy leader withholds a response while it waits for a missing follower. If broker 2 is down, a timeout may
+ *  therefore name broker 3. */
+export function reasonInOutage(error: MoldauError, nodes: Nodes): string {
+  const missing = unusable(nodes)
+  if (error.code !== 'ERR_TIMEOUT' || missing.length === 0) return error.message
+  return `requests wait for ${missing.length === 1 ? 'broker' : 'brokers'} ${missing.join(', ')}`
 }
 
 /** Returns the causes and the findings of all checks, the most urgent first. */

@@ -2,11 +2,10 @@
 
 import { listed } from '../../../protocol/listing.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
-import { ofTopic, settingsOf } from '../../remote/configs.ts'
-import { unlessDenied } from '../../remote/denied.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { type PartitionInfo, type TopicInfo, topicsOf } from '../../remote/topics.ts'
 import { plural } from '../quantities.ts'
+import { intolerance, type Minimums, minimumsOf } from '../write-tolerance.ts'
 import { isOut, type NodeState, type Nodes } from './conditions.ts'
 import { type Finding, unchecked } from './finding.ts'
 import { type Survey, statusesOf } from './observations.ts'
@@ -27,19 +26,7 @@ export async function checkPartitions(
   )
   if (!found.hasController) return withoutController(all, found.nodes)
   const behind = all.filter(each => each.isr.length < each.replicas.length)
-  const reading = settingsOf(
-    remote,
-    topics
-      .filter(each => each.partitions.some(({ isr, replicas }) => isr.length < replicas.length))
-      .map(each => ofTopic(each.name)),
-    ['min.insync.replicas']
-  )
-  const settings = await unlessDenied(reading, null)
-  const minimum = new Map(
-    topics
-      .filter(each => each.partitions.some(({ isr, replicas }) => isr.length < replicas.length))
-      .map((each, index) => [each.name, Number(settings?.[index]?.[0]?.value ?? 1)])
-  )
+  const minimum = await minimumsOf(remote, topics)
   const full = statusesOf(found.survey).flatMap(each => (each.fullDirectories.length > 0 ? [each.nodeId] : []))
   const { brokers } = await remote.any(describeCluster, { includePlacement: true })
   const machines = new Set(brokers.map(each => each.machine ?? each.brokerId)).size
@@ -50,8 +37,7 @@ interface Observed {
   readonly all: readonly Named[]
   readonly behind: readonly Named[]
   readonly topics: readonly TopicInfo[]
-  /** min.insync.replicas by topic. */
-  readonly minimum: ReadonlyMap<string, number>
+  readonly minimum: Minimums
   readonly nodes: readonly NodeState[]
   /** The brokers with a full disk. */
   readonly full: readonly number[]
@@ -135,7 +121,7 @@ function partitionFindings({ all, behind, topics, minimum, nodes, full, machines
       about: about(leaderless)
     })
   }
-  const refusing = behind.filter(each => each.leader >= 0 && each.isr.length < (minimum.get(each.topic) ?? 1))
+  const refusing = behind.filter(each => each.leader >= 0 && each.isr.length < (minimum.get(each.topic)?.value ?? 1))
   if (refusing.length > 0) {
     const names = listed(refusing.map(each => each.name))
     findings.push({
@@ -160,6 +146,9 @@ function partitionFindings({ all, behind, topics, minimum, nodes, full, machines
   const isUnnoticed = missing.some(({ id }) => all.some(each => each.isr.includes(id)))
   if (findings.length === 0 && !isUnnoticed)
     findings.push({ level: 'ok', text: `all replicas of ${plural(all.length, 'partition')} are in sync` })
+  const inSync = all.filter(each => each.isr.length === each.replicas.length)
+  const intolerant = intolerance(inSync, minimum, nodes.filter(each => each.isBroker).length)
+  if (intolerant !== null) findings.push({ level: 'warning', ...intolerant })
   const single = topics.filter(each => each.partitions.some(({ replicas }) => replicas.length === 1))
   // Moves need all brokers.
   if (machines > 1 && nodes.every(each => !isOut(each)) && single.length > 0) {

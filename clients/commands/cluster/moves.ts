@@ -1,5 +1,6 @@
 // moldau cluster balance, drain, shrink and replace, and moldau topic move: move partitions between brokers while
 // clients work.
+
 import { randomUUID } from 'node:crypto'
 import { type Command, Option } from 'commander'
 import { keepingAlive, systemClock } from '../../../broker/runtime/clock.ts'
@@ -12,10 +13,13 @@ import { type Rebalanced, type RebalanceOptions, rebalance } from '../../admin/b
 import { growingPartitions, stopRun } from '../../admin/balance/run-state.ts'
 import { raiseMinimumOfStateTopics } from '../../admin/balance/state-topics.ts'
 import { parseThrottle, THROTTLE } from '../../admin/balance/throttle.ts'
+import { planWarnings } from '../../admin/balance/warnings.ts'
 import { parseTopicChoice, partitionsIn, type TopicChoice } from '../../admin/partitions/choice.ts'
 import { bytesText, plural } from '../../admin/quantities.ts'
+import { minimumsOf } from '../../admin/write-tolerance.ts'
 import { unlessDenied } from '../../remote/denied.ts'
 import type { Remote } from '../../remote/remote.ts'
+import { topicsOf } from '../../remote/topics.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,
@@ -26,7 +30,7 @@ import {
 import { interrupts } from '../base/interrupt.ts'
 import { note, printJson, printLine } from '../base/print.ts'
 import { Progress } from '../base/progress.ts'
-import { parseCount, parsed, parsedList } from '../base/record-flags.ts'
+import { noteWarnings, parseCount, parsed, parsedList } from '../base/record-flags.ts'
 import { parseDuration } from '../base/waiting.ts'
 import { printPlan, warnOfLowRate } from './plan.ts'
 
@@ -203,12 +207,14 @@ async function moveWithProgress(
   given: Pick<RebalanceOptions, 'goal' | 'signal' | 'beforeMoves'>
 ): Promise<Rebalanced> {
   const { throttle: rate, measure: measureMs, dryRun } = flags
+  const minimums = await minimumsOf(remote, await topicsOf(remote, null))
   let line = new Progress(() => 'measuring the load')
   let latest: MoveProgress | null = null
   const onPlan = (plan: Rebalanced['plan']): void => {
     line.stop()
     if (flags.output === 'table') printPlan(plan, rate)
     warnOfLowRate(plan, rate)
+    noteWarnings(planWarnings(plan, given.goal, minimums))
   }
   const onProgress = (progress: MoveProgress): void => {
     const missing = progress.missing.filter(id => !latest?.missing.includes(id))

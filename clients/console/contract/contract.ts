@@ -54,6 +54,7 @@ export const Broker = Type.Object({
       'running, down, not responding, cut off, degraded, starting, fenced, not reachable from here, or unknown'
   }),
   isController: Type.Boolean(),
+  isCordoned: Type.Optional(Type.Boolean({ description: 'True if the broker gets no new replicas' })),
   leaders: count('Partitions that this broker leads'),
   replicas: count(),
   dataBytes: nullable(count()),

@@ -178,9 +178,9 @@ const brokerColumns = ({ hasController }: Overview): readonly Column<Broker>[] =
   {
     name: 'State',
     cell: each => {
-      const { condition, isController } = each
+      const { condition, isController, isCordoned } = each
       if (condition === 'running' && !hasController) return <span class="state warning">running, no controller</span>
-      const text = isController ? `${condition}, controller` : condition
+      const text = [condition, isCordoned && 'cordoned', isController && 'controller'].filter(Boolean).join(', ')
       return <span class={`state ${STATE_CLASSES[condition] ?? 'problem'}`}>{text}</span>
     }
   },

@@ -11,7 +11,7 @@ import { clusterState } from '../../../admin/checks/cluster-state.ts'
 import { diskFindings, diskForecasts } from '../../../admin/checks/disks.ts'
 import { expiryFindings } from '../../../admin/checks/expiry.ts'
 import { type NamedFinding, named, unchecked } from '../../../admin/checks/finding.ts'
-import { type CheckName, runChecks } from '../../../admin/checks/index.ts'
+import { type CheckName, reasonInOutage, runChecks } from '../../../admin/checks/index.ts'
 import { mirrorsIfAny } from '../../../admin/checks/mirrors.ts'
 import { mirrorsOfTopics } from '../../../admin/mirror/requests.ts'
 import { Remote } from '../../../remote/remote.ts'
@@ -65,6 +65,7 @@ const CHECKS: readonly CheckName[] = [
   'addresses',
   'voters',
   'partitions',
+  'moves',
   'damage',
   'store',
   'mirrors',
@@ -122,7 +123,7 @@ export class ClusterAccess {
   #watchedMs = Number.NEGATIVE_INFINITY
   #timer: NodeJS.Timeout | null = null
   #isMeasured = false
-  #lagProblem: string | null = null
+  #lagProblem: MoldauError | null = null
   #lagsReadAtMs: number | null = null
 
   constructor(options: ConsoleOptions) {
@@ -277,25 +278,24 @@ export class ClusterAccess {
       this.#lagProblem = null
     } catch (error) {
       if (!isFailure(error)) throw error
-      this.#lagProblem = error.message
+      this.#lagProblem = error
     }
   }
 
   /** Returns the findings apart from the causes. Findings about groups are not cached, so that they agree with the list
    *  of groups. */
   async findings(): Promise<readonly NamedFinding[]> {
-    const [checked, lags, { causes, hasController }] = await Promise.all([
-      this.#checked.get(),
-      this.measuredLags(),
-      this.nodes.get()
-    ])
+    const [checked, lags] = await Promise.all([this.#checked.get(), this.measuredLags()])
+    // A survey from before these reads would not show the node whose failure has held them up.
+    const found = await this.nodes.get()
+    const { causes, hasController } = found
     const problem = this.#lagProblem
     const ofGroups =
       problem === null
         ? groupFindings(lags)
         : causes.length > 0
-          ? [unchecked('groups', hasController ? problem : 'there is no controller')]
-          : [{ level: 'problem', text: `the positions of the groups cannot be read: ${problem}` } as const]
+          ? [unchecked('groups', hasController ? reasonInOutage(problem, found) : 'there is no controller')]
+          : [{ level: 'problem', text: `the positions of the groups cannot be read: ${problem.message}` } as const]
     // An expired certificate of a key store is among the causes.
     const certificates = this.certificates.filter(each => each.store !== 'key' || each.notAfterMs >= Date.now())
     return [

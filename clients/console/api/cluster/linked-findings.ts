@@ -15,6 +15,7 @@ const PAGE_OF_CHECK: Readonly<Record<string, Links[number]>> = {
   disks: { text: 'Brokers', path: ['cluster'] },
   load: { text: 'Brokers', path: ['cluster'] },
   partitions: { text: 'Topics', path: ['topics'] },
+  moves: { text: 'Moves', path: ['cluster', 'moves'] },
   groups: { text: 'Groups', path: ['groups'] },
   mirrors: { text: 'Mirrors', path: ['mirrors'] },
   certificates: { text: 'Certificates', path: ['security', 'certificates'] }

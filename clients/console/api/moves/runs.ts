@@ -110,7 +110,7 @@ function progressOf({ missing, ...totals }: MoveProgress): Partial<MoveRun> {
 }
 
 function endOf({ outcome, finished, notElected, cordoned }: Rebalanced): Partial<MoveRun> {
-  const notes = cordoned.map(id => `broker ${id} gets no new replicas until its setting cordoned.log.dirs is removed`)
+  const notes = cordoned.map(id => `broker ${id} gets no new replicas until you uncordon it on its page`)
   if (notElected.length > 0) notes.push(`the planned leaders of ${namesText(notElected)} could not be elected`)
   const state = outcome === 'planned' ? 'done' : outcome
   return { state, notes, finishedMoves: finished.length, copiedBytes: bytesToCopy(finished) }

@@ -6,6 +6,7 @@ import type { DiskForecast } from '../../../admin/checks/disks.ts'
 import { hasExpired, RENEWAL_ADVICE } from '../../../admin/checks/expiry.ts'
 import { type Finding, named, unchecked } from '../../../admin/checks/finding.ts'
 import type { Diagnosis } from '../../../admin/checks/index.ts'
+import { isProgressGroup } from '../../../admin/dead-letters.ts'
 import { type Broker, Overview } from '../../contract/contract.ts'
 import { NodeList } from '../../contract/nodes.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
@@ -169,6 +170,7 @@ function largestOf({ topics, sizes, mayDescribeCluster }: ClusterAccess): Overvi
 
 function behindOf({ lags }: ClusterAccess): Overview['behind'] {
   return lags.groups
+    .filter(each => !isProgressGroup(each))
     .filter(each => !each.isExcused && (each.lag ?? 0) > 0 && (each.behindMs ?? LISTED_MS) >= LISTED_MS)
     .map(({ group, lag, behindMs }) => ({ group, lag: lag ?? 0, behindMs }))
     .sort((a, b) => (b.behindMs ?? 0) - (a.behindMs ?? 0) || b.lag - a.lag)
@@ -188,6 +190,7 @@ function brokerView(state: BrokerState, disks: readonly DiskForecast[], { traffi
     state: state.state,
     condition,
     isController,
+    ...(own.length > 0 && own.every(each => each.isCordoned) && { isCordoned: true }),
     leaders,
     replicas,
     dataBytes: bytes,

@@ -1,13 +1,17 @@
 // The routes under /api/moves: the moves in progress, and balance and drain with their preview.
+
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { busiestBytes, endlessMoves, partitionsAfter, shareOf } from '../../../admin/balance/figures.ts'
 import { bytesToCopy, type Goal, namesText } from '../../../admin/balance/layout.ts'
 import { checkNodes } from '../../../admin/balance/membership.ts'
 import { runStateOf, stopRun } from '../../../admin/balance/run-state.ts'
 import { parseThrottle, THROTTLE } from '../../../admin/balance/throttle.ts'
+import { planWarnings } from '../../../admin/balance/warnings.ts'
 import { bytesText } from '../../../admin/quantities.ts'
+import { type Minimums, minimumsOf } from '../../../admin/write-tolerance.ts'
 import { unlessDenied } from '../../../remote/denied.ts'
 import { ResponseError } from '../../../remote/remote.ts'
+import { topicsOf } from '../../../remote/topics.ts'
 import { MovePreview, MoveRequest, MoveRun, MoveStart, Moves } from '../../contract/cluster.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
 import { movesInProgress } from '../cluster/moves-in-progress.ts'
@@ -54,10 +58,11 @@ export const moveRoutes: readonly Route[] = [
         ? { kind: 'drain', nodes: drain, replicationFactor }
         : { kind: 'balance', replicationFactor }
       const rate = parseThrottle(throttle)
-      const preview = await promptly(cluster, { limitMs: PREVIEW_MS }, remote =>
-        checkNodes(remote, goal).then(() => cluster.moves.preview(remote, goal, rate))
-      )
-      return previewView(preview)
+      return await promptly(cluster, { limitMs: PREVIEW_MS }, async remote => {
+        await checkNodes(remote, goal)
+        const preview = await cluster.moves.preview(remote, goal, rate)
+        return previewView(preview, await minimumsOf(remote, await topicsOf(remote, null)))
+      })
     }
   }),
   route({
@@ -100,11 +105,12 @@ function latestRun(cluster: ClusterAccess, around: Surroundings): MoveRun | null
   return latest === cluster.moves.latest ? latest.view : { ...latest.view, notes: [] }
 }
 
-function previewView({ id, plan, rate, earlierRunId }: Preview): MovePreview {
+function previewView({ id, goal, plan, rate, earlierRunId }: Preview, minimums: Minimums): MovePreview {
   const { layout, moves } = plan
   const after = partitionsAfter(layout, moves)
   const endless = endlessMoves(moves, rate)
   const notes = earlierRunId === null ? [] : ['another balance or drain is running; this one takes over from it']
+  notes.push(...planWarnings(plan, goal, minimums))
   if (endless.length > 0) {
     notes.push(`${namesText(endless)} cannot catch up with new records at ${bytesText(rate)}/s; raise the throttle`)
   }

@@ -1,16 +1,18 @@
 // One broker: its state, disks, connections by client, certificates and settings.
+
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import type { BrokerDetails, BrokerRow } from '../../contract/cluster.ts'
 import { pathOf } from '../../contract/paths.ts'
-import { ListStatus } from '../components/forms.tsx'
+import { ActionDialog, ListStatus } from '../components/forms.tsx'
 import { Settings } from '../components/settings.tsx'
 import { type Column, Empty, Table, Title } from '../components/ui.tsx'
 import { CertificateTable } from '../security/certificates.tsx'
-import { useData } from '../state/api.ts'
+import { request, useData } from '../state/api.ts'
 import type { May } from '../state/permissions.ts'
 import { linkTo } from '../state/router.ts'
 import { bytes, capital, count, duration, NONE, plural } from '../text/format.ts'
+import { commandLine } from '../text/terminal.ts'
 import { MoveDialog, mayMove } from './move-dialog.tsx'
 
 const REFRESH_MS = 5000
@@ -23,27 +25,36 @@ interface Props {
   readonly bootstrap: string
 }
 
+const isCordoned = (disk: Disk): boolean => disk.state === 'cordoned'
+
 export function BrokerState({ broker: { state, disks, outOfSync } }: { broker: BrokerRow }) {
   if (state !== 'running') return <span class="state problem">{state}</span>
   if (disks?.some(each => each.state === 'offline'))
     return <span class="state problem">running, a disk is offline</span>
   if (outOfSync === null) return <span class="state warning">running, no controller</span>
   if (outOfSync > 0) return <span class="state warning">running, {count(outOfSync)} under-replicated</span>
-  const isCordoned = disks?.every(each => each.state === 'cordoned')
-  return <span class="state ok">{isCordoned ? 'running, cordoned' : 'running'}</span>
+  if (disks?.every(isCordoned)) return <span class="state warning">running, cordoned</span>
+  return <span class="state ok">running</span>
 }
 
 export function BrokerPage(props: Props) {
   const { id, part, may, bootstrap } = props
   const { data, error, reload } = useData<BrokerDetails>(pathOf('broker', id), REFRESH_MS)
-  const [isDraining, setDraining] = useState(false)
+  const [dialog, setDialog] = useState<'drain' | 'uncordon' | null>(null)
+  const close = (): void => {
+    setDialog(null)
+    reload()
+  }
   return (
     <>
       <p class="path">
         <a href={linkTo(['cluster'])}>Cluster</a>
       </p>
       <Title text={`Broker ${id}`}>
-        {data !== null && mayMove(may) && <button onClick={() => setDraining(true)}>Drain</button>}
+        {data?.disks?.some(isCordoned) && may.cluster('ALTER_CONFIGS') && (
+          <button onClick={() => setDialog('uncordon')}>Uncordon</button>
+        )}
+        {data !== null && mayMove(may) && <button onClick={() => setDialog('drain')}>Drain</button>}
       </Title>
       <ListStatus data={data} error={error} />
       {data !== null && <Facts data={data} isOld={error !== null} />}
@@ -59,8 +70,39 @@ export function BrokerPage(props: Props) {
           <Part {...props} data={data} reload={reload} />
         </>
       )}
-      {isDraining && <MoveDialog drain={Number(id)} bootstrap={bootstrap} onClose={() => setDraining(false)} />}
+      {dialog === 'drain' && <MoveDialog drain={Number(id)} bootstrap={bootstrap} onClose={close} />}
+      {dialog === 'uncordon' && data !== null && <Uncordon data={data} bootstrap={bootstrap} onClose={close} />}
     </>
+  )
+}
+
+const CORDONED = 'cordoned.log.dirs'
+
+function Uncordon({
+  data: { id, settings },
+  bootstrap,
+  onClose
+}: {
+  data: BrokerDetails
+  bootstrap: string
+  onClose: () => void
+}) {
+  // A value in the broker's file cannot be removed from here, only overridden.
+  const value = settings?.find(each => each.name === CORDONED)?.isSetHere === false ? '' : null
+  const words = value === null ? ['delete', `broker:${id}`, CORDONED] : ['set', `broker:${id}`, `${CORDONED}=`]
+  return (
+    <ActionDialog
+      title={`Uncordon broker ${id}`}
+      verb="Uncordon the broker"
+      command={commandLine(bootstrap, ['config', ...words])}
+      action={() => request('PATCH', pathOf('broker', String(id)), { settings: { [CORDONED]: value } }).then(onClose)}
+      onClose={onClose}
+    >
+      <p>
+        The broker gets replicas of new topics again. To give it a share of the existing ones, balance the cluster
+        afterwards.
+      </p>
+    </ActionDialog>
   )
 }
 

@@ -1,9 +1,9 @@
 // The dialog of a balance or a drain. It shows the plan first, and then begins exactly that plan.
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import type { MovePreview, MoveRequest } from '../../contract/cluster.ts'
-import { TextField } from '../components/forms.tsx'
-import { type Column, Dialog, Problem, Table, Terminal, useAction } from '../components/ui.tsx'
-import { request } from '../state/api.ts'
+import { PreviewDialog, TextField } from '../components/forms.tsx'
+import { type Column, Table } from '../components/ui.tsx'
+import { ApiError, request } from '../state/api.ts'
 import type { May } from '../state/permissions.ts'
 import { goTo, linkTo } from '../state/router.ts'
 import { bytes, capital, count, duration, NONE, plural } from '../text/format.ts'
@@ -21,80 +21,66 @@ export const changeText = (before: string, after: string): string =>
   before === after ? before : `${before} → ${after}`
 
 export function MoveDialog({ drain, bootstrap, onClose }: Props) {
-  const [throttle, setThrottle] = useState('')
+  const [typedThrottle, setThrottle] = useState('')
   const [factor, setFactor] = useState('')
-  const [found, setFound] = useState<{ asked: string; preview: MovePreview } | null>(null)
-  const { isBusy, error, run } = useAction()
+  const throttle = typedThrottle.trim()
   const asked: MoveRequest = {
     ...(drain !== null && { drain: [drain] }),
     ...(factor !== '' && { replicationFactor: Number(factor) }),
     ...(throttle !== '' && { throttle })
   }
-  const preview = found?.asked === JSON.stringify(asked) ? found.preview : null
-  const plan = async (): Promise<void> => {
-    setFound({ asked: JSON.stringify(asked), preview: await request('POST', 'moves/preview', asked) })
-  }
-  const begin = async (id: string): Promise<void> => {
-    // A preview can be used only once, so after a refusal the button offers a new one.
-    await request('POST', 'moves', { preview: id }).finally(() => setFound(null))
+  const begin = async ({ id }: MovePreview): Promise<void> => {
+    await request('POST', 'moves', { preview: id })
     onClose()
     goTo(linkTo(['cluster', 'moves']))
   }
-  useEffect(() => void run(plan), [])
-  const submit = (event: Event): void => {
-    event.preventDefault()
-    void run(() => (preview === null ? plan() : begin(preview.id)))
-  }
   const words = drain === null ? ['cluster', 'balance'] : ['cluster', 'drain', drain]
-  const verb =
-    preview?.total === 0 && drain !== null ? 'Cordon the broker' : `Begin ${plural(preview?.total ?? 0, 'move')}`
   return (
-    <Dialog title={drain === null ? 'Balance the cluster' : `Drain broker ${drain}`} onClose={onClose}>
-      <form class="plan" onSubmit={submit}>
-        <p>
-          {drain === null
-            ? 'Spreads replicas and leaders evenly over the brokers, by size and load.'
-            : 'Moves all replicas to other brokers. The broker then gets no new ones, and stays a voter if it is one.'}{' '}
-          Clients are not interrupted.
-        </p>
-        <div class="fields">
-          <TextField
-            label="Throttle"
-            hint="Per second and broker, or off"
-            placeholder="50MB"
-            value={throttle}
-            set={setThrottle}
-          />
-          <TextField
-            label="Replication factor"
-            hint={drain === null ? 'Add replicas up to this number' : 'Keep at least this many replicas'}
-            type="number"
-            placeholder="as it is"
-            value={factor}
-            set={setFactor}
-          />
-        </div>
-        {error !== null && (
-          <Problem text={capital(error).replace('use --replication-factor', 'set the replication factor to')} />
-        )}
-        {preview === null ? (
-          isBusy && (
-            <p class="loading" role="status">
-              Measuring the load…
-            </p>
-          )
-        ) : (
-          <Plan preview={preview} />
-        )}
-        <Terminal command={commandLine(bootstrap, words, { '--throttle': throttle, '--replication-factor': factor })} />
-        <footer>
-          <button class="main" disabled={isBusy || (drain === null && preview?.total === 0)}>
-            {preview === null ? 'Preview' : verb}
-          </button>
-        </footer>
-      </form>
-    </Dialog>
+    <PreviewDialog
+      title={drain === null ? 'Balance the cluster' : `Drain broker ${drain}`}
+      asked={asked}
+      startsAtOnce
+      preview={() => request<MovePreview>('POST', 'moves/preview', asked).catch(withFieldNames)}
+      show={(preview: MovePreview) => <Plan preview={preview} />}
+      verb={({ total }: MovePreview) =>
+        total === 0 && drain !== null ? 'Cordon the broker' : `Begin ${plural(total, 'move')}`
+      }
+      allows={({ total }: MovePreview) => drain !== null || total > 0}
+      command={commandLine(bootstrap, words, { '--throttle': throttle, '--replication-factor': factor })}
+      action={begin}
+      onClose={onClose}
+    >
+      <p>
+        {drain === null
+          ? 'Spreads replicas and leaders evenly over the brokers, by size and load.'
+          : 'Moves all replicas to other brokers. The broker then gets no new ones, and stays a voter if it is one.'}{' '}
+        Clients are not interrupted.
+      </p>
+      <div class="fields plan">
+        <TextField
+          label="Throttle"
+          hint="Per second and broker, or off"
+          placeholder="50MB"
+          value={typedThrottle}
+          set={setThrottle}
+        />
+        <TextField
+          label="Replication factor"
+          hint={drain === null ? 'Add replicas up to this number' : 'Keep at least this many replicas'}
+          type="number"
+          placeholder="as it is"
+          value={factor}
+          set={setFactor}
+        />
+      </div>
+    </PreviewDialog>
   )
+}
+
+function withFieldNames(error: unknown): never {
+  if (error instanceof ApiError)
+    error.message = capital(error.message).replace('use --replication-factor', 'set the replication factor to')
+  throw error
 }
 
 type Broker = MovePreview['brokers'][number]
