@@ -3,6 +3,7 @@
 import { type Command, InvalidArgumentError } from 'commander'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { BrokerId } from '../../protocol/types.ts'
+import { refuseInternalTopic, schemasTopicOf } from '../admin/internal.ts'
 import { mirrorsOfTopics } from '../admin/mirror/requests.ts'
 import { completeReplicas } from '../admin/partitions/elections.ts'
 import { type Tiers, tiersOf } from '../admin/partitions/tiers.ts'
@@ -69,6 +70,7 @@ export function define(command: Command): void {
     .description('Delete topics with all their records.')
     .argument('<TOPIC...>')
     .option('--if-exists', 'succeed if a topic does not exist')
+    .option('--internal', 'allow internal topics')
     .option('--purge', "erase them permanently, so that 'topic undelete' cannot recover them")
     .addOption(yesOption())
     .action(remove)
@@ -88,34 +90,37 @@ function count(text: string): number {
 
 async function list(flags: Flags & { internal?: boolean; deleted?: boolean }): Promise<void> {
   if (flags.deleted) return await listDeleted(flags)
-  const [topics, mirrors] = await withRemote(
+  const [topics, mirrors, schemasTopic] = await withRemote(
     flags,
-    async remote => [await topicsOf(remote, null), await mirrorsOfTopics(remote)] as const
+    async remote => [await topicsOf(remote, null), await mirrorsOfTopics(remote), await schemasTopicOf(remote)] as const
   )
   const rows = topics
     .filter(each => !each.isInternal || flags.internal === true)
-    .map(({ name, partitions }) => ({
+    .map(({ name, isInternal, partitions }) => ({
       topic: name,
       partitions: partitions.length,
       replicas: partitions[0]?.replicas.length ?? 0,
       outOfSync: partitions.filter(each => each.isr.length < each.replicas.length).length,
-      ...(mirrors.has(name) && { mirror: mirrors.get(name) })
+      ...(mirrors.has(name) && { mirror: mirrors.get(name) }),
+      ...((isInternal || name === schemasTopic) && { isInternal: true })
     }))
   if (flags.output === 'json') return printJson(rows)
   if (rows.length === 0 && hasClientProperties(flags)) return printLine('There are no topics that this user may see.')
   if (rows.length === 0) return printLine('There are no topics yet. Create one: moldau topic create NAME')
-  const headings = [
-    'TOPIC',
-    'PARTITIONS',
-    'REPLICAS',
-    'OUT OF SYNC',
-    ...(rows.some(each => each.mirror) ? ['MIRROR'] : [])
-  ]
-  const cells = rows.map(each => [each.topic, each.partitions, each.replicas, each.outOfSync, each.mirror])
-  printTable(
-    headings,
-    cells.map(row => row.slice(0, headings.length))
-  )
+  const headings = ['TOPIC', 'PARTITIONS', 'REPLICAS', 'OUT OF SYNC']
+  const hasMirrors = rows.some(each => each.mirror)
+  const hasInternal = rows.some(each => each.isInternal)
+  if (hasMirrors) headings.push('MIRROR')
+  if (hasInternal) headings.push('INTERNAL')
+  const cells = rows.map(each => [
+    each.topic,
+    each.partitions,
+    each.replicas,
+    each.outOfSync,
+    ...(hasMirrors ? [each.mirror] : []),
+    ...(hasInternal ? [each.isInternal ? 'yes' : ''] : [])
+  ])
+  printTable(headings, cells)
 }
 
 async function described(remote: Remote, names: readonly string[]) {
@@ -253,7 +258,8 @@ async function alter(name: string, flags: AlterFlags, command: Command): Promise
   })
 }
 
-type DeleteFlags = ConnectionFlags & ConfirmFlags & { readonly ifExists?: boolean; readonly purge?: boolean }
+type DeleteFlags = ConnectionFlags &
+  ConfirmFlags & { readonly ifExists?: boolean; readonly purge?: boolean; readonly internal?: boolean }
 
 async function existing(remote: Remote, names: readonly string[]): Promise<readonly string[]> {
   const { topics } = await remote.metadata(names)
@@ -268,6 +274,10 @@ async function remove(typed: readonly string[], flags: DeleteFlags): Promise<voi
     if (names.length === 0) return
     // Reports an unknown name before anything is deleted.
     const topics = await topicsOf(remote, names)
+    if (!flags.internal) {
+      const schemasTopic = await schemasTopicOf(remote)
+      for (const each of topics) refuseInternalTopic(each, schemasTopic, '--internal')
+    }
     noteWarnings(await discardWarnings(remote, allJobsIn(names)))
     await confirm(flags, () => topicLosses(remote, topics, flags))
     const toPurge = flags.purge ? (await remote.metadata(names)).topics : []

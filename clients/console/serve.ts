@@ -92,7 +92,7 @@ function addApi(app: FastifyInstance, context: HttpContext, thread: ConsoleThrea
     const problem = hostProblem(source, allowed) ?? originProblem(source, allowed)
     return problem === null ? undefined : refuse(response, problem)
   })
-  addSessionRoutes(app, context)
+  addSessionRoutes(app, context, () => optionsFor(context).bootstrap)
   addPermissionsRoute(app, context)
   app.register(async scope => addThreadRoutes(scope, context, thread))
 }

@@ -8,11 +8,11 @@ import type { Session } from './contract/security.ts'
 const PATH = '/api/session'
 const BODY_BYTES = 16 * 1024
 
-export function addSessionRoutes(app: FastifyInstance, { access }: HttpContext): void {
+export function addSessionRoutes(app: FastifyInstance, { access }: HttpContext, bootstrap: () => string): void {
   app.get(PATH, async (request, response): Promise<Session> => {
-    if (access === null) return { caller: null }
+    if (access === null) return { bootstrap: bootstrap(), caller: null }
     const { principal, clientHost, knownBy } = await access.callerOf(request, response)
-    return { caller: { principal, clientHost, knownBy } }
+    return { bootstrap: bootstrap(), caller: { principal, clientHost, knownBy } }
   })
   if (access === null) return
   app.post(PATH, { bodyLimit: BODY_BYTES }, async (request, response) => {

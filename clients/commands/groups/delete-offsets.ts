@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander'
 import { chosenPositions, deleteOffsets } from '../../admin/group-changes.ts'
+import { refuseInternalGroup } from '../../admin/internal.ts'
 import { parseTopicChoice, type TopicChoice } from '../../admin/partitions/choice.ts'
 import { plural } from '../../admin/quantities.ts'
 import { allJobsIn, discardWarnings } from '../../admin/unfinished-jobs.ts'
@@ -23,6 +24,7 @@ export function defineDeleteOffsets(command: Command): void {
     .description('Delete the offsets of a group in topics that its members do not read.')
     .argument('<GROUP>')
     .argument('<TOPIC...>', 'a topic, or orders:1 for a partition', parsedList('TOPIC', parseTopicChoice))
+    .option('--internal', 'allow an internal group')
     .addOption(yesOption())
     .action(remove)
 }
@@ -30,10 +32,11 @@ export function defineDeleteOffsets(command: Command): void {
 async function remove(
   name: string,
   choices: readonly TopicChoice[],
-  flags: ConnectionFlags & OutputFlags & ConfirmFlags
+  flags: ConnectionFlags & OutputFlags & ConfirmFlags & { readonly internal?: boolean }
 ): Promise<void> {
   await withRemote(flags, async remote => {
     const info = await knownGroup(remote, name)
+    if (!flags.internal) refuseInternalGroup(info, '--internal')
     const positions = await chosenPositions(remote, info, choices)
     const offsets = `${plural(positions.length, 'offset')} of group ${printable(name)}`
     if (info.type === 'share')

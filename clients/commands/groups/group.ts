@@ -1,10 +1,12 @@
 // moldau group: list and delete. The other subcommands have files of their own.
 
 import { type Command, Option } from 'commander'
+import { isProgressGroup } from '../../admin/dead-letters.ts'
 import { deleteGroup } from '../../admin/group-changes.ts'
 import { endsOf } from '../../admin/group-positions.ts'
 import { examinedGroups } from '../../admin/group-troubles/verdicts.ts'
 import { kindsOf } from '../../admin/group-troubles/wording.ts'
+import { refuseInternalGroup } from '../../admin/internal.ts'
 import { ALL_JOBS, discardWarnings } from '../../admin/unfinished-jobs.ts'
 import { GROUP_TYPES, type GroupInfo, type GroupType } from '../../remote/group-types.ts'
 import { knownGroup, lagOf } from '../../remote/groups.ts'
@@ -39,6 +41,7 @@ export function define(command: Command): void {
   withConnection(command.command('delete'))
     .description('Delete empty groups and their committed offsets.')
     .argument('<GROUP...>')
+    .option('--internal', 'allow internal groups')
     .addOption(yesOption())
     .action(remove)
   defineSeek(command.command('seek'))
@@ -63,7 +66,15 @@ async function list(flags: Flags): Promise<void> {
         return end === undefined ? [] : [lagOf(each, end)]
       })
       const lag = lags.length === 0 ? null : lags.reduce((sum, each) => sum + each, 0)
-      return { group, state, type, members, lag, troubles: kindsOf(troubles) }
+      return {
+        group,
+        state,
+        type,
+        members,
+        lag,
+        troubles: kindsOf(troubles),
+        ...(isProgressGroup({ group, type }) && { isInternal: true })
+      }
     })
   })
   if (flags.output === 'json') return printJson(rows)
@@ -73,17 +84,21 @@ async function list(flags: Flags): Promise<void> {
     return printLine('There are no groups yet. Consumers create them: moldau consume TOPIC -g NAME')
   const headings = ['GROUP', 'STATE', 'TYPE', 'MEMBERS', 'LAG']
   if (rows.some(each => each.troubles.length > 0)) headings.push('TROUBLES')
-  const cells = rows.map(({ group, state, type, members, lag, troubles }) =>
-    [group, state, type, members, lag, troubles.join(',')].slice(0, headings.length)
+  const cells = rows.map(({ group, state, type, members, lag, troubles, isInternal }) =>
+    [group, state, isInternal ? 'internal' : type, members, lag, troubles.join(',')].slice(0, headings.length)
   )
   printTable(headings, cells)
 }
 
-async function remove(names: readonly string[], flags: ConnectionFlags & ConfirmFlags): Promise<void> {
+async function remove(
+  names: readonly string[],
+  flags: ConnectionFlags & ConfirmFlags & { readonly internal?: boolean }
+): Promise<void> {
   await withRemote(flags, async remote => {
     const groups: GroupInfo[] = []
     // All names are checked first, so that an unknown name is reported before anything is deleted.
     for (const name of names) groups.push(await knownGroup(remote, name))
+    if (!flags.internal) for (const each of groups) refuseInternalGroup(each, '--internal')
     const queues = groups.filter(each => each.type === 'share' && each.members.length === 0).map(each => each.group)
     noteWarnings(await discardWarnings(remote, () => ALL_JOBS, queues))
     await confirm(flags, () => groupLosses(remote, groups, flags))

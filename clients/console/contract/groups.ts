@@ -99,8 +99,11 @@ const Trouble = Type.Object({
 
 const withoutLeader = count('Partitions of the group that cannot be read. Their lag is not counted')
 
+const isInternal = Type.Optional(Type.Boolean({ description: 'True for a group that stores the progress of redrives' }))
+
 export const GroupRow = Type.Object({
   group: Type.String(),
+  isInternal,
   state: Type.String(),
   withoutLeader,
   type: Type.String(),
@@ -123,6 +126,7 @@ export const GroupList = Type.Object({
 
 export const Group = Type.Object({
   group: Type.String(),
+  isInternal,
   state: Type.String(),
   type: Type.String({ description: 'classic, consumer, share or streams' }),
   protocol: Type.String(),

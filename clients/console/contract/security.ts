@@ -14,6 +14,7 @@ const Subject = {
 }
 
 export const Session = Type.Object({
+  bootstrap: Type.String({ description: 'The address for clients' }),
   /** Null on a broker without security. */
   caller: nullable(
     Type.Object({

@@ -47,12 +47,12 @@ function Page() {
   // The `key` remounts the console when another user logs in, which drops the previous user's data.
   return (
     <CallerContext.Provider value={session.caller}>
-      <Console key={session.caller?.principal} />
+      <Console key={session.caller?.principal} bootstrap={session.bootstrap} />
     </CallerContext.Provider>
   )
 }
 
-function Console() {
+function Console({ bootstrap }: { bootstrap: string }) {
   const place = usePlace()
   const [section = ''] = place.path
   const overview = useData<Overview>('overview', section === '' ? OVERVIEW_MS : ELSEWHERE_MS)
@@ -77,17 +77,15 @@ function Console() {
             </a>
           ))}
         </nav>
-        {overview.data && (
-          <span class="where" title="The address for clients">
-            {overview.data.bootstrap}
-          </span>
-        )}
+        <span class="where" title="The address for clients">
+          {bootstrap}
+        </span>
         <Account />
       </header>
       <main id="content" tabindex={-1}>
         <Outage data={nodes} lost={lost} isOverview={section === ''} />
         <OutageContext.Provider value={extentOf(nodes, lost !== null)}>
-          <View place={place} overview={overview} />
+          <View place={place} overview={overview} bootstrap={bootstrap} />
         </OutageContext.Provider>
       </main>
       <footer class="muted page">Time zone: {Intl.DateTimeFormat().resolvedOptions().timeZone}</footer>
@@ -101,9 +99,16 @@ function toContent(event: Event): void {
   document.getElementById('content')?.focus()
 }
 
-function View({ place, overview }: { place: Place; overview: ReturnType<typeof useData<Overview>> }) {
+function View({
+  place,
+  overview,
+  bootstrap
+}: {
+  place: Place
+  bootstrap: string
+  overview: ReturnType<typeof useData<Overview>>
+}) {
   const [section = '', name] = place.path
-  const bootstrap = overview.data?.bootstrap ?? 'localhost:9092'
   if (section === '') return <OverviewPage {...overview} />
   if (section === 'topics' && name === undefined) return <TopicsPage place={place} bootstrap={bootstrap} />
   if (section === 'topics' && name !== undefined)

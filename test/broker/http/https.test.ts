@@ -143,7 +143,7 @@ test('beside SASL_SSL, a port serves both protocols, and only HTTPS takes passwo
       serveRegistry(app, { ...context, broker: outside }, isForRegistry)
       app.removeAllContentTypeParsers()
       app.addContentTypeParser('*', { parseAs: 'buffer' }, (_, body, done) => done(null, body))
-      addSessionRoutes(app, context)
+      addSessionRoutes(app, context, () => 'localhost:9092')
       return true
     }
   })) as HttpServer

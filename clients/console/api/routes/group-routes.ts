@@ -4,10 +4,12 @@
 import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
 import type { TopicPartition } from '../../../../protocol/types.ts'
+import { isProgressGroup } from '../../../admin/dead-letters.ts'
 import { configureGroup, deleteGroup } from '../../../admin/group-changes.ts'
 import { groupReport } from '../../../admin/group-report.ts'
 import { applySeek, parseShift, planSeek, reportedMove } from '../../../admin/group-seek.ts'
 import { kindsOf } from '../../../admin/group-troubles/wording.ts'
+import { refuseInternalGroup } from '../../../admin/internal.ts'
 import { parseTopicChoice } from '../../../admin/partitions/choice.ts'
 import { isOnSchedule } from '../../../admin/queue-status.ts'
 import { redrive } from '../../../admin/redrive.ts'
@@ -32,7 +34,7 @@ import { describedSettings } from '../cluster/described-settings.ts'
 import { lagHistory } from '../cluster/history.ts'
 import { nullIfFailed } from '../cluster/one-broker.ts'
 import { filterOf } from '../records/filters.ts'
-import { Done, type Route, route } from './route.ts'
+import { Deletion, Done, type Route, route } from './route.ts'
 
 const Named = Type.Object({ group: Type.String() })
 const SORTS = ['name', 'behind', 'lag', 'members'] as const
@@ -57,12 +59,13 @@ export const groupRoutes: readonly Route[] = [
       const nodes = await cluster.nodes.get().catch(nullIfFailed)
       const lags = await cluster.measuredLags()
       const isCurrent = nodes?.hasController === true && !cluster.lagReading.hasFailed
-      const word = search.toLowerCase()
+      const word = search.trim().toLowerCase()
       const rows = lags.groups
         .filter(each => each.group.toLowerCase().includes(word) && (state === undefined || each.state === state))
         .map(
           (each): GroupRow => ({
             ...each,
+            ...(isProgressGroup(each) && { isInternal: true }),
             trend: lags.trendOf(each.group),
             topics: [...each.topics.keys()].sort(),
             troubles: kindsOf(each.troubles)
@@ -74,7 +77,8 @@ export const groupRoutes: readonly Route[] = [
         members: each => each.members ?? -1
       }
       const amountOf = values[sort]
-      if (amountOf !== undefined) rows.sort((a, b) => amountOf(b) - amountOf(a))
+      if (amountOf !== undefined)
+        rows.sort((a, b) => Number(a.isInternal ?? false) - Number(b.isInternal ?? false) || amountOf(b) - amountOf(a))
       return { total: rows.length, isCurrent, groups: rows.slice(offset, offset + limit) }
     }
   }),
@@ -125,10 +129,13 @@ export const groupRoutes: readonly Route[] = [
     summary: 'Delete an empty group and its committed offsets',
     needs: 'Delete on group {group}',
     params: Named,
+    query: Deletion,
     response: Done,
-    handle: async ({ params: { group } }, cluster) => {
+    handle: async ({ params: { group }, query }, cluster) => {
       const remote = await cluster.remote()
-      await deleteGroup(remote, await knownGroup(remote, group))
+      const info = await knownGroup(remote, group)
+      if (!query.internal) refuseInternalGroup(info, '?internal=true')
+      await deleteGroup(remote, info)
       return { done: true }
     }
   }),
@@ -204,6 +211,7 @@ async function groupView(name: string, cluster: ClusterAccess): Promise<Group> {
   const known = partitions.filter(each => each.lag !== null)
   return {
     group: name,
+    ...(isProgressGroup(info) && { isInternal: true }),
     state: info.state,
     protocol: info.protocol,
     withoutLeader: lags.groups.find(each => each.group === name)?.withoutLeader ?? 0,

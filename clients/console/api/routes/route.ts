@@ -53,3 +53,5 @@ export function route<
 }
 
 export const Done = Type.Object({ done: Type.Boolean() })
+
+export const Deletion = Type.Object({ internal: Type.Optional(Type.Boolean({ description: 'As --internal' })) })

@@ -4,6 +4,7 @@ import { Type } from 'typebox'
 import { plainValue } from '../../../../broker/config/units.ts'
 import { statusesOf } from '../../../admin/checks/observations.ts'
 import { isProgressGroup } from '../../../admin/dead-letters.ts'
+import { refuseInternalTopic } from '../../../admin/internal.ts'
 import { tiersIn } from '../../../admin/partitions/tiers.ts'
 import { ignoredRetention } from '../../../admin/retention-change.ts'
 import { addPartitions, createEach, deleteEach } from '../../../admin/topics.ts'
@@ -20,7 +21,7 @@ import { nullIfFailed } from '../cluster/one-broker.ts'
 import { changeSettings } from '../cluster/settings-change.ts'
 import { type Contents, contentsOf } from '../cluster/topic-contents.ts'
 import { replicasOn, type Sizes, storeSizeOf, totalBytes } from '../cluster/topic-sizes.ts'
-import { Done, type Route, route } from './route.ts'
+import { Deletion, Done, type Route, route } from './route.ts'
 
 type Row = Omit<TopicRow, keyof Contents>
 
@@ -62,7 +63,7 @@ export const topicRoutes: readonly Route[] = [
       for (const each of lags.groups) {
         for (const topic of each.topics.keys()) groups.set(topic, (groups.get(topic) ?? 0) + 1)
       }
-      const word = search.toLowerCase()
+      const word = search.trim().toLowerCase()
       const isListed = ({ name, isInternal }: TopicInfo): boolean =>
         name === cluster.options.schemasTopic ? !hideSchemas : internal || !isInternal
       const rows = topics
@@ -139,9 +140,13 @@ export const topicRoutes: readonly Route[] = [
     summary: 'Delete a topic with all its records',
     needs: 'Delete on topic {topic}',
     params: Named,
+    query: Deletion,
     response: Done,
-    handle: async ({ params }, cluster) => {
-      const [deleted] = await deleteEach(await cluster.remote(), [params.topic])
+    handle: async ({ params, query }, cluster) => {
+      const remote = await cluster.remote()
+      const [info] = (await topicsOf(remote, [params.topic])) as [TopicInfo]
+      if (!query.internal) refuseInternalTopic(info, cluster.options.schemasTopic, '?internal=true')
+      const [deleted] = await deleteEach(remote, [params.topic])
       if (deleted?.error) throw deleted.error
       return { done: true }
     }

@@ -15,8 +15,8 @@ interface ChartProps {
   readonly atMs: readonly number[]
   readonly lines: readonly Line[]
   readonly format: (value: number) => string
-  /** The steps of the vertical axis: 1 KB, 2 KB, 4 KB for bytes; 30s, 1m, 5m for times. */
-  readonly steps?: 'bytes' | 'time'
+  /** The steps of the vertical axis: 1 KB, 2 KB, 4 KB for bytes; 30s, 1m, 5m for times; whole numbers for counts. */
+  readonly steps?: keyof typeof STEPS
 }
 
 const HEIGHT = 150
@@ -77,6 +77,7 @@ function spoken(title: string, lines: readonly Line[], format: (value: number) =
 }
 
 const STEPS = {
+  count: Array.from({ length: 16 }, (_, power) => [1, 2, 5].map(each => each * 10 ** power)).flat(),
   bytes: Array.from({ length: 50 }, (_, power) => 2 ** power),
   time: [1, 5, 10, 30, 60, 300, 600, 1800, 3600, 10_800, 21_600, 43_200, 86_400, 604_800, 2_592_000].map(
     each => each * 1000

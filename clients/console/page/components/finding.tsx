@@ -42,15 +42,15 @@ function Links({ finding: { links = [] } }: { finding: Finding }) {
 
 /** Makes a sentence of each step. A command stays as it is, because it may contain any name. */
 function Advice({ text }: { text: string }) {
-  const [, before = text, command, after = ''] =
-    /^(.*?)'(moldau .*)'( .*)$/s.exec(text) ?? /^(.*?)(moldau .*)$/s.exec(text) ?? []
+  // A quote inside a command begins a word, as in 'moldau group seek 'a b' --to end'.
+  const parts = text.split(/'(moldau (?:[^']|(?<=[ :=])'[^']*')*)'/)
+  const [before = '', ...rest] = parts.length > 1 ? parts : text.split(/(moldau .*)$/s)
   const sentences = (part: string): string => part.replace(/; (.)/g, (_, first: string) => `. ${first.toUpperCase()}`)
   return (
     <span>
       {capital(sentences(before))}
-      {command !== undefined && <code>{command}</code>}
-      {sentences(after)}
-      {(command === undefined || after !== '') && '.'}
+      {rest.map((each, index) => (index % 2 === 0 ? <code>{each}</code> : sentences(each)))}
+      {rest.at(-1) !== '' && '.'}
     </span>
   )
 }

@@ -5,8 +5,9 @@ import type { Group } from '../../contract/groups.ts'
 import { pathOf } from '../../contract/paths.ts'
 import { Chart } from '../components/chart.tsx'
 import { DiscardedJobs, FindingNotice } from '../components/finding.tsx'
+import { ActionDialog } from '../components/forms.tsx'
 import { Settings } from '../components/settings.tsx'
-import { type Column, Dialog, Empty, Loading, Problem, Table, Terminal, Title, useAction } from '../components/ui.tsx'
+import { type Column, Empty, Loading, Problem, Table, Title } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
 import { OutageContext } from '../state/outage.ts'
 import { type May, usePermissions } from '../state/permissions.ts'
@@ -58,6 +59,12 @@ export function GroupPage({ group, bootstrap }: { group: string; bootstrap: stri
       </p>
       <Title text={group}>{data !== null && <Actions data={data} may={may} open={setDialog} />}</Title>
       {error !== null && <Problem text={error} />}
+      {data?.isInternal && (
+        <p class="notice mirrored">
+          This group is internal: its offsets record which dead letters of {group.slice(0, group.lastIndexOf('.'))} were
+          redriven or dismissed.
+        </p>
+      )}
       <OutageContext.Provider value={error === null ? outage : 'total'}>
         {data === null ? error === null && <Loading /> : <Details data={data} may={may} open={setDialog} />}
       </OutageContext.Provider>
@@ -105,7 +112,8 @@ function mayRedrive(data: Group, may: May): boolean {
 }
 
 function Actions({ data, may, open }: PartProps) {
-  const { group, queue, members, deadLetters } = data
+  const { group, members, deadLetters, isInternal } = data
+  const queue = isInternal ? null : data.queue
   const topics = topicsOf(data)
   const mayRead = topics.length === 0 ? may.someTopic('READ') : topics.some(each => may.topic(each, 'READ'))
   return (
@@ -121,7 +129,7 @@ function Actions({ data, may, open }: PartProps) {
       )}
       {queue && may.group(group, 'ALTER_CONFIGS') && <button onClick={() => open('retries')}>Retries</button>}
       {mayRead && may.group(group, 'READ') && <button onClick={() => open('seek')}>Reset offsets</button>}
-      {members.length === 0 && may.group(group, 'DELETE') && (
+      {members.length === 0 && !isInternal && may.group(group, 'DELETE') && (
         <button class="danger" onClick={() => open('delete')}>
           Delete
         </button>
@@ -199,7 +207,13 @@ function Charts({
   return (
     <section class="charts">
       {queue !== null && <JobsPerSecond queue={queue} />}
-      <Chart title="Lag" atMs={atMs} lines={[{ name: 'records', values: lag, color: '--blue' }]} format={short} />
+      <Chart
+        title="Lag"
+        steps="count"
+        atMs={atMs}
+        lines={[{ name: 'records', values: lag, color: '--blue' }]}
+        format={short}
+      />
       <Chart
         title="Time lag"
         steps="time"
@@ -325,30 +339,20 @@ function Rebalances({ history }: Pick<Group, 'history'>) {
 
 function Delete({ data, bootstrap, onClose }: { data: Group; bootstrap: string; onClose: () => void }) {
   const { group, queue, lag } = data
-  const { isBusy, error, run } = useAction()
-  const submit = (event: Event): void => {
-    event.preventDefault()
-    void run(async () => {
-      await request('DELETE', pathOf('group', group))
-      goTo(linkTo(['groups']))
-    })
-  }
   return (
-    <Dialog title={`Delete ${group}`} onClose={onClose}>
-      <form onSubmit={submit}>
-        <p>
-          This deletes the group with its committed offsets. Consumers that start again with this group id have no
-          committed offsets. No record is deleted.
-        </p>
-        {queue !== null && !group.endsWith('.redrive') && <DiscardedJobs group={group} lag={lag} />}
-        {error !== null && <Problem text={error} />}
-        <Terminal command={commandLine(bootstrap, ['group', 'delete', group])} />
-        <footer>
-          <button class="danger" disabled={isBusy}>
-            Delete the group
-          </button>
-        </footer>
-      </form>
-    </Dialog>
+    <ActionDialog
+      title={`Delete ${group}`}
+      verb="Delete the group"
+      isDangerous
+      command={commandLine(bootstrap, ['group', 'delete', group])}
+      action={() => request('DELETE', pathOf('group', group)).then(() => goTo(linkTo(['groups'])))}
+      onClose={onClose}
+    >
+      <p>
+        This deletes the group with its committed offsets. Consumers that start again with this group id have no
+        committed offsets. No record is deleted.
+      </p>
+      {queue !== null && <DiscardedJobs group={group} lag={lag} />}
+    </ActionDialog>
   )
 }

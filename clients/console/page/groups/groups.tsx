@@ -4,7 +4,7 @@ import type { GroupList, GroupRow } from '../../contract/groups.ts'
 import { type Column, Empty, inputOf, Loading, NoneYet, Problem, Table, Title } from '../components/ui.tsx'
 import { queryText, useList } from '../state/api.ts'
 import { OutageContext } from '../state/outage.ts'
-import { goTo, linkTo, type Place } from '../state/router.ts'
+import { linkTo, type Place, showInstead } from '../state/router.ts'
 import { count, duration, plural, short } from '../text/format.ts'
 
 const REFRESH_MS = 5000
@@ -46,10 +46,16 @@ const COLUMNS: readonly Column<GroupRow>[] = [
 ]
 
 /** The troubles stand beside the name, because a narrow page leaves out the state. */
-function Name({ row: { group, troubles, withoutLeader, isPaused } }: { row: GroupRow }) {
+function Name({ row: { group, troubles, withoutLeader, isPaused, isInternal } }: { row: GroupRow }) {
   return (
     <>
       <a href={linkTo(['groups', group])}>{group}</a>
+      {isInternal && (
+        <>
+          {' '}
+          <span class="tag">internal</span>
+        </>
+      )}
       {withoutLeader > 0 && (
         <>
           {' '}
@@ -111,7 +117,7 @@ export function GroupsPage({ place }: { place: Place }) {
   const { data, error } = useList<GroupList>(`groups${queryText({ search, sort, limit: SHOWN })}`, REFRESH_MS)
   const outage = useContext(OutageContext)
   const show = (changes: Record<string, string>): void => {
-    goTo(linkTo(['groups'], { ...Object.fromEntries(place.query), ...changes }))
+    showInstead(linkTo(['groups'], { ...Object.fromEntries(place.query), ...changes }))
   }
   return (
     <>

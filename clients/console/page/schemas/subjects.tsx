@@ -6,7 +6,7 @@ import { ListStatus } from '../components/forms.tsx'
 import { type Column, Empty, inputOf, NoneYet, Table, Terminal, Title } from '../components/ui.tsx'
 import { queryText, useData, useList } from '../state/api.ts'
 import { type May, usePermissions } from '../state/permissions.ts'
-import { goTo, linkTo, type Place } from '../state/router.ts'
+import { linkTo, type Place, showInstead } from '../state/router.ts'
 import { capital, count, plural } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
 import { RegisterButton } from './register.tsx'
@@ -35,10 +35,10 @@ const TOPIC: Column<SubjectRow> = {
 export function SubjectsPage({ place, bootstrap }: { place: Place; bootstrap: string }) {
   const search = place.query.get('search') ?? ''
   const limit = Math.min(LISTED_MAX, Number(place.query.get('shown')) || PAGE)
-  const list = useList<SubjectList>(`subjects${queryText({ search, limit })}`, REFRESH_MS)
+  const list = useList<SubjectList>(`subjects${queryText({ search: search.trim(), limit })}`, REFRESH_MS)
   const may = usePermissions()
   const mayRegister = list.data?.isOutside ? may.cluster('ALTER') : may.someTopic('WRITE')
-  const show = (changes: Record<string, string>): void => goTo(linkTo(['schemas'], { search, ...changes }))
+  const show = (changes: Record<string, string>): void => showInstead(linkTo(['schemas'], { search, ...changes }))
   return (
     <>
       <Title text="Schemas">

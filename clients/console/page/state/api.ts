@@ -112,12 +112,14 @@ export interface Data<T> {
   /** Null until the first response. */
   readonly data: T | null
   readonly error: string | null
+  /** The HTTP status of the error, if the broker has responded. */
+  readonly status?: number | undefined
   readonly reload: () => void
 }
 
 /** Requests a path now, and again after each `everyMs` while the page is visible. */
 export function useData<T>(path: string, everyMs: number): Data<T> {
-  const [state, setState] = useState<{ path: string; data: T | null; error: string | null }>({
+  const [state, setState] = useState<{ path: string; data: T | null; error: string | null; status?: number }>({
     path,
     data: null,
     error: null
@@ -137,7 +139,8 @@ export function useData<T>(path: string, everyMs: number): Data<T> {
         setState(before => ({
           path,
           data: known || before.path !== path ? null : before.data,
-          error: messageOf(error)
+          error: messageOf(error),
+          ...(error instanceof ApiError && { status: error.status })
         }))
       }
       if (!stop.signal.aborted && !document.hidden) timer = setTimeout(() => void load(), everyMs)
@@ -154,7 +157,7 @@ export function useData<T>(path: string, everyMs: number): Data<T> {
     }
   }, [path, everyMs, turn])
   const reload = useCallback(() => setTurn(before => before + 1), [])
-  return { data: state.path === path ? state.data : null, error: state.error, reload }
+  return { data: state.path === path ? state.data : null, error: state.error, status: state.status, reload }
 }
 
 /** Like `useData`, but keeps the previous data while a new path loads. Used for lists whose filter changes. */

@@ -12,7 +12,7 @@ export function count(value: number | null | undefined): string {
 export function short(value: number | null | undefined): string {
   if (value === null || value === undefined) return NONE
   if (value === 0) return '0'
-  if (Math.abs(value) < 10) return value.toFixed(1)
+  if (Math.abs(value) < 10) return Number.isInteger(value) ? String(value) : value.toFixed(1)
   if (Math.abs(value) < 10_000) return count(value)
   return Math.abs(value) < 1e6 ? `${(value / 1e3).toFixed(1)} k` : `${(value / 1e6).toFixed(1)} M`
 }

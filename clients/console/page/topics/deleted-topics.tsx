@@ -1,8 +1,10 @@
 // The deleted topics that the cluster still keeps, and the dialog that brings one back.
+
 import { useState } from 'preact/hooks'
 import type { DeletedTopic, DeletedTopicList, Undeleted } from '../../contract/deleted-topics.ts'
-import { type Column, Dialog, Field, inputOf, Problem, Table, Terminal, useAction } from '../components/ui.tsx'
-import { request, useList } from '../state/api.ts'
+import { ActionDialog } from '../components/forms.tsx'
+import { type Column, Dialog, Field, inputOf, Table } from '../components/ui.tsx'
+import { ApiError, request, useList } from '../state/api.ts'
 import { usePermissions } from '../state/permissions.ts'
 import { goTo, linkTo } from '../state/router.ts'
 import { bytes, count, time } from '../text/format.ts'
@@ -29,14 +31,25 @@ const COLUMNS: readonly Column<DeletedTopic>[] = [
   { name: 'Retained until', isMinor: true, cell: each => time(each.expiresMs) }
 ]
 
-export function DeletedTopics({ search, bootstrap }: { search: string; bootstrap: string }) {
+interface Props {
+  readonly matches: (topic: string) => boolean
+  readonly bootstrap: string
+  /** Called when the dialog closes. */
+  readonly onChange?: () => void
+}
+
+export function DeletedTopics({ matches, bootstrap, onChange }: Props) {
   const [chosen, setChosen] = useState<DeletedTopic | null>(null)
   const { data } = useList<DeletedTopicList>('deleted-topics', REFRESH_MS)
-  const found = data?.topics.filter(each => each.topic.toLowerCase().includes(search.toLowerCase())) ?? []
+  const found = data?.topics.filter(each => matches(each.topic)) ?? []
+  const close = (): void => {
+    setChosen(null)
+    onChange?.()
+  }
   return (
     <>
       {found.length > 0 && <List found={found} onChoose={setChosen} />}
-      {chosen !== null && <Undelete deleted={chosen} bootstrap={bootstrap} onClose={() => setChosen(null)} />}
+      {chosen !== null && <Undelete deleted={chosen} bootstrap={bootstrap} onClose={close} />}
     </>
   )
 }
@@ -78,22 +91,23 @@ function Undelete({
   bootstrap: string
   onClose: () => void
 }) {
-  const [name, setName] = useState(topic)
+  const [typed, setName] = useState(topic)
+  const name = typed.trim()
   const [keepExpired, setKeepExpired] = useState(true)
   const [notes, setNotes] = useState<readonly string[]>([])
-  const { isBusy, error, run } = useAction()
-  const open = (): void => goTo(linkTo(['topics', name]))
-  const submit = (event: Event): void => {
-    event.preventDefault()
-    void run(async () => {
-      const done = await request<Undeleted>('POST', `deleted-topics/${encodeURIComponent(topic)}/undelete`, {
-        topicId,
-        as: name,
-        keepExpired
-      })
-      if (done.notes.length > 0) setNotes(done.notes)
-      else open()
+  const open = (): void => {
+    onClose()
+    goTo(linkTo(['topics', name]))
+  }
+  const undelete = async (): Promise<void> => {
+    const path = `deleted-topics/${encodeURIComponent(topic)}/undelete`
+    const done = await request<Undeleted>('POST', path, { topicId, as: name, keepExpired }).catch(error => {
+      if (keepExpired && error instanceof ApiError && error.message.includes('; upgrade '))
+        error.message += '. To undelete it now, clear "Keep expired records".'
+      throw error
     })
+    if (done.notes.length > 0) setNotes(done.notes)
+    else open()
   }
   if (notes.length > 0) {
     return (
@@ -110,33 +124,28 @@ function Undelete({
     )
   }
   return (
-    <Dialog title={`Undelete ${topic}`} onClose={onClose}>
-      <form onSubmit={submit}>
-        <p>The topic is recovered with its records, settings and group offsets.</p>
-        <Field
-          label="Name"
-          hint="If a new topic with records has taken it, choose another one, or run the command with --replace"
-        >
-          <input required autofocus spellcheck={false} value={name} onInput={inputOf(setName)} />
-        </Field>
-        <label class="check">
-          <input type="checkbox" checked={keepExpired} onChange={() => setKeepExpired(!keepExpired)} />
-          Keep expired records (sets retention.ms=-1 if there are any)
-        </label>
-        {error !== null && <Problem text={error} />}
-        {keepExpired && error?.includes('; upgrade ') && <p>To undelete it now, clear "Keep expired records".</p>}
-        <Terminal
-          command={commandLine(bootstrap, ['topic', 'undelete', topic, ...flag('--keep-expired', keepExpired)], {
-            '--id': topicId,
-            '--as': name === topic ? '' : name
-          })}
-        />
-        <footer>
-          <button class="main" disabled={isBusy || name === ''}>
-            Undelete
-          </button>
-        </footer>
-      </form>
-    </Dialog>
+    <ActionDialog
+      title={`Undelete ${topic}`}
+      verb="Undelete"
+      isIncomplete={name === ''}
+      command={commandLine(bootstrap, ['topic', 'undelete', topic, ...flag('--keep-expired', keepExpired)], {
+        '--id': topicId,
+        '--as': name === topic ? '' : name
+      })}
+      action={undelete}
+      onClose={onClose}
+    >
+      <p>The topic is recovered with its records, settings and group offsets.</p>
+      <Field
+        label="Name"
+        hint="If a new topic with records has taken it, choose another one, or run the command with --replace"
+      >
+        <input required autofocus spellcheck={false} value={typed} onInput={inputOf(setName)} />
+      </Field>
+      <label class="check">
+        <input type="checkbox" checked={keepExpired} onChange={() => setKeepExpired(!keepExpired)} />
+        Keep expired records (sets retention.ms=-1 if there are any)
+      </label>
+    </ActionDialog>
   )
 }

@@ -1,7 +1,9 @@
 // The partitions of a topic with their leaders and replicas, and the dialog that adds partitions.
+
 import { useState } from 'preact/hooks'
 import type { Partition, Topic } from '../../contract/contract.ts'
-import { type Column, Dialog, Field, inputOf, Problem, Table, Terminal, useAction } from '../components/ui.tsx'
+import { ActionDialog } from '../components/forms.tsx'
+import { type Column, Field, inputOf, Table } from '../components/ui.tsx'
 import { request } from '../state/api.ts'
 import { linkTo } from '../state/router.ts'
 import { bytes, count, duration, NONE, plural } from '../text/format.ts'
@@ -130,31 +132,22 @@ function Add({
   onClose: () => void
 }) {
   const [total, setTotal] = useState(String(partitions.length + 1))
-  const { isBusy, error, run } = useAction()
-  const submit = (event: Event): void => {
-    event.preventDefault()
-    void run(async () => {
-      await request('PATCH', `topics/${encodeURIComponent(topic)}`, { partitions: Number(total) })
-      onClose()
-    })
-  }
   return (
-    <Dialog title={`Add partitions to ${topic}`} onClose={onClose}>
-      <form onSubmit={submit}>
-        <Field
-          label="New number of partitions"
-          hint="It can only grow. Records with a key may then go to another partition than before."
-        >
-          <input type="number" min={partitions.length + 1} value={total} onInput={inputOf(setTotal)} />
-        </Field>
-        {error !== null && <Problem text={error} />}
-        <Terminal command={commandLine(bootstrap, ['topic', 'alter', topic], { '-p': total })} />
-        <footer>
-          <button class="main" disabled={isBusy}>
-            Add
-          </button>
-        </footer>
-      </form>
-    </Dialog>
+    <ActionDialog
+      title={`Add partitions to ${topic}`}
+      verb="Add"
+      command={commandLine(bootstrap, ['topic', 'alter', topic], { '-p': total })}
+      action={() =>
+        request('PATCH', `topics/${encodeURIComponent(topic)}`, { partitions: Number(total) }).then(onClose)
+      }
+      onClose={onClose}
+    >
+      <Field
+        label="New number of partitions"
+        hint="It can only grow. Records with a key may then go to another partition than before."
+      >
+        <input required type="number" min={partitions.length + 1} value={total} onInput={inputOf(setTotal)} />
+      </Field>
+    </ActionDialog>
   )
 }

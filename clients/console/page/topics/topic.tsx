@@ -3,8 +3,9 @@
 import { useState } from 'preact/hooks'
 import type { Topic } from '../../contract/contract.ts'
 import { DiscardedJobs } from '../components/finding.tsx'
+import { ActionDialog, TextField } from '../components/forms.tsx'
 import { Settings } from '../components/settings.tsx'
-import { type Column, Dialog, Empty, Loading, Problem, Table, Terminal, Title, useAction } from '../components/ui.tsx'
+import { type Column, Empty, Loading, Problem, Table, Title } from '../components/ui.tsx'
 import { Messages } from '../records/messages.tsx'
 import { Produce } from '../records/produce.tsx'
 import { ReplayDialog } from '../records/replay.tsx'
@@ -14,6 +15,7 @@ import { type May, usePermissions } from '../state/permissions.ts'
 import { goTo, linkTo, type Place } from '../state/router.ts'
 import { bytes, capital, count, duration, perSecond, plural, short, time } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
+import { DeletedTopics } from './deleted-topics.tsx'
 import { Partitions, UploadLag } from './topic-partitions.tsx'
 import { recordsText } from './topics.tsx'
 
@@ -27,26 +29,40 @@ interface TopicProps {
 }
 
 export function TopicPage({ topic, place, bootstrap }: TopicProps) {
-  const { data, error, reload } = useData<Topic>(`topics/${encodeURIComponent(topic)}`, REFRESH_MS)
+  const { data, error, status, reload } = useData<Topic>(`topics/${encodeURIComponent(topic)}`, REFRESH_MS)
   const [dialog, setDialog] = useState<'produce' | 'replay' | 'delete' | null>(null)
   const may = usePermissions([topic])
   const mayRead = may.topic(topic, 'READ')
   const mayWrite = may.topic(topic, 'WRITE') && data?.mirror === undefined && !data?.isInternal
+  const mayDelete = may.topic(topic, 'DELETE') && !data?.isInternal
   const tab = place.path[2] ?? 'records'
   const close = (): void => {
     setDialog(null)
     reload()
   }
   const common = { topic, bootstrap, onClose: close }
+  const path = (
+    <p class="path">
+      <a href={linkTo(['topics'])}>Topics</a>
+    </p>
+  )
+  if (status === 404 && error !== null && dialog === null) {
+    return (
+      <>
+        {path}
+        <Title text={topic} />
+        <Problem text={error} />
+        <DeletedTopics matches={name => name === topic} bootstrap={bootstrap} onChange={reload} />
+      </>
+    )
+  }
   return (
     <>
-      <p class="path">
-        <a href={linkTo(['topics'])}>Topics</a>
-      </p>
+      {path}
       <Title text={topic}>
         {mayWrite && <button onClick={() => setDialog('produce')}>Write a record</button>}
         {mayRead && may.someTopic('WRITE') && <button onClick={() => setDialog('replay')}>Replay</button>}
-        {may.topic(topic, 'DELETE') && (
+        {mayDelete && (
           <button class="danger" onClick={() => setDialog('delete')}>
             Delete
           </button>
@@ -62,7 +78,9 @@ export function TopicPage({ topic, place, bootstrap }: TopicProps) {
         </p>
       )}
       {data?.isInternal && (
-        <p class="notice mirrored">This topic is internal: the cluster keeps its own state in it.</p>
+        <p class="notice mirrored">
+          This topic is internal: the cluster keeps its own state in it, so it cannot be deleted here.
+        </p>
       )}
       {data !== null && <Facts data={data} />}
       <nav class="tabs" aria-label="Parts of the topic">
@@ -201,39 +219,22 @@ function Delete({
   onClose: () => void
 }) {
   const [typed, setTyped] = useState('')
-  const { isBusy, error, run } = useAction()
-  const submit = (event: Event): void => {
-    event.preventDefault()
-    void run(async () => {
-      await request('DELETE', `topics/${encodeURIComponent(topic)}`)
-      goTo(linkTo(['topics']))
-    })
-  }
   return (
-    <Dialog title={`Delete ${topic}`} onClose={onClose}>
-      <form onSubmit={submit}>
-        <p>
-          This deletes the topic with all its records. It can be undone only while the list of topics shows it as
-          recently deleted.
-        </p>
-        {groups.map(each => each.isQueue && <DiscardedJobs group={each.group} lag={each.lag} />)}
-        <label class="field">
-          <span>Type the name of the topic to confirm</span>
-          <input
-            autofocus
-            spellcheck={false}
-            value={typed}
-            onInput={(event: Event) => setTyped((event.currentTarget as HTMLInputElement).value)}
-          />
-        </label>
-        {error !== null && <Problem text={error} />}
-        <Terminal command={commandLine(bootstrap, ['topic', 'delete', topic])} />
-        <footer>
-          <button class="danger" disabled={isBusy || typed !== topic}>
-            Delete {plural(1, 'topic')}
-          </button>
-        </footer>
-      </form>
-    </Dialog>
+    <ActionDialog
+      title={`Delete ${topic}`}
+      verb={`Delete ${plural(1, 'topic')}`}
+      isDangerous
+      isIncomplete={typed.trim() !== topic}
+      command={commandLine(bootstrap, ['topic', 'delete', topic])}
+      action={() => request('DELETE', `topics/${encodeURIComponent(topic)}`).then(() => goTo(linkTo(['topics'])))}
+      onClose={onClose}
+    >
+      <p>
+        This deletes the topic with all its records. It can be undone only while the list of topics shows it as recently
+        deleted.
+      </p>
+      {groups.map(each => each.isQueue && <DiscardedJobs group={each.group} lag={each.lag} />)}
+      <TextField label="Type the name of the topic to confirm" autofocus value={typed} set={setTyped} />
+    </ActionDialog>
   )
 }

@@ -6,7 +6,7 @@ import { type Column, Empty, inputOf, Loading, NoneYet, Problem, Table, Title } 
 import { queryText, useList } from '../state/api.ts'
 import { OutageContext } from '../state/outage.ts'
 import { usePermissions } from '../state/permissions.ts'
-import { goTo, linkTo, type Place } from '../state/router.ts'
+import { linkTo, type Place, showInstead } from '../state/router.ts'
 import { bytes, count, perSecond, plural, short } from '../text/format.ts'
 import { CreateTopic } from './create-topic.tsx'
 import { DeletedTopics } from './deleted-topics.tsx'
@@ -79,7 +79,7 @@ export function TopicsPage({ place, bootstrap }: { place: Place; bootstrap: stri
     REFRESH_MS
   )
   const show = (changes: Record<string, string>): void => {
-    goTo(linkTo(['topics'], { ...Object.fromEntries(place.query), ...changes }))
+    showInstead(linkTo(['topics'], { ...Object.fromEntries(place.query), ...changes }))
   }
   return (
     <>
@@ -105,7 +105,7 @@ export function TopicsPage({ place, bootstrap }: { place: Place; bootstrap: stri
       </form>
       {error !== null && <Problem text={error} />}
       {data === null ? error === null && <Loading /> : <List data={data} search={search} sort={sort} show={show} />}
-      <DeletedTopics search={search} bootstrap={bootstrap} />
+      <DeletedTopics matches={name => name.toLowerCase().includes(search.trim().toLowerCase())} bootstrap={bootstrap} />
       {isCreating && (
         <CreateTopic
           bootstrap={bootstrap}

@@ -1,0 +1,35 @@
+// The topics and groups in which the cluster keeps its own state. An ordinary deletion refuses them.
+import { REDRIVE_SUFFIX } from '../../protocol/constants.ts'
+import { ignoreFailure, MoldauError } from '../../protocol/failure.ts'
+import { settingsOf } from '../remote/configs.ts'
+import type { Remote } from '../remote/remote.ts'
+import type { TopicInfo } from '../remote/topics.ts'
+import { isProgressGroup } from './dead-letters.ts'
+import { runningBroker } from './settings.ts'
+
+/** Other registries have the same default, so it also serves for Apache Kafka. */
+const SCHEMAS = '_schemas'
+
+/** To Kafka's clients, the registry's topic is an ordinary one. */
+export async function schemasTopicOf(remote: Remote): Promise<string> {
+  const reading = settingsOf(remote, [await runningBroker(remote)], ['moldau.schema.registry.topic'])
+  return (await reading.catch(ignoreFailure))?.[0]?.[0]?.value ?? SCHEMAS
+}
+
+/** `override` is how the user asks for the deletion all the same. */
+export function refuseInternalTopic({ name, isInternal }: TopicInfo, schemasTopic: string, override: string): void {
+  if (name === schemasTopic)
+    throw refusal(`topic ${name}`, 'all schemas would be lost, and the records that use them unreadable', override)
+  if (isInternal) throw refusal(`topic ${name}`, 'groups or transactions would lose their state permanently', override)
+}
+
+export function refuseInternalGroup(info: { readonly group: string; readonly type: string }, override: string): void {
+  if (!isProgressGroup(info)) return
+  const owner = info.group.slice(0, -REDRIVE_SUFFIX.length)
+  const loss = `all redriven and dismissed dead letters of ${owner} would be pending again`
+  throw refusal(`group ${info.group}`, loss, override)
+}
+
+function refusal(subject: string, loss: string, override: string): MoldauError {
+  return new MoldauError('ERR_NOT_CONFIRMED', `${subject} is internal: ${loss}; if you mean that, add ${override}`)
+}
