@@ -1,19 +1,25 @@
 // The topics and groups in which the cluster keeps its own state. An ordinary deletion refuses them.
 import { REDRIVE_SUFFIX } from '../../protocol/constants.ts'
 import { ignoreFailure, MoldauError } from '../../protocol/failure.ts'
-import { settingsOf } from '../remote/configs.ts'
+import { describeConfigs } from '../../protocol/messages/describe-configs.ts'
+import { RESOURCE_TYPES } from '../remote/configs.ts'
 import type { Remote } from '../remote/remote.ts'
 import type { TopicInfo } from '../remote/topics.ts'
 import { isProgressGroup } from './dead-letters.ts'
-import { runningBroker } from './settings.ts'
 
 /** Other registries have the same default, so it also serves for Apache Kafka. */
 const SCHEMAS = '_schemas'
 
 /** To Kafka's clients, the registry's topic is an ordinary one. */
 export async function schemasTopicOf(remote: Remote): Promise<string> {
-  const reading = settingsOf(remote, [await runningBroker(remote)], ['moldau.schema.registry.topic'])
-  return (await reading.catch(ignoreFailure))?.[0]?.[0]?.value ?? SCHEMAS
+  // Any broker knows it, so one that has just failed is not waited for.
+  for (const { nodeId } of (await remote.metadata([])).brokers) {
+    const configurationKeys = ['moldau.schema.registry.topic']
+    const resources = [{ resourceType: RESOURCE_TYPES.broker, resourceName: String(nodeId), configurationKeys }]
+    const response = await remote.to(nodeId, describeConfigs, { resources }, { timeoutMs: 2000 }).catch(ignoreFailure)
+    if (response !== null) return response.results[0]?.configs[0]?.value ?? SCHEMAS
+  }
+  return SCHEMAS
 }
 
 /** `override` is how the user asks for the deletion all the same. */

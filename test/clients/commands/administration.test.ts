@@ -86,7 +86,10 @@ test('moldau cluster shows the cluster, and moldau doctor names the broker that 
   const moldau = runnerFor(cluster.bootstrap)
   t.equal((await moldau('topic', 'create', 'orders', '-r', '3')).code, 0)
   const healthy = await moldau('doctor')
-  shows(t, healthy, { code: 0, out: /^ok +this machine reaches every broker/ })
+  shows(t, healthy, {
+    code: 0,
+    out: /^warning 1 partition with no more replicas than min.*\n.*\nok +this machine reaches every broker/
+  })
   t.notMatch(healthy.out, /problem/)
   await cluster.kill(2)
   let state = JSON.parse((await moldau('cluster', '-o', 'json')).out)

@@ -43,6 +43,7 @@ sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule require
   await t.test('the page trims the names of an ACL', LONG_IN_CHROMIUM, async t => {
     const reader = await addUser('reader')
     await addAcls(allow('reader', 'READ', 'TOPIC', '*'))
+    for (const topic of ['orders', 'salaries']) await ask(ADMIN, `POST /api/topics/${topic}/records`, { value: 'a' })
     const page = await adminPage(t, 'security/acls')
     await press(page, 'Deny…')
     await fill(page, 'User', ' reader ')

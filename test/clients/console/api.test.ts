@@ -78,7 +78,7 @@ test('a request to /api that cannot succeed gets a status and one line that says
     ['groups/none/seek', {}, 400, /either `to` or `by`/],
     ['topics', { name: 'orders' }, 409, /exists/],
     ['topics', { name: 'a b' }, 422, /a b/],
-    ['topics', { nam: 'x' }, 400, /^the field `name` is missing$/],
+    ['topics', { nam: 'x' }, 400, /^the field `name` is required$/],
     ['topics', { name: '' }, 400, /^the name must not be empty$/],
     ['topics', { name: 'x', partitions: 1.5 }, 400, /^the number of partitions must be a whole number$/],
     ['topics?sort=age', undefined, 400, /^the sort must be one of name, records, bytes, partitions$/],

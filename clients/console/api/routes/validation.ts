@@ -25,7 +25,7 @@ export function validationText(errors: readonly FastifySchemaValidationError[]):
   if (first === undefined) return 'the request is invalid'
   const { keyword, params, instancePath } = first
   // A field that is missing or unknown comes from a program, whose author needs its exact name.
-  if (keyword === 'required') return `the field \`${params.missingProperty}\` is missing`
+  if (keyword === 'required') return `the field \`${params.missingProperty}\` is required`
   const name = instancePath.split('/').findLast(each => /\D/.test(each)) ?? 'request'
   const isOfList = /\/\d+$/.test(instancePath)
   const label = (!isOfList && LABELS[name]) || name.replace(/[A-Z]/g, letter => ` ${letter.toLowerCase()}`)
