@@ -59,5 +59,8 @@ export const COMPATIBILITY_LEVELS = [
 /** The share group with this suffix stores which dead letters of a group have been redriven or dismissed. */
 export const REDRIVE_SUFFIX = '.redrive'
 
+/** A tool's claim to a seek, a redrive or a replay expires unless it is renewed within this time. */
+export const CLAIM_MS = 10_000
+
 /** A leader recognizes the duplicates of this many batches of a producer (Kafka's ProducerStateEntry). */
 export const REMEMBERED_BATCHES = 5

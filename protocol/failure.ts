@@ -24,6 +24,7 @@ export const FAILURES = {
   ERR_CONFIG: 'a setting that cannot be used',
   ERR_USAGE: 'an argument of a command or function that cannot be used',
   ERR_NOT_CONFIRMED: 'an action that can do harm, and was not confirmed',
+  ERR_CONFLICT: 'an action whose preview is outdated, or that somebody else is executing',
   ERR_UNKNOWN_NAME: 'a topic, partition, group or broker that does not exist',
   ERR_REQUEST_FAILED: 'a request to which a broker responded with an error code',
   ERR_NO_REGISTRY: 'a broker that has no schema registry, or has it turned off',

@@ -139,6 +139,7 @@ const ORDERS: Record<string, readonly string[]> = {
     'rollback'
   ],
   'clients/console/api': [
+    'previews.ts',
     'records',
     'moves',
     'cluster',

@@ -52,6 +52,7 @@ import { Partitions } from '../partitions/partitions.ts'
 import type { ProduceChecks } from '../partitions/produce-checks.ts'
 import { Quotas } from '../quotas/quotas.ts'
 import { ReplicationThrottle } from '../quotas/replication.ts'
+import { Claims } from '../runtime/claims.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import { recentLoad } from '../runtime/load.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -410,6 +411,7 @@ function servicesOf(
     wokenFetches: new WokenFetches(clock),
     measures,
     hostGateway,
+    claims: new Claims(),
     console: { url: '' },
     get clusterId() {
       return catalog.clusterId ?? ''

@@ -4,20 +4,22 @@ import { parseAge } from '../../broker/config/units.ts'
 import { EARLIEST_LOCAL } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
+import { listed } from '../../protocol/listing.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
 import type { Bounds, Place } from '../ranges.ts'
 import { unlessDenied } from '../remote/denied.ts'
 import { storeOffsets } from '../remote/group-offsets.ts'
 import type { GroupInfo } from '../remote/group-types.ts'
-import { positionsOf } from '../remote/groups.ts'
+import { groupInfo, type Position, positionsOf } from '../remote/groups.ts'
 import { boundsOf } from '../remote/places.ts'
 import { readSpans } from '../remote/reader.ts'
 import { hasErrorCode, type Remote } from '../remote/remote.ts'
 import { setShareOffsets } from '../remote/share-offsets.ts'
 import { deletionWarnings, spansOf } from '../remote/spans.ts'
-import { keyOf, offsetsAt } from '../remote/topics.ts'
-import { ledPartitions, partitionsOf, timesAt } from './group-positions.ts'
-import { partitionsIn, type TopicChoice } from './partitions/choice.ts'
+import { keyOf, offsetsAt, topicsOf } from '../remote/topics.ts'
+import { type Action, Claim, changedSincePreview, lastRunOf } from './claims.ts'
+import { partitionsOf, timesAt } from './group-positions.ts'
+import { type ChosenPartition, partitionsIn, type TopicChoice } from './partitions/choice.ts'
 import { plural } from './quantities.ts'
 import { countOf, keptJobs, type NotDue, stateKeeping } from './queue-seek.ts'
 import { discardedEndOf, discardText, jobsText, unfinishedJobs } from './unfinished-jobs.ts'
@@ -27,8 +29,8 @@ export type Shift =
   | { readonly kind: 'records'; readonly count: number }
   | { readonly kind: 'time'; readonly ms: number }
 
-/** Where to move the group: either `to` or `by` is set. Without `topic`, all partitions that the group reads are
- *  moved. */
+/** Where to move the group: either `to` or `by` is set. Without `topic`, all partitions of the group's topics
+ *  are moved. */
 export interface SeekTarget {
   readonly to?: Place | undefined
   readonly by?: Shift | undefined
@@ -43,15 +45,25 @@ export interface Move extends TopicPartition {
   /** The committed offset; null if there is none. */
   readonly from: Offset | null
   readonly to: Offset
+  /** The offsets that the group skips, or reads again if negative. Without a commit, they count from the first record. */
+  readonly skipped: number
   /** What happens to the unfinished jobs before `to`. Set in all moves of a queue that has such jobs. */
   readonly earlierJobs?: 'kept' | 'discarded'
   /** With 'discarded': the jobs that stay all the same. */
   readonly notDue?: readonly NotDue[]
 }
 
+export interface SeekPlan {
+  readonly info: GroupInfo
+  readonly moves: readonly Move[]
+  readonly lastRun: string | null
+}
+
 /** In ListOffsets, this timestamp stands for the record with the largest timestamp. */
 const NEWEST = -3
 const STORAGE_WAIT_MS = 30_000
+const NAMED_MAX = 10
+const NEEDS_NO_MEMBERS = 'a share group can only be moved while it has no members'
 
 /** Parses a number of records or a duration. Throws ERR_USAGE with examples for any other text. */
 export function parseShift(text: string): Shift {
@@ -66,39 +78,123 @@ export function parseShift(text: string): Shift {
   )
 }
 
-/** Computes the new offsets. Changes nothing. */
-export async function planSeek(remote: Remote, info: GroupInfo, target: SeekTarget): Promise<readonly Move[]> {
-  const { to, by, topic } = target
+function actionOf(group: string, { topic = [] }: SeekTarget): Action {
+  return { text: `seek of group ${group}`, resource: group, isOfGroup: true, identity: ['seek', topic] }
+}
+
+export async function previewSeek(remote: Remote, info: GroupInfo, target: SeekTarget): Promise<SeekPlan> {
+  const lastRun = await lastRunOf(remote, actionOf(info.group, target))
+  return { info, lastRun, moves: await planSeek(remote, info, target) }
+}
+
+/** Moves the group to the offsets of the plan, or rejects if the plan is outdated. Returns what it has done. */
+export async function executeSeek(remote: Remote, target: SeekTarget, plan: SeekPlan): Promise<SeekPlan> {
+  const { group, state } = plan.info
+  const claim = await Claim.take(remote, actionOf(group, target), plan.lastRun)
+  try {
+    const found = await groupInfo(remote, group)
+    if (found.state === 'Dead' && state !== 'Dead') throw changedSincePreview(`group ${group} has been deleted`)
+    const info = found.state === 'Dead' ? plan.info : found
+    if (info.type === 'share' && info.members.length > 0) throw stillRuns(info, NEEDS_NO_MEMBERS)
+    const positions = await chosenPositions(remote, info, target)
+    const planned = movesTo(positions, previewedOffsets(plan, positions))
+    const moves = await withEarlierJobs(remote, info, planned, { ...target, onWarnings: () => {} })
+    if (moves[0]?.earlierJobs !== plan.moves[0]?.earlierJobs)
+      throw changedSincePreview(`queue ${group} has other unfinished jobs`)
+    await applySeek(remote, info, moves)
+    return { ...plan, info, moves }
+  } finally {
+    await claim.end()
+  }
+}
+
+/** The commits of running consumers advance all the time, so only those of other groups must be as they were. */
+export function previewedOffsets({ info, moves }: SeekPlan, positions: readonly Current[]): Offset[] {
+  const previewed = new Map(moves.map(each => [keyOf(each), each]))
+  if (positions.length !== moves.length || positions.some(each => !previewed.has(keyOf(each))))
+    throw changedSincePreview(`group ${info.group} has other partitions`)
+  const wasRunning = info.type !== 'share' && info.state !== 'Empty' && info.state !== 'Dead'
+  return positions.map(each => {
+    const { from, to, skipped } = previewed.get(keyOf(each)) as Move
+    if (to < each.start || to > each.end) throw changedSincePreview(`${nameOf(each)} has no offset ${to} any more`)
+    if (each.committed === from) return to
+    if (!wasRunning) throw changedSincePreview(`group ${info.group} has another offset in ${nameOf(each)}`)
+    // The preview of a skip from 90 to 100 has promised no repetition, so a group that has reached 120 stays there.
+    return skipped < 0 ? to : Math.max(to, each.committed ?? to)
+  })
+}
+
+type Current = Bounds & { readonly committed: Offset | null }
+
+const nameOf = ({ topic, partition }: TopicPartition): string => `${topic}:${partition}`
+
+/** A partition without a commit belongs to the group too. A shift, however, has nothing to start from there. */
+async function ownPartitions(
+  remote: Remote,
+  info: GroupInfo,
+  committed: readonly Position[],
+  isShift: boolean
+): Promise<readonly ChosenPartition[]> {
+  const known = partitionsOf(info, committed)
+  const keys = new Set(known.map(keyOf))
+  const names = new Set(known.map(each => each.topic))
+  return (await topicsOf(remote, null))
+    .filter(each => names.has(each.name))
+    .flatMap(({ name, partitions }) => partitions.map(each => ({ topic: name, ...each })))
+    .filter(each => !isShift || keys.has(keyOf(each)))
+}
+
+/** Rejects unless all chosen partitions can be moved. A shift omits only empty ones without a commit. */
+async function chosenPositions(remote: Remote, info: GroupInfo, { by, topic }: SeekTarget): Promise<Current[]> {
   const committed = await positionsOf(remote, info)
   const offsets = new Map(committed.map(each => [keyOf(each), each.offset]))
-  const chosen = topic ? await partitionsIn(remote, topic) : await ledPartitions(remote, partitionsOf(info, committed))
-  // `by` is a distance from the committed offset, so partitions without a committed offset are left out.
-  const partitions = by === undefined ? chosen : chosen.filter(each => offsets.has(keyOf(each)))
-  if (partitions.length === 0) {
-    const hint = chosen.length === 0 ? 'name a topic: --topic orders' : 'use --to instead of --by'
-    throw new MoldauError('ERR_REQUEST_FAILED', `group ${info.group} has no committed offset to move; ${hint}`)
-  }
-  const bounds = await boundsOf(remote, partitions)
-  const positions = bounds.map(each => ({ ...each, offset: offsets.get(keyOf(each)) ?? each.start }))
+  const chosen = await (topic ? partitionsIn(remote, topic) : ownPartitions(remote, info, committed, by !== undefined))
+  const refusal = (why: string) => new MoldauError('ERR_REQUEST_FAILED', `group ${info.group} ${why}`)
+  const leaderless = chosen.filter(each => each.leader < 0)
+  if (leaderless.length > 0)
+    throw refusal(`cannot be moved in partitions without a leader: ${listed(leaderless, NAMED_MAX, nameOf)}`)
+  if (chosen.length === 0) throw refusal('has no committed offset to move; name a topic: --topic orders')
+  const partitions = chosen.map(({ topic, partition }) => ({ topic, partition }))
+  const all = (await boundsOf(remote, partitions)).map(each => ({
+    ...each,
+    committed: offsets.get(keyOf(each)) ?? null
+  }))
+  if (by === undefined) return all
+  const shiftable = all.filter(each => each.committed !== null)
+  if (shiftable.length === 0) throw refusal('has no committed offset to move; use --to instead of --by')
+  const missing = all.filter(each => each.committed === null && each.start < each.end)
+  if (missing.length === 0) return shiftable
+  const hint = 'use --to instead of --by, or name the other partitions'
+  throw refusal(`has no committed offset to move in ${listed(missing, NAMED_MAX, nameOf)}; ${hint}`)
+}
+
+function movesTo(positions: readonly Current[], targets: readonly Offset[]): Move[] {
+  return positions.map(({ topic, partition, start, end, committed }, index) => {
+    const to = targets[index] ?? end
+    return { topic, partition, from: committed, to, skipped: to - (committed ?? start) }
+  })
+}
+
+/** Computes the new offsets. Changes nothing. */
+export async function planSeek(remote: Remote, info: GroupInfo, target: SeekTarget): Promise<readonly Move[]> {
+  const { to, by } = target
+  const bounds = await chosenPositions(remote, info, target)
+  const partitions = bounds.map(({ topic, partition }) => ({ topic, partition }))
+  const positions = bounds.map(each => ({ ...each, offset: each.committed ?? each.start }))
   const placed = by === undefined ? await spansOf(remote, partitions, { from: to as Place, exact: false }) : null
   const warnings = placed === null ? [] : [...deletionWarnings(placed.deleted), ...placed.warnings]
   if (warnings.length > 0) target.onWarnings?.(warnings)
   const targets = placed?.spans.map(each => each.from) ?? (await shifted(remote, positions, by as Shift))
-  const moves = bounds.map((each, index) => ({
-    topic: each.topic,
-    partition: each.partition,
-    from: offsets.get(keyOf(each)) ?? null,
-    to: targets[index] ?? each.end
-  }))
-  return info.type === 'share' ? await withEarlierJobs(remote, info.group, moves, target) : moves
+  return await withEarlierJobs(remote, info, movesTo(bounds, targets), target)
 }
 
 async function withEarlierJobs(
   remote: Remote,
-  group: string,
+  { group, type }: GroupInfo,
   moves: readonly Move[],
   { to, discard, onWarnings }: SeekTarget
 ): Promise<readonly Move[]> {
+  if (type !== 'share') return moves
   const count = await unlessDenied(unfinishedJobs(remote, group, discardedEndOf(moves)), 0)
   if (count === 0) return moves
   const kept = to?.kind === 'time' && !discard ? await keptJobs(remote, group, moves) : new Map<string, NotDue[]>()
@@ -161,7 +257,7 @@ export async function applySeek(remote: Remote, info: GroupInfo, moves: readonly
     )
   } catch (error) {
     if (!hasErrorCode(error, ErrorCode.NON_EMPTY_GROUP)) throw error
-    throw stillRuns(info, 'a share group can only be moved while it has no members')
+    throw stillRuns(info, NEEDS_NO_MEMBERS)
   }
 }
 

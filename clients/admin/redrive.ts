@@ -3,7 +3,8 @@
 // interrupted redrive loses nothing, and the next redrive repeats at most one step.
 
 import { createHash } from 'node:crypto'
-import { MoldauError } from '../../protocol/failure.ts'
+import { isDeepStrictEqual } from 'node:util'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import { afterGap, type Gap } from '../ranges.ts'
 import { type DeadLetter, deadLetterOf } from '../records/dead-letter.ts'
@@ -15,6 +16,7 @@ import { setShareOffsets, shareOffsets } from '../remote/share-offsets.ts'
 import { keyOf, type TopicInfo, topicsOf } from '../remote/topics.ts'
 import { RecordWriter } from '../remote/writer.ts'
 import { commandText } from '../shell-command.ts'
+import { Claim, changedSincePreview } from './claims.ts'
 import { foundDeadLetterTopics } from './dead-letter-search.ts'
 import {
   deadLetterTopicOf,
@@ -49,15 +51,18 @@ export interface RedriveOptions {
   readonly examplesMax?: number | undefined
   /** Accepts the risks. A function is called with them before anything is sent, and rejects to decline. */
   readonly confirm?: boolean | ((risks: readonly string[]) => Promise<void>) | undefined
+  /** Handles exactly the dead letters of this plan, or rejects. */
+  readonly previewed?: RedrivePlan | undefined
   /** Ends the redrive after its current step. */
   readonly signal?: AbortSignal
 }
 
-interface RunOptions extends RedriveOptions {
+export interface RunOptions extends RedriveOptions {
   /** Called for each selected dead letter. */
   readonly onLetter?: (id: string, recovered: Recovered) => Promise<void>
   /** The topics whose records get the headers of the origin and the group. */
   readonly markedTopics?: ReadonlySet<string>
+  readonly claim?: Claim
 }
 
 /** What a redrive works on. Its preview uses the same, so a dead letter that arrives later is never sent unchecked. */
@@ -65,6 +70,8 @@ interface Scope {
   readonly info: GroupInfo
   readonly deadLetterTopic: string
   readonly spans: readonly PendingSpan[]
+  /** By partition: dead letters from this offset on are left for another run. */
+  readonly ends: ReadonlyMap<number, Offset>
   /** The keys of the partitions that the group reads. */
   readonly groupPartitions: ReadonlySet<string>
 }
@@ -99,6 +106,16 @@ export interface RedriveResult {
   readonly risks: string[]
 }
 
+export interface RedrivePlan {
+  readonly scope: Scope
+  /** That of the dry run. */
+  readonly result: RedriveResult
+  /** A hash of the selected dead letters. */
+  readonly selection: string
+  /** The topics that other groups read. */
+  readonly sharedTopics: ReadonlySet<string>
+}
+
 export const STEP_RECORDS = 500
 const GROUP_HEADER = 'moldau.redrive.group'
 const TIME_HEADER = 'moldau.replay.timestamp'
@@ -109,28 +126,69 @@ const REMEMBERED_MAX = 100_000
 /** Below what the share coordinator stores for one partition. */
 const SKIPPED_MAX = 25_000
 
-/** Handles only the dead letters that exist when the redrive starts. So the redrive terminates even if the records fail
+/** Handles only the dead letters that exist when it is planned. So the redrive terminates even if the records fail
  *  again at once. */
 export async function redrive(remote: Remote, group: string, options: RedriveOptions): Promise<RedriveResult> {
-  const scope = await scopeOf(remote, group, options.from)
-  if (options.dismisses) return await new Redrive(remote, scope, options).run()
-  const finder = new RiskFinder(remote, scope.info, options.signal)
-  const onLetter = (id: string, recovered: Recovered): Promise<void> => finder.add(id, recovered)
-  const preview = await new Redrive(remote, scope, { ...options, dryRun: true, onLetter }).run()
-  const { sentences: risks, sharedTopics } = await finder.risks()
-  if (options.dryRun) return { ...preview, risks }
+  const { previewed, signal } = options
+  const plan = previewed ?? (await planRedrive(remote, group, options))
+  const { risks, fromCopies, deadLetterTopic } = plan.result
+  if (options.dryRun) return plan.result
   // Anybody who can write to some topic can make it look like the dead-letter topic of a consumer group.
-  if (preview.fromCopies > 0 && scope.info.type !== 'share' && options.from === undefined) {
-    const advice = `to send its copy, confirm the dead-letter topic with --from ${scope.deadLetterTopic}`
+  if (fromCopies > 0 && plan.scope.info.type !== 'share' && options.from === undefined) {
+    const advice = `to send its copy, confirm the dead-letter topic with --from ${deadLetterTopic}`
     throw new MoldauError('ERR_USAGE', `the original of a dead letter has been deleted; ${advice}`)
   }
-  if (risks.length > 0 && !options.signal?.aborted) await requireConfirmation(risks, options)
-  return { ...(await new Redrive(remote, scope, { ...options, markedTopics: sharedTopics }).run()), risks }
+  if (risks.length > 0 && !signal?.aborted) await requireConfirmation(risks, options)
+  const text = `redrive or dismissal for group ${group}`
+  const action = { text, resource: progressGroupOf(group), isOfGroup: true, identity: 'redrive' }
+  const claim = await Claim.take(remote, action, null)
+  try {
+    const scope = { ...(await scopeOf(remote, group, deadLetterTopic)), ends: plan.scope.ends }
+    const isCurrent = previewed === undefined && isDeepStrictEqual(progressOf(scope), progressOf(plan.scope))
+    if (!isCurrent) await requireSamePlan(remote, scope, plan, options)
+    const run = new Redrive(remote, scope, { ...options, markedTopics: plan.sharedTopics, claim })
+    return { ...(await run.run()), risks }
+  } finally {
+    await claim.end()
+  }
 }
 
-/** Visits the dead letters that a redrive would send, without looking for risks. */
-export async function visitDeadLetters(remote: Remote, group: string, options: RunOptions): Promise<void> {
-  await new Redrive(remote, await scopeOf(remote, group, options.from), { ...options, dryRun: true }).run()
+const progressOf = ({ spans }: Scope) => spans.map(({ from, skipped }) => ({ from, skipped }))
+
+export async function planRedrive(remote: Remote, group: string, options: RedriveOptions): Promise<RedrivePlan> {
+  return await planIn(remote, await scopeOf(remote, group, options.from), options)
+}
+
+async function planIn(remote: Remote, scope: Scope, options: RedriveOptions): Promise<RedrivePlan> {
+  const finder = new RiskFinder(remote, scope.info, options.signal)
+  const onLetter = (id: string, recovered: Recovered): Promise<void> => finder.add(id, recovered)
+  const dryRun = new Redrive(remote, scope, { ...options, dryRun: true, onLetter })
+  const result = await dryRun.run()
+  const { sentences: risks, sharedTopics } = await finder.risks()
+  return { scope, result: { ...result, risks }, selection: dryRun.selection.digest('base64'), sharedTopics }
+}
+
+async function requireSamePlan(remote: Remote, scope: Scope, plan: RedrivePlan, options: RedriveOptions) {
+  const now = await planIn(remote, scope, options).catch(error => {
+    // A dead letter that was chosen by its id has been handled.
+    if (isFailure(error, 'ERR_UNKNOWN_NAME')) return null
+    throw error
+  })
+  if (options.signal?.aborted) return
+  if (now?.selection !== plan.selection)
+    throw changedSincePreview('the list of dead letters has changed, so none was sent or dismissed')
+  const risk = now.result.risks.find(each => !plan.result.risks.includes(each))
+  if (risk !== undefined) throw changedSincePreview(risk.replace(/\.$/, ''))
+}
+
+/** Visits the dead letters that a redrive would send, without looking for risks. It begins after the id `after`. */
+export async function visitDeadLetters(remote: Remote, group: string, options: RunOptions, after = '0@-1') {
+  const [partition, offset] = after.split('@').map(Number) as [number, Offset]
+  const scope = await scopeOf(remote, group, options.from)
+  const spans = scope.spans
+    .filter(each => each.partition >= partition)
+    .map(each => (each.partition === partition ? { ...each, from: Math.max(each.from, offset + 1) } : each))
+  await new Redrive(remote, { ...scope, spans }, { ...options, dryRun: true }).run()
 }
 
 async function requireConfirmation(risks: readonly string[], { confirm }: RedriveOptions): Promise<void> {
@@ -146,7 +204,8 @@ async function scopeOf(remote: Remote, group: string, from: string | undefined):
   const spans = await pendingSpans(remote, group, topic as TopicInfo)
   const read =
     info.type === 'share' ? await shareOffsets(remote, group) : partitionsOf(info, await positionsOf(remote, info))
-  return { info, deadLetterTopic, spans, groupPartitions: new Set(read.map(keyOf)) }
+  const ends = new Map(spans.map(each => [each.partition, each.to]))
+  return { info, deadLetterTopic, spans, ends, groupPartitions: new Set(read.map(keyOf)) }
 }
 
 async function topicOfQueue(remote: Remote, group: string): Promise<string> {
@@ -169,8 +228,10 @@ async function topicOfConsumers(remote: Remote, group: string): Promise<string> 
 const idOf = (partition: number, offset: Offset): string => `${partition}@${offset}`
 
 class Redrive {
+  readonly selection = createHash('sha256')
   readonly #remote: Remote
   readonly #spans: readonly PendingSpan[]
+  readonly #ends: Scope['ends']
   readonly #groupPartitions: ReadonlySet<string>
   readonly #group: string
   /** The ids that have not been found yet. */
@@ -185,9 +246,10 @@ class Redrive {
   /** Null in a dry run. */
   #writer: RecordWriter | null = null
 
-  constructor(remote: Remote, { info, deadLetterTopic, spans, groupPartitions }: Scope, options: RunOptions) {
+  constructor(remote: Remote, { info, deadLetterTopic, spans, ends, groupPartitions }: Scope, options: RunOptions) {
     this.#remote = remote
     this.#spans = spans
+    this.#ends = ends
     this.#groupPartitions = groupPartitions
     this.#group = info.group
     this.#unknownIds = new Set(options.ids)
@@ -238,7 +300,9 @@ class Redrive {
     let left = keptExpired > 0 ? { ...span, ...span.stored } : span
     let mayStore = false
     if (!this.#isSelective) this.#unstored.set(span.partition, left)
-    for await (const read of readSpans(this.#remote, [{ ...span, skipped: [] }], { isolation: 'read_uncommitted' })) {
+    const to = Math.max(span.from, Math.min(span.to, this.#ends.get(span.partition) ?? 0))
+    const planned = { ...span, to, skipped: [] }
+    for await (const read of readSpans(this.#remote, [planned], { isolation: 'read_uncommitted' })) {
       const letters = await this.#selected(read, span.skipped)
       do {
         if (this.#endsBefore(letters)) return offsetCount([left]) - keptExpired
@@ -249,7 +313,7 @@ class Redrive {
           mayStore = true
         }
         const taken = offsets.slice(0, offsets.length - letters.length).map(from => ({ from, to: from + 1 }))
-        const reached = letters[0]?.record.offset ?? Math.min(span.to, read.nextOffset)
+        const reached = letters[0]?.record.offset ?? Math.min(to, read.nextOffset)
         left = { ...left, ...progressAt(this.#isSelective ? left.from : reached, [...left.skipped, ...taken]) }
         if (left.skipped.length > SKIPPED_MAX)
           throw new MoldauError(
@@ -262,7 +326,8 @@ class Redrive {
         if (mayStore) await this.#storeProgress()
       } while (letters.length > 0)
     }
-    return this.#isSelective ? offsetCount([left]) - keptExpired : 0
+    if (this.#isSelective) return offsetCount([left]) - keptExpired
+    return Math.max(0, offsetCount([{ ...left, ...progressAt(to, left.skipped) }]))
   }
 
   async #selected(read: ReadRecords, skipped: readonly Gap[]): Promise<DeadLetter[]> {
@@ -282,6 +347,7 @@ class Redrive {
     const offsets = [...this.#unstored.values()].map(({ topic, partition, from, skipped }) => {
       return { topic, partition, offset: from, finished: skipped }
     })
+    await this.#o.claim?.check()
     await setShareOffsets(this.#remote, progressGroupOf(this.#group), offsets)
     this.#unstored.clear()
   }
@@ -369,6 +435,7 @@ class Redrive {
   #addExample(letterPartition: number, letter: DeadLetter, content: Recovered['content']): void {
     const { topic, partition, offset, deliveries, reason, record } = letter
     const result = this.#result
+    this.selection.update(`${idOf(letterPartition, record.offset)} ${record.timestamp} ${content !== null},`)
     if (result.examples.length === (this.#o.examplesMax ?? EXAMPLES_MAX)) return
     const value = content === null ? null : (content.value?.toString('utf8', 0, EXAMPLE_BYTES) ?? '')
     const key = content?.key?.toString('utf8', 0, EXAMPLE_BYTES) ?? null

@@ -9,6 +9,7 @@ import { readSpans, type Span } from '../remote/reader.ts'
 import type { Remote } from '../remote/remote.ts'
 import { type OutgoingRecord, RecordWriter, type WriterOptions } from '../remote/writer.ts'
 import type { Translation } from '../schemas/translation.ts'
+import type { Claim } from './claims.ts'
 import { matcherFor, type Part, type Search } from './replay-plan.ts'
 
 export interface CopyOptions extends Search, Pick<WriterOptions, 'compression'> {
@@ -23,6 +24,8 @@ export interface CopyOptions extends Search, Pick<WriterOptions, 'compression'> 
   /** Called with the records that the range has lost during the copy, after all others are written. It may throw. */
   readonly onDeleted: (deleted: readonly DeletedRange[]) => void
   readonly signal: AbortSignal
+  /** Ends with the copy. */
+  readonly claim?: Claim
 }
 
 const PREFIX = 'moldau.replay.'
@@ -60,6 +63,10 @@ export class Copy {
   /** Copies until the end of the ranges, or until the signal is aborted. Resolves when every record that was read is
    *  acknowledged. */
   async run(): Promise<void> {
+    await this.#copy().finally(() => this.#o.claim?.end())
+  }
+
+  async #copy(): Promise<void> {
     const { rate, signal, compression = 'none' } = this.#o
     const limit = new RateLimit(rate)
     const writer = await RecordWriter.open(this.#o.target ?? this.#remote, {

@@ -10,6 +10,7 @@ import type { Remote } from '../remote/remote.ts'
 import { type BoundedSpan, type RangeOptions, type Spans, spansOf } from '../remote/spans.ts'
 import { partitionOf, type TopicInfo } from '../remote/topics.ts'
 import type { RecordDecoder } from '../schemas/decoder.ts'
+import type { Action } from './claims.ts'
 import type { ExpiryCheck } from './expiry-check.ts'
 
 export interface Part extends OffsetRange {
@@ -37,6 +38,13 @@ export async function rangesOf(
   })
   const { spans, deleted, warnings, shortening } = await spansOf(remote, partitions, range)
   return { spans, deleted, warnings: shortening === null ? warnings : [...warnings, shortening] }
+}
+
+/** Two replays are the same if they begin at the same offsets. Their ends differ while the topic is written to. */
+export function replayAction(into: string, ranges: readonly Span[], filters: readonly string[] = []): Action {
+  const starts = ranges.map(({ topic, partition, from }) => [topic, partition, from])
+  const text = `replay of these records into ${into}`
+  return { text, resource: into, isOfGroup: false, identity: [starts, filters] }
 }
 
 /** Finds the times of the first and the last record in each range, without reading the records between them.

@@ -144,6 +144,19 @@ export const COMMANDS = {
       }).tag(1068, 0)
     }
   },
+  /** Reads, holds or ends the claim to a seek, a redrive or a replay. A run has the claim if `lastRun` is its id. */
+  claimRequest: {
+    name: 'claim',
+    argument: array({
+      step: action<'read' | 'hold' | 'end'>(),
+      isOfGroup: bool,
+      resource: text,
+      identity: text,
+      runId: text,
+      expected: optionalText
+    }).tag(1069, 0),
+    results: { claimResponse: array({ lastRun: text }).tag(1069, 0) }
+  },
   /** Asks what prevents a rollback to a release. The findings are a list of `RollbackFinding` as JSON. A broker that
    *  does not know the release responds with `measures`. */
   rollbackTo: {

@@ -27,6 +27,7 @@ import type { Partitions } from '../../partitions/partitions.ts'
 import type { ProduceChecks } from '../../partitions/produce-checks.ts'
 import type { Quotas } from '../../quotas/quotas.ts'
 import type { ReplicationThrottle } from '../../quotas/replication.ts'
+import type { Claims } from '../../runtime/claims.ts'
 import type { Clock, Random } from '../../runtime/clock.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import type { Measures } from '../../runtime/measures.ts'
@@ -77,6 +78,7 @@ export interface Services extends TransactionServices {
   readonly schemas: RegistryThread
   /** For the topics that validate the schemas of their records. */
   readonly schemaChecks: LazyChecks
+  readonly claims: Claims
   readonly producerIds: ProducerIds
   /** If this broker runs in a container: the address from which connections from the host machine arrive. */
   readonly hostGateway: string | null

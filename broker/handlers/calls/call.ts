@@ -13,8 +13,9 @@ const TO_CHANGE = 'for `moldau restore` and `store claim`, and to change mirrors
 export const CALL_PERMISSIONS = {
   describe: on('CLUSTER', 'DESCRIBE', "to see moldau's request and traffic counters, and its mirrors"),
   group: on('GROUP', 'DESCRIBE', 'to see its recorded lag'),
-  readGroup: on('GROUP', 'READ', 'to start a worker, or to retry one of its jobs'),
+  readGroup: on('GROUP', 'READ', 'to start a worker, retry a job, seek or redrive'),
   topic: on('TOPIC', 'DESCRIBE', 'to see its counters'),
+  writeTopic: on('TOPIC', 'WRITE', 'to replay into it'),
   describeConfigs: on('CLUSTER', 'DESCRIBE_CONFIGS', 'for `moldau store`, `restore` and `cluster can-roll-back`'),
   alter: on(
     'CLUSTER',

@@ -8,6 +8,7 @@ import type { RequestOf } from '../../../protocol/schema.ts'
 import type { Attempt } from '../base/attempt.ts'
 import type { Services } from '../base/services.ts'
 import { type CallCheck, type CallHandler, type Part, permissionsOf, type Situation } from './call.ts'
+import { onClaim } from './claim.ts'
 import { onMirror } from './mirror.ts'
 import { onQuarantine } from './quarantine.ts'
 import { onQueueDefaults } from './queue-defaults.ts'
@@ -29,6 +30,7 @@ export const CALL_HANDLERS: { readonly [Key in CallField]: CallHandler<Key> } = 
   quarantineRequest: onQuarantine,
   retryRequest: onRetry,
   queueDefaultsRequest: onQueueDefaults,
+  claimRequest: onClaim,
   rollbackTo: onRollback,
   schemaRequest: onSchemas,
   includeStatus: onStatus,

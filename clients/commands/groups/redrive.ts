@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { andMore } from '../../../protocol/listing.ts'
 import { plural } from '../../admin/quantities.ts'
-import { type RedriveResult, redrive } from '../../admin/redrive.ts'
+import { planRedrive, type RedriveResult, redrive } from '../../admin/redrive.ts'
 import { Filter } from '../../records/filter/filter.ts'
 import { RecordDecoder } from '../../schemas/decoder.ts'
 import { type ConfirmFlags, canAsk, confirm, yesOption } from '../base/confirm.ts'
@@ -70,22 +70,24 @@ function withSelection(command: Command, verb: string): Command {
 async function run(group: string, flags: Flags, dismisses: boolean): Promise<void> {
   const { dryRun, number: max, from, id: ids } = flags
   const filter = new Filter(flags.filter ?? [])
-  if (dismisses && !dryRun && ids === undefined && max === undefined && filter.isEmpty)
-    await confirm(flags, () => ({ lines: [], question: `Dismiss all dead letters of ${group}?` }))
   const interrupt = interrupts()
+  const ask = async (question: string): Promise<void> => {
+    // Nothing has changed yet, so Ctrl-C need not wait for anything.
+    const exit = (): never => process.exit(interrupt.exitCode)
+    interrupt.signal.addEventListener('abort', exit)
+    await confirm(flags, () => ({ lines: [], question }))
+    interrupt.signal.removeEventListener('abort', exit)
+  }
   const confirmRisks = async (risks: readonly string[]): Promise<void> => {
     for (const risk of risks) note(`moldau: ${printable(risk)}`)
     if (!flags.yes && !canAsk())
       throw new MoldauError('ERR_NOT_CONFIRMED', 'nothing was sent; add --yes to send the records anyway')
-    // Nothing has been sent yet, so Ctrl-C need not wait for anything.
-    const exit = (): never => process.exit(interrupt.exitCode)
-    interrupt.signal.addEventListener('abort', exit)
-    await confirm(flags, () => ({ lines: [], question: 'Send them anyway?' }))
-    interrupt.signal.removeEventListener('abort', exit)
+    await ask('Send them anyway?')
   }
+  const dismissesAll = dismisses && !dryRun && ids === undefined && max === undefined && filter.isEmpty
   const result = await withRemote(flags, async remote => {
     const search = { filter, decoder: new RecordDecoder(await registryFor(remote, flags)) }
-    return await redrive(remote, group, {
+    const options = {
       dryRun,
       dismisses,
       marksAll: flags.mark,
@@ -96,7 +98,12 @@ async function run(group: string, flags: Flags, dismisses: boolean): Promise<voi
       ids,
       search,
       signal: interrupt.signal
-    })
+    }
+    if (!dismissesAll || flags.yes || !canAsk()) return await redrive(remote, group, options)
+    const previewed = await planRedrive(remote, group, options)
+    const question = `Dismiss ${plural(previewed.result.dismissed ?? 0, 'dead letter')} of ${group}?`
+    if (!interrupt.signal.aborted) await ask(question)
+    return await redrive(remote, group, { ...options, previewed })
   })
   new FilterReport(filter).printNotes()
   if (flags.output === 'json') printJson(result)

@@ -2,7 +2,7 @@
 // a duration.
 import type { Command } from 'commander'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import { applySeek, type Move, parseShift, planSeek, reportedMove, type Shift } from '../../admin/group-seek.ts'
+import { executeSeek, type Move, parseShift, previewSeek, reportedMove, type Shift } from '../../admin/group-seek.ts'
 import { parseTopicChoice, type TopicChoice } from '../../admin/partitions/choice.ts'
 import type { Place } from '../../ranges.ts'
 import type { GroupInfo } from '../../remote/group-types.ts'
@@ -79,11 +79,11 @@ async function seek(name: string, flags: Flags, command: Command): Promise<void>
   if (flags.queue && !flags.create) command.error('error: --queue is only for a new group; add --create')
   await withRemote(flags, async remote => {
     const info = await groupToMove(remote, name, flags)
-    const moves = await planSeek(remote, info, { ...flags, onWarnings: noteWarnings })
-    if (output === 'table') printMoves(moves)
-    if (!dryRun && moves.some(each => each.earlierJobs === 'discarded'))
+    const plan = await previewSeek(remote, info, { ...flags, onWarnings: noteWarnings })
+    if (output === 'table') printMoves(plan.moves)
+    if (!dryRun && plan.moves.some(each => each.earlierJobs === 'discarded'))
       await confirm(flags, () => ({ lines: [], question: 'Discard these jobs?' }))
-    if (!dryRun) await applySeek(remote, info, moves)
+    const { moves } = dryRun ? plan : await executeSeek(remote, flags, plan)
     if (output === 'json') return printJson({ group: name, isChanged: !dryRun, partitions: moves.map(reportedMove) })
     if (dryRun) return note('nothing was changed')
     const partitions = moves.length === 1 ? '1 partition' : `${moves.length} partitions`
@@ -108,11 +108,10 @@ async function groupToMove(remote: Remote, name: string, { create, queue, to }: 
 }
 
 function printMoves(moves: readonly Move[]): void {
-  const cells = moves.map(({ topic, partition, from, to, earlierJobs }) => {
-    if (earlierJobs === 'kept' && from !== null && to > from) return [topic, partition, from, to, 'earlier jobs kept']
-    const difference = from === null ? null : to - from
-    const text = difference === null || difference === 0 ? null : difference < 0 ? 'again' : 'skipped'
-    return [topic, partition, from, to, text === null ? null : `${Math.abs(difference ?? 0)} ${text}`]
+  const cells = moves.map(({ topic, partition, from, to, skipped, earlierJobs }) => {
+    if (earlierJobs === 'kept' && skipped > 0) return [topic, partition, from, to, 'earlier jobs kept']
+    const text = skipped < 0 ? `${-skipped} again` : `${skipped} skipped`
+    return [topic, partition, from, to, skipped === 0 ? null : text]
   })
   printTable(['TOPIC', 'PARTITION', 'NOW', 'THEN', 'RECORDS'], cells)
 }

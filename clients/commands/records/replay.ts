@@ -3,9 +3,18 @@ import { createInterface } from 'node:readline/promises'
 import type { Command } from 'commander'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
+import { Claim, lastRunOf } from '../../admin/claims.ts'
 import { ExpiryCheck, targetSettings } from '../../admin/expiry-check.ts'
 import { Copy } from '../../admin/replay-copy.ts'
-import { countMatches, type Part, preview, rangesOf, refuseExpired, timeFilters } from '../../admin/replay-plan.ts'
+import {
+  countMatches,
+  type Part,
+  preview,
+  rangesOf,
+  refuseExpired,
+  replayAction,
+  timeFilters
+} from '../../admin/replay-plan.ts'
 import { createInOtherCluster, createLike, whenKnown } from '../../admin/topics.ts'
 import type { DeletedRange } from '../../ranges.ts'
 import { FILTERS_HELP, Filter } from '../../records/filter/filter.ts'
@@ -141,6 +150,8 @@ async function replay(name: string, flags: Flags): Promise<void> {
       translation?.refuseIncompatible()
       return
     }
+    const action = replayAction(flags.into, ranges, flags.filter)
+    const lastRun = await lastRunOf(clusters.target, action)
     const { parts, compression } = await preview(remote, ranges)
     process.stderr.write(planText(parts) + schemasText(translation))
     if (!(await isConfirmed(flags, where, interrupt.signal))) {
@@ -160,12 +171,9 @@ async function replay(name: string, flags: Flags): Promise<void> {
       signal: interrupt.signal,
       compression
     })
-    await runCopy(
-      copy,
-      translation,
-      ranges.reduce((sum, each) => sum + each.to - each.from, 0),
-      interrupt
-    )
+    const total = ranges.reduce((sum, each) => sum + each.to - each.from, 0)
+    const claim = await Claim.take(clusters.target, action, lastRun)
+    await runCopy(copy, translation, total, interrupt).finally(() => claim.end())
     report.printNotes()
     if (flags.output === 'json')
       printJson(jsonOf({ name, parts: copy.completed(parts), translation }, flags, copy.written))

@@ -218,6 +218,7 @@ function failureOf(error: FastifyError | MoldauError): { status: number; body: F
     const statuses: Readonly<Record<string, number>> = {
       ERR_USAGE: 400,
       ERR_NOT_CONFIRMED: 409,
+      ERR_CONFLICT: 409,
       ERR_UNKNOWN_NAME: 404,
       ERR_NO_REGISTRY: 404,
       ERR_INVALID_RECORD: 422,

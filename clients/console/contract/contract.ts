@@ -1,6 +1,7 @@
 // What /api accepts and returns, as schemas. The OpenAPI document is generated from these schemas, and the page uses
 // their types.
 import { type Static, type TInteger, type TSchema, type TString, Type } from 'typebox'
+import { CONFIRMATION, previewId } from './previews.ts'
 
 export const nullable = <T extends TSchema>(schema: T) => Type.Union([schema, Type.Null()])
 /** The variant of `nullable` for request schemas. With `nullable`, fastify would coerce null to the first type of the
@@ -369,12 +370,13 @@ export const ReplayRequest = Type.Object(
     keepTimestamps: Type.Optional(Type.Boolean()),
     allowExpired: Type.Optional(Type.Boolean()),
     create: Type.Optional(Type.Boolean({ description: 'Creates a missing target with the settings of the source' })),
-    dryRun: Type.Optional(Type.Boolean())
+    ...CONFIRMATION
   },
   { additionalProperties: false }
 )
 
 export const Replay = Type.Object({
+  preview: previewId,
   warnings: rangeWarnings,
   id: nullable(Type.String({ description: 'Null for a preview' })),
   state: Type.Union([
@@ -386,6 +388,7 @@ export const Replay = Type.Object({
   ]),
   error: nullable(Type.String()),
   offsets: count('Offsets in the range'),
+  records: Type.Optional(count('In a dry run: the records to copy, if they can be counted within seconds')),
   done: count('Offsets that were read so far'),
   copied: count('Records that were acknowledged'),
   notes: Type.Optional(Type.Array(Type.String(), { description: 'At the end: what the records lack for the filters' })),

@@ -1,6 +1,7 @@
 // What the routes under /api/groups accept and return.
 import { type Static, Type } from 'typebox'
 import { count, Finding, nullable, Setting, SettingChanges, timestamp } from './contract.ts'
+import { CONFIRMATION, previewId } from './previews.ts'
 
 /** One redrive request handles at most this many dead letters, so that it finishes before HTTP timeouts. */
 export const REDRIVE_MAX = 10_000
@@ -184,12 +185,13 @@ export const SeekRequest = Type.Object(
     by: Type.Optional(Type.String({ description: 'A shift from the committed offsets: -100, -2h' })),
     topics: Type.Optional(Type.Array(Type.String({ description: 'orders, or orders:1 for one partition' }))),
     discard: Type.Optional(Type.Boolean({ description: 'A queue discards its unfinished jobs before a time' })),
-    dryRun: Type.Optional(Type.Boolean())
+    ...CONFIRMATION
   },
   { additionalProperties: false }
 )
 
 export const SeekResult = Type.Object({
+  preview: previewId,
   warnings: Type.Optional(Type.Array(Type.String(), { description: 'Set if `to` lies outside the logs' })),
   isChanged: Type.Boolean(),
   members: count('Running members, which continue at the new position'),
@@ -199,6 +201,7 @@ export const SeekResult = Type.Object({
       partition: count(),
       from: nullable(count()),
       to: count(),
+      skipped: Type.Integer({ description: 'Negative for records that are read again' }),
       earlierJobs: Type.Optional(Type.String({ description: 'Unfinished jobs before `to`: kept or discarded' })),
       notDue: Type.Optional(Type.Integer({ description: 'With discarded: the jobs that stay, since they are not due' }))
     })
@@ -223,7 +226,7 @@ export const DismissRequest = Type.Object(
     ),
     filters: Type.Optional(Type.Array(Type.String(), { description: 'Only the dead letters that match all of these' })),
     from: Type.Optional(Type.String({ description: 'The dead-letter topic. By default, that of the group' })),
-    dryRun: Type.Optional(Type.Boolean())
+    ...CONFIRMATION
   },
   { additionalProperties: false }
 )
@@ -237,6 +240,7 @@ export const RedriveRequest = Type.Object(
 )
 
 export const RedriveResult = Type.Object({
+  preview: previewId,
   isChanged: Type.Boolean(),
   deadLetterTopic: Type.String(),
   sent: count('Records that were sent back, or would be in a dry run'),

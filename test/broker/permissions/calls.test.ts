@@ -34,6 +34,7 @@ const COMMANDS = [
   'quarantineRequest',
   'retryRequest',
   'queueDefaultsRequest',
+  'claimRequest',
   'rollbackTo'
 ]
 
@@ -63,6 +64,12 @@ const ofQuarantine = (action: ArgumentOf<'quarantineRequest'>['action'], needs: 
   value: [{ action, name: `${NAME}-0.cut000001-stray` }],
   needs,
   isServed: each => each.quarantineResponse.length > 0
+})
+
+const ofClaim = (step: 'read' | 'hold' | 'end', isOfGroup: boolean, need: Need): Case<'claimRequest'> => ({
+  value: [{ step, isOfGroup, resource: NAME }],
+  needs: [need],
+  isServed: each => each.claimResponse.length > 0
 })
 
 const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Field>[]] } = {
@@ -108,6 +115,12 @@ const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Fie
       needs: ['READ GROUP', 'READ TOPIC'],
       isServed: each => each.queueDefaultsResponse.length > 0
     }
+  ],
+  claimRequest: [
+    ofClaim('read', true, 'DESCRIBE GROUP'),
+    ofClaim('read', false, 'DESCRIBE TOPIC'),
+    ofClaim('hold', true, 'READ GROUP'),
+    ofClaim('end', false, 'WRITE TOPIC')
   ],
   rollbackTo: [{ value: '0.4.0', needs: [...LOOK, ...VERIFY], isServed: each => each.rollbackResponse.length > 0 }],
   schemaRequest: [

@@ -184,7 +184,7 @@ test('the console previews a range of records, and replays it into a new topic',
   await page.getByRole('button', { name: 'Replay' }).click()
   await page.getByLabel('Into topic').fill('orders-again')
   await page.getByRole('button', { name: 'Preview' }).click()
-  await page.getByText(/up to 100 records/).waitFor()
+  await page.getByText(/This copies 100 records/).waitFor()
   await page.getByRole('button', { name: 'Copy the records' }).click()
   await page.getByText('100 records copied to orders-again.').waitFor()
   await isAccessible(t, page, 'a finished replay')

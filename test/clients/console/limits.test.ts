@@ -77,7 +77,9 @@ test('a replay ends with the login or the permissions of its user, and an admini
   const replayOf = async (name: string) => {
     const user = await addUser(name)
     await addAcls(allow(name, 'READ', 'TOPIC', 'orders'), allow(name, 'WRITE', 'TOPIC', 'copy'))
-    const { text } = await ask(user, 'POST /api/replays', { topic: 'orders', into: 'copy', from: 'start', rate: '1B' })
+    // Equal replays would exclude each other.
+    const replay = { topic: 'orders', into: 'copy', from: 'start', rate: '1B', filters: [`value!=${name}`] }
+    const { text } = await ask(user, 'POST /api/replays', replay)
     return { user, path: `/api/replays/${JSON.parse(text).id}` }
   }
   const endOf = async ({ path }: { path: string }): Promise<string> => {

@@ -158,15 +158,15 @@ test('the command and the route, their dry runs, and --discard', async t => {
   }
   await Stage.use(bootstrap, 'mail', async stage => {
     await fill(stage, 'stale scheduled stale fresh')
-    const move = { topic: 'mail', partition: 0, from: 0, to: 3, earlierJobs: 'discarded' }
+    const move = { topic: 'mail', partition: 0, from: 0, to: 3, skipped: 3, earlierJobs: 'discarded' }
     t.strictSame(await command('--dry-run'), [{ ...move, notDue: 1 }])
     t.strictSame(await route({ dryRun: true }), [{ ...move, notDue: 1 }])
     t.strictSame(await lagsOf(stage), [4])
     t.strictSame(await route({}), [{ ...move, notDue: 1 }])
     t.strictSame(await lagsOf(stage), [2])
-    t.strictSame(await command(), [{ ...move, from: 1, earlierJobs: 'kept' }])
+    t.strictSame(await command(), [{ ...move, from: 1, skipped: 2, earlierJobs: 'kept' }])
     t.strictSame(await lagsOf(stage), [2])
-    t.strictSame(await command('--discard'), [{ ...move, from: 1 }])
+    t.strictSame(await command('--discard'), [{ ...move, from: 1, skipped: 2 }])
     t.strictSame(await lagsOf(stage), [1])
   })
 })

@@ -18,6 +18,7 @@ import { Remote } from '../../../remote/remote.ts'
 import { type TopicInfo, topicsOf } from '../../../remote/topics.ts'
 import type { Certificate } from '../../contract/security.ts'
 import { MoveRuns } from '../moves/runs.ts'
+import { Previews } from '../previews.ts'
 import { LiveFeeds } from '../records/live.ts'
 import { Replays } from '../records/replays.ts'
 import { Cached } from './cached.ts'
@@ -79,7 +80,8 @@ export class ClusterAccess {
   traffic = new Traffic()
   readonly feeds = new LiveFeeds()
   readonly replays = new Replays()
-  readonly moves = new MoveRuns()
+  readonly previews = new Previews()
+  readonly moves = new MoveRuns(this.previews)
   readonly lags = new Lags()
   readonly changing = new ChangingClients(address => this.#connect(consoleClientFor(address)))
   readonly nodes = new Surveys(

@@ -1,6 +1,6 @@
 // Lists the waiting dead letters of a group with a dry run, so that the list shows exactly what a redrive would send.
 import { deadLetterTopicOf } from '../../../admin/dead-letters.ts'
-import { visitDeadLetters } from '../../../admin/redrive.ts'
+import { type RunOptions, visitDeadLetters } from '../../../admin/redrive.ts'
 import { knownGroup } from '../../../remote/groups.ts'
 import type { DeadLetter, DeadLetterList } from '../../contract/jobs.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
@@ -14,14 +14,15 @@ export async function listedDeadLetters(
   cluster: ClusterAccess,
   group: string,
   limit: number,
-  filters?: readonly string[]
+  filters?: readonly string[],
+  after?: string
 ): Promise<DeadLetterList> {
   const remote = await cluster.remote()
   const from = await deadLetterTopicOf(remote, group, (await knownGroup(remote, group)).type)
   if (from === null) return { deadLetters: [], hasMore: false }
   const found: DeadLetter[] = []
   const signal = AbortSignal.timeout(SEARCH_MS)
-  await visitDeadLetters(remote, group, {
+  const options: RunOptions = {
     from,
     max: limit + 1,
     search: { filter: filterOf(filters), decoder: cluster.schemas.decoder },
@@ -39,6 +40,7 @@ export async function listedDeadLetters(
         record: preview
       })
     }
-  })
+  }
+  await visitDeadLetters(remote, group, options, after)
   return { deadLetters: found.slice(0, limit), hasMore: found.length > limit || signal.aborted }
 }

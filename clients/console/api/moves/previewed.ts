@@ -1,13 +1,9 @@
 // Keeps a run to the moves that its preview has shown. Planning again would give other moves, because sizes and loads
 // change all the time.
 
-import { Refusal } from '../../../../broker/http/access.ts'
 import { addedBy } from '../../../../protocol/move-schedule.ts'
 import { type Goal, type Layout, leavingOf, type Move, moveOf, nameOf } from '../../../admin/balance/layout.ts'
-
-export function changedSincePreview(how: string): Refusal {
-  return new Refusal(409, `the cluster has changed since the preview: ${how}; make a new preview`)
-}
+import { changedSincePreview } from '../../../admin/claims.ts'
 
 /** Returns the previewed moves that are not finished and whose topics still exist. Throws if one of them no
  *  longer fits the cluster, or if they no longer empty the drained brokers. */

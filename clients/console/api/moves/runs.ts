@@ -1,15 +1,16 @@
-// The previews of one caller, and the balance or drain that this caller has begun last.
+// The balance or drain that one caller has begun last.
 import { randomUUID } from 'node:crypto'
-import { Refusal } from '../../../../broker/http/access.ts'
 import { systemClock as clock } from '../../../../broker/runtime/clock.ts'
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { MoveProgress } from '../../../admin/balance/execution.ts'
 import { bytesToCopy, type Goal, leavingOf, type Move, nameOf, namesText } from '../../../admin/balance/layout.ts'
 import { type Plan, type Rebalanced, rebalance } from '../../../admin/balance/run.ts'
 import { runStateOf } from '../../../admin/balance/run-state.ts'
+import { changedSincePreview } from '../../../admin/claims.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import type { MoveRun } from '../../contract/cluster.ts'
-import { changedSincePreview, remainingMoves } from './previewed.ts'
+import type { Previews } from '../previews.ts'
+import { remainingMoves } from './previewed.ts'
 
 export interface Preview {
   readonly id: string
@@ -21,26 +22,26 @@ export interface Preview {
 }
 
 const MEASURE_MS = 2000
-const PREVIEWS_MAX = 4
-/** A preview can be executed for this long. */
-const PREVIEW_MS = 600_000
 
 export class MoveRuns {
   latest: { readonly beganMs: number; view: MoveRun } | null = null
-  #previews: (Preview & { readonly untilMs: number })[] = []
+  readonly #previews: Previews
   #running = 0
+
+  constructor(previews: Previews) {
+    this.#previews = previews
+  }
 
   get isBusy(): boolean {
     return this.#running > 0
   }
 
   async preview(remote: Remote, goal: Goal, rate: number): Promise<Preview> {
-    const id = randomUUID()
     const { runId: earlierRunId } = await runStateOf(remote)
-    const { plan } = await rebalance({ remote, clock }, { goal, runId: id, rate, measureMs: MEASURE_MS, dryRun: true })
-    const preview = { id, goal, rate, plan, earlierRunId, untilMs: clock.monotonicMs() + PREVIEW_MS }
-    this.#previews = [...this.#previews, preview].slice(-PREVIEWS_MAX)
-    return preview
+    const options = { goal, runId: randomUUID(), rate, measureMs: MEASURE_MS, dryRun: true }
+    const { plan } = await rebalance({ remote, clock }, options)
+    const preview = { goal, rate, plan, earlierRunId }
+    return { ...preview, id: this.#previews.add('moves', preview) }
   }
 
   /** Resolves when the moves begin, and rejects if they cannot. The run closes `remote` at its end. */
@@ -57,7 +58,7 @@ export class MoveRuns {
   }
 
   async #run(remote: Remote, id: string, begun: (view: MoveRun) => void): Promise<void> {
-    const { goal, rate, plan, earlierRunId } = this.#take(id)
+    const { goal, rate, plan, earlierRunId } = this.#previews.take<Omit<Preview, 'id'>>(id, 'moves')
     if ((await runStateOf(remote)).runId !== earlierRunId) throw changedSincePreview('another run has begun or ended')
     const run = { beganMs: clock.monotonicMs(), view: firstView(goal, plan.moves) }
     try {
@@ -83,17 +84,13 @@ export class MoveRuns {
       )
       run.view = { ...run.view, ...endOf(result) }
     } catch (error) {
-      const isExpected = isFailure(error) || error instanceof Refusal
-      run.view = { ...run.view, state: 'failed', notes: [isExpected ? error.message : `unexpected error: ${error}`] }
+      run.view = {
+        ...run.view,
+        state: 'failed',
+        notes: [isFailure(error) ? error.message : `unexpected error: ${error}`]
+      }
       throw error
     }
-  }
-
-  #take(id: string): Preview {
-    const preview = this.#previews.find(each => each.id === id && each.untilMs > clock.monotonicMs())
-    if (preview === undefined) throw new Refusal(409, 'this preview is unknown, used or too old; make a new preview')
-    this.#previews = []
-    return preview
   }
 }
 

@@ -1,18 +1,18 @@
 // The routes under /api/groups: list the groups; describe, configure or delete a group; reset a group's offsets; send
 // dead letters back to their original topic.
 
-import { Type } from 'typebox'
+import { type Static, Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
 import type { TopicPartition } from '../../../../protocol/types.ts'
 import { isProgressGroup } from '../../../admin/dead-letters.ts'
 import { configureGroup, deleteGroup } from '../../../admin/group-changes.ts'
 import { groupReport } from '../../../admin/group-report.ts'
-import { applySeek, parseShift, planSeek, reportedMove } from '../../../admin/group-seek.ts'
+import { executeSeek, parseShift, previewSeek, reportedMove, type SeekPlan } from '../../../admin/group-seek.ts'
 import { kindsOf } from '../../../admin/group-troubles/wording.ts'
 import { refuseInternalGroup } from '../../../admin/internal.ts'
 import { parseTopicChoice } from '../../../admin/partitions/choice.ts'
 import { isOnSchedule } from '../../../admin/queue-status.ts'
-import { redrive } from '../../../admin/redrive.ts'
+import { planRedrive, type RedrivePlan, redrive } from '../../../admin/redrive.ts'
 import { ofGroup, settingsOf } from '../../../remote/configs.ts'
 import { unlessDenied } from '../../../remote/denied.ts'
 import { knownGroup } from '../../../remote/groups.ts'
@@ -100,22 +100,25 @@ export const groupRoutes: readonly Route[] = [
     body: SeekRequest,
     response: SeekResult,
     handle: async ({ params: { group }, body }, cluster) => {
-      const { to, by, topics, discard, dryRun = false } = body
+      const { dryRun = false, preview, ...asked } = body
+      const { to, by, topics, discard } = asked
       if ((to === undefined) === (by === undefined)) {
         throw new MoldauError('ERR_USAGE', 'give either `to` or `by`')
       }
+      const { previewed, keep } = cluster.previews.of<SeekPlan>(['seek', group, asked], { dryRun, preview })
       const remote = await cluster.remote()
-      const info = await knownGroup(remote, group)
       const warnings: string[] = []
-      const moves = await planSeek(remote, info, {
-        onWarnings: each => warnings.push(...each),
+      const target = {
+        onWarnings: (each: readonly string[]) => warnings.push(...each),
         to: to === undefined ? undefined : parsePlace(to),
         by: by === undefined ? undefined : parseShift(by),
         topic: topics?.map(parseTopicChoice),
         discard
-      })
-      if (!dryRun) await applySeek(remote, info, moves)
+      }
+      const plan = previewed ?? (await previewSeek(remote, await knownGroup(remote, group), target))
+      const { info, moves } = dryRun ? plan : await executeSeek(remote, target, plan)
       return {
+        ...(dryRun && { preview: keep(plan) }),
         isChanged: !dryRun,
         members: info.members.length,
         partitions: moves.map(reportedMove),
@@ -161,10 +164,7 @@ export const groupRoutes: readonly Route[] = [
     params: Named,
     body: RedriveRequest,
     response: RedriveResult,
-    handle: async ({ params, body: { filters, ...options } }, cluster) => {
-      const search = { filter: filterOf(filters), decoder: cluster.schemas.decoder }
-      return await redrive(await cluster.remote(), params.group, { max: REDRIVE_MAX, ...options, search })
-    }
+    handle: ({ params, body }, cluster) => handleDeadLetters(params.group, body, false, cluster)
   }),
   route({
     method: 'POST',
@@ -175,17 +175,28 @@ export const groupRoutes: readonly Route[] = [
     params: Named,
     body: DismissRequest,
     response: RedriveResult,
-    handle: async ({ params, body: { filters, ...options } }, cluster) => {
-      const search = { filter: filterOf(filters), decoder: cluster.schemas.decoder }
-      return await redrive(await cluster.remote(), params.group, {
-        max: REDRIVE_MAX,
-        ...options,
-        search,
-        dismisses: true
-      })
-    }
+    handle: ({ params, body }, cluster) => handleDeadLetters(params.group, body, true, cluster)
   })
 ]
+
+async function handleDeadLetters(
+  group: string,
+  { dryRun, preview, confirm, ...asked }: Static<typeof RedriveRequest>,
+  dismisses: boolean,
+  cluster: ClusterAccess
+): Promise<RedriveResult> {
+  const { previewed, keep } = cluster.previews.of<RedrivePlan>(['redrive', dismisses, group, asked], {
+    dryRun,
+    preview
+  })
+  const { filters, ...selection } = asked
+  const search = { filter: filterOf(filters), decoder: cluster.schemas.decoder }
+  const options = { max: REDRIVE_MAX, ...selection, search, dismisses, confirm, previewed }
+  const remote = await cluster.remote()
+  if (!dryRun) return await redrive(remote, group, options)
+  const plan = await planRedrive(remote, group, options)
+  return { ...plan.result, preview: keep(plan) }
+}
 
 /** True if a group setting applies to this type of group. The name of a setting contains its group type, except for the
  *  dead-letter settings, which apply to share groups. */

@@ -69,10 +69,11 @@ export const jobRoutes: readonly Route[] = [
     params: Named,
     query: Type.Object({
       filter: Type.Optional(Type.Array(Type.String())),
+      after: Type.Optional(Type.String({ pattern: '^\\d{1,9}@\\d{1,15}$', description: 'An id' })),
       limit: Type.Optional(Type.Integer({ minimum: 1, maximum: 100 }))
     }),
     response: DeadLetterList,
-    handle: ({ params, query: { limit = LISTED, filter } }, cluster) =>
-      listedDeadLetters(cluster, params.group, limit, filter)
+    handle: ({ params, query: { limit = LISTED, filter, after } }, cluster) =>
+      listedDeadLetters(cluster, params.group, limit, filter, after)
   })
 ]

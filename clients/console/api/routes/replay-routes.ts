@@ -1,15 +1,23 @@
 // /api/replays: copies a range of a topic, with a preview and progress.
 import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
+import { Claim, changedSincePreview, lastRunOf } from '../../../admin/claims.ts'
 import { ExpiryCheck, targetSettings } from '../../../admin/expiry-check.ts'
 import { Copy } from '../../../admin/replay-copy.ts'
-import { preview, rangesOf, refuseExpired } from '../../../admin/replay-plan.ts'
+import {
+  countMatches,
+  preview,
+  rangesOf,
+  refuseExpired,
+  replayAction,
+  type Search
+} from '../../../admin/replay-plan.ts'
 import { createLike, whenKnown } from '../../../admin/topics.ts'
 import type { DeletedRange } from '../../../ranges.ts'
 import { parseRate } from '../../../records/rate.ts'
-import { parsePlace } from '../../../remote/places.ts'
+import { boundsOf, parsePlace } from '../../../remote/places.ts'
 import type { Remote } from '../../../remote/remote.ts'
-import { deletionWarnings, refuseDeleted } from '../../../remote/spans.ts'
+import { type BoundedSpan, deletionWarnings, refuseDeleted } from '../../../remote/spans.ts'
 import { type TopicInfo, topicsOf } from '../../../remote/topics.ts'
 import { Replay, ReplayRequest, RunningReplays } from '../../contract/contract.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
@@ -21,6 +29,7 @@ const Identified = Type.Object({ id: Type.String() })
 /** The maximum number of running replays for each caller, on a broker with security. */
 const RUNNING_MAX = 4
 const ALL_RUNNING_MAX = 32
+const COUNT_MS = 2000
 const OWNER_OR_ADMINISTRATOR = 'the user who started the replay, or Alter on the cluster'
 
 export const replayRoutes: readonly Route[] = [
@@ -100,58 +109,84 @@ function expiryCheck(remote: Remote, topic: string, exists: boolean, warnings: s
   })
 }
 
-async function start(
-  request: ReplayRequest,
-  cluster: ClusterAccess,
-  { requestId, clusters }: Surroundings
-): Promise<Replay> {
+type Plan = Awaited<ReturnType<typeof rangesOf>> & { readonly lastRun: string | null }
+
+async function planOf(remote: Remote, topic: TopicInfo, request: ReplayRequest): Promise<Plan> {
+  const { into, filters, from, to, partitions, exact, openTransactions } = request
+  const ranges = await rangesOf(remote, topic, {
+    isHttp: true,
+    exact,
+    openTransactions,
+    from: parsePlace(from),
+    ...(to !== undefined && { to: parsePlace(to) }),
+    ...(partitions !== undefined && { partition: partitions })
+  })
+  return { ...ranges, lastRun: await lastRunOf(remote, replayAction(into, ranges.spans, filters)) }
+}
+
+/** Rejects if the topic has lost records of the plan. */
+async function stillWhole(remote: Remote, plan: Plan): Promise<Plan> {
+  const filled = plan.spans.filter(each => each.from < each.to)
+  const bounds = await boundsOf(remote, filled)
+  const lost = filled.find(({ from, to }, index) => from < bounds[index]!.start || to > bounds[index]!.end)
+  if (lost === undefined) return plan
+  throw changedSincePreview(`records of ${lost.topic}:${lost.partition} have been deleted`)
+}
+
+/** Empty if the count takes too long. */
+async function counted(remote: Remote, ranges: readonly BoundedSpan[], search: Search): Promise<{ records?: number }> {
+  const signal = AbortSignal.timeout(COUNT_MS)
+  const parts = await countMatches(remote, ranges, search, signal)
+  return signal.aborted ? {} : { records: parts.reduce((sum, each) => sum + (each.records ?? 0), 0) }
+}
+
+function requireRoom({ caller, replays }: ClusterAccess, { clusters }: Surroundings): void {
+  if (caller !== null && replays.running >= RUNNING_MAX) {
+    throw new MoldauError('ERR_TOO_LARGE', `${RUNNING_MAX} of your replays are running; stop one or let one finish`)
+  }
+  if (clusters().reduce((sum, each) => sum + each.replays.running, 0) >= ALL_RUNNING_MAX) {
+    throw new MoldauError('ERR_TOO_LARGE', `${ALL_RUNNING_MAX} replays are running on this broker; let one finish`)
+  }
+}
+
+async function start(body: ReplayRequest, cluster: ClusterAccess, around: Surroundings): Promise<Replay> {
   const { replays } = cluster
-  const { topic: name, into, filters = [], partitions, rate, to } = request
+  const { dryRun, preview: id, ...request } = body
+  const { topic: name, into, filters = [], rate } = request
+  const { previewed, keep } = cluster.previews.of<Plan>(['replay', request], { dryRun, preview: id })
   const filter = filterOf(filters)
   const limit = rate === undefined ? null : parseRate(rate)
   const remote = await cluster.another()
+  let claim: Claim | undefined
   let isHandedOver = false
   try {
     const [topic] = (await topicsOf(remote, [name])) as [TopicInfo]
     const known = (await topicsOf(remote, null)).find(each => each.name === into)
-    if (known === undefined && !request.create && !request.dryRun) {
+    if (known === undefined && !request.create && !dryRun) {
       throw new MoldauError('ERR_UNKNOWN_NAME', `there is no topic '${into}'; create it, or let the replay create it`)
     }
-    const {
-      spans: ranges,
-      deleted,
-      warnings: ofRange
-    } = await rangesOf(remote, topic, {
-      isHttp: true,
-      exact: request.exact,
-      openTransactions: request.openTransactions,
-      from: parsePlace(request.from),
-      ...(to !== undefined && { to: parsePlace(to) }),
-      ...(partitions !== undefined && { partition: partitions })
-    })
-    const warnings = [...ofRange]
+    const plan = await (previewed ? stillWhole(remote, previewed) : planOf(remote, topic, request))
+    const ranges = plan.spans
+    const warnings = [...plan.warnings]
     const onDeleted = (lost: readonly DeletedRange[]): void => {
       if (request.allowMissing) warnings.push(...deletionWarnings(lost))
       else refuseDeleted(lost, 'allowMissing')
     }
-    onDeleted(deleted)
+    onDeleted(plan.deleted)
     const search = { filter, decoder: cluster.schemas.decoder }
     const { parts, compression } = await preview(remote, ranges)
     if (request.keepTimestamps && !request.allowExpired) {
       const expiry = expiryCheck(remote, name, known !== undefined, warnings)
       await refuseExpired(remote, ranges, { ...search, filter: filterOf(filters), expiry, into })
     }
-    if (request.dryRun) {
-      return { ...rangeOf(parts), id: null, state: 'preview', error: null, done: 0, copied: 0, rest: [], warnings }
+    if (dryRun) {
+      const range = { ...rangeOf(parts), ...(await counted(remote, ranges, search)), preview: keep(plan) }
+      return { ...range, id: null, state: 'preview', error: null, done: 0, copied: 0, rest: [], warnings }
     }
+    claim = await Claim.take(remote, replayAction(into, ranges, filters), plan.lastRun)
     if (known === undefined) await createLike(await cluster.remote(), topic, into)
     const target = known ?? (await whenKnown(remote, into))
-    if (cluster.caller !== null && replays.running >= RUNNING_MAX) {
-      throw new MoldauError('ERR_TOO_LARGE', `${RUNNING_MAX} of your replays are running; stop one or let one finish`)
-    }
-    if (clusters().reduce((sum, each) => sum + each.replays.running, 0) >= ALL_RUNNING_MAX) {
-      throw new MoldauError('ERR_TOO_LARGE', `${ALL_RUNNING_MAX} replays are running on this broker; let one finish`)
-    }
+    requireRoom(cluster, around)
     const stop = new AbortController()
     const copy = new Copy(remote, ranges, {
       into,
@@ -161,13 +196,17 @@ async function start(
       onDeleted,
       rate: limit,
       signal: stop.signal,
-      compression
+      compression,
+      claim
     })
     isHandedOver = true
-    return replays.view(
-      replays.start({ requestId, topic: name, into }, copy, { parts, warnings }, stop, () => remote.close())
-    ) as Replay
+    const about = { requestId: around.requestId, topic: name, into }
+    return viewOf(
+      replays,
+      replays.start(about, copy, { parts, warnings }, stop, () => remote.close())
+    )
   } finally {
+    if (!isHandedOver) await claim?.end()
     if (!isHandedOver) remote.close()
   }
 }

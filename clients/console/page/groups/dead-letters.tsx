@@ -24,27 +24,38 @@ const COLUMNS: readonly Column<DeadLetter>[] = [
 interface Props {
   readonly group: string
   readonly pending: number
+  /** The search that was submitted. The page's buttons obey it too. */
+  readonly filter: string
+  readonly setFilter: (filter: string) => void
   /** Null if the user may not redrive. */
   readonly redrive: ((selection: Selection) => void) | null
   /** Null if the user may not dismiss. */
   readonly dismiss: ((selection: Selection) => void) | null
 }
 
-export function DeadLetterTable({ group, pending, redrive, dismiss }: Props) {
-  const [typed, setTyped] = useState('')
-  const [filter, setFilter] = useState('')
+export function DeadLetterTable({ group, pending, filter, setFilter, redrive, dismiss }: Props) {
+  const [typed, setTyped] = useState(filter)
+  // The last id of each earlier page.
+  const [passed, setPassed] = useState<readonly string[]>([])
   const filters = filtersOf(filter)
-  const path = pathOf('group', group, `/dead-letters${queryText({ filter: filters, limit: SHOWN })}`)
+  const path = pathOf(
+    'group',
+    group,
+    `/dead-letters${queryText({ filter: filters, limit: SHOWN, after: passed.at(-1) })}`
+  )
   const { data, error, reload } = useData<DeadLetterList>(path, REFRESH_MS)
   const known = useRef(pending)
   useEffect(() => {
-    // Further dead letters do not change a full list, and must not restart a long search.
-    if (pending < known.current || (pending > known.current && known.current < SHOWN)) reload()
+    // Further dead letters do not change a page that is not the last, and must not restart a long search.
+    if (pending < known.current || (pending > known.current && (known.current <= SHOWN || data?.hasMore === false)))
+      reload()
     known.current = pending
   }, [pending])
   const search = (event: Event): void => {
     event.preventDefault()
     setFilter(typed.trim())
+    setPassed([])
+    reload()
   }
   const button = ({ id, record }: DeadLetter) =>
     redrive &&
@@ -60,6 +71,7 @@ export function DeadLetterTable({ group, pending, redrive, dismiss }: Props) {
       </button>
     )
   const rows = data?.deadLetters ?? []
+  const last = data?.hasMore ? rows.at(-1) : undefined
   return (
     <section class="jobs">
       <h2>Dead letters</h2>
@@ -77,10 +89,17 @@ export function DeadLetterTable({ group, pending, redrive, dismiss }: Props) {
             Redrive all matches
           </button>
         )}
+        {dismiss && filter !== '' && rows.length > 0 && (
+          <button type="button" onClick={() => dismiss({ filters })}>
+            Dismiss all matches
+          </button>
+        )}
       </form>
       <ReadAsText search={filter} />
       <ListStatus data={data} error={error} />
-      {data !== null && rows.length === 0 && <Empty title="No dead letter was found." />}
+      {data !== null && rows.length === 0 && (
+        <Empty title={`No ${passed.length > 0 ? 'further ' : ''}dead letter was found.`} />
+      )}
       {rows.length > 0 && (
         <Table
           label="Dead letters"
@@ -99,7 +118,17 @@ export function DeadLetterTable({ group, pending, redrive, dismiss }: Props) {
           keyOf={each => each.id}
         />
       )}
-      {data?.hasMore && <p class="muted">Only the first dead letters were examined.</p>}
+      {data?.hasMore && rows.length < SHOWN && <p class="muted">The search ran out of time before the end.</p>}
+      {(passed.length > 0 || last !== undefined) && (
+        <p>
+          <button disabled={passed.length === 0} onClick={() => setPassed(passed.slice(0, -1))}>
+            Previous
+          </button>{' '}
+          <button disabled={last === undefined} onClick={() => last && setPassed([...passed, last.id])}>
+            Next
+          </button>
+        </p>
+      )}
     </section>
   )
 }

@@ -12,6 +12,7 @@ import { request, useData } from '../state/api.ts'
 import { OutageContext } from '../state/outage.ts'
 import { type May, usePermissions } from '../state/permissions.ts'
 import { goTo, linkTo } from '../state/router.ts'
+import { filtersOf } from '../text/conditions.ts'
 import { capital, count, duration, short, shortIds, time } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
 import { DeadLetterTable } from './dead-letters.tsx'
@@ -37,11 +38,14 @@ interface PartProps {
   readonly data: Group
   readonly may: May
   readonly open: (action: Action) => void
+  /** The search in the dead letters. */
+  readonly filter: string
 }
 
 export function GroupPage({ group, bootstrap }: { group: string; bootstrap: string }) {
   const { data, error, reload } = useData<Group>(pathOf('group', group), REFRESH_MS)
   const [dialog, setDialog] = useState<Action | null>(null)
+  const [filter, setFilter] = useState('')
   const outage = useContext(OutageContext)
   const deadLetterTopic = data?.deadLetters?.topic
   const may = usePermissions(
@@ -57,7 +61,7 @@ export function GroupPage({ group, bootstrap }: { group: string; bootstrap: stri
       <p class="path">
         <a href={linkTo(['groups'])}>Groups</a>
       </p>
-      <Title text={group}>{data !== null && <Actions data={data} may={may} open={setDialog} />}</Title>
+      <Title text={group}>{data !== null && <Actions data={data} may={may} open={setDialog} filter={filter} />}</Title>
       {error !== null && <Problem text={error} />}
       {data?.isInternal && (
         <p class="notice mirrored">
@@ -66,7 +70,11 @@ export function GroupPage({ group, bootstrap }: { group: string; bootstrap: stri
         </p>
       )}
       <OutageContext.Provider value={error === null ? outage : 'total'}>
-        {data === null ? error === null && <Loading /> : <Details data={data} may={may} open={setDialog} />}
+        {data === null ? (
+          error === null && <Loading />
+        ) : (
+          <Details data={data} may={may} open={setDialog} filter={filter} setFilter={setFilter} />
+        )}
       </OutageContext.Provider>
       {data !== null && data.type !== 'classic' && (
         <details class="folded" open={data.type !== 'share'}>
@@ -111,18 +119,19 @@ function mayRedrive(data: Group, may: May): boolean {
   return topics.some(each => may.topic(each, 'READ') && may.topic(each, 'WRITE'))
 }
 
-function Actions({ data, may, open }: PartProps) {
+function Actions({ data, may, open, filter }: PartProps) {
   const { group, members, deadLetters, isInternal } = data
   const queue = isInternal ? null : data.queue
+  const selection = filter !== '' && deadLetters?.pending ? { filters: filtersOf(filter) } : {}
   const topics = topicsOf(data)
   const mayRead = topics.length === 0 ? may.someTopic('READ') : topics.some(each => may.topic(each, 'READ'))
   return (
     <>
       {mayRedrive(data, may) && (
-        <button onClick={() => open({ action: 'redrive', selection: {} })}>Redrive dead letters</button>
+        <button onClick={() => open({ action: 'redrive', selection })}>Redrive dead letters</button>
       )}
       {mayDismiss(data, may) && Boolean(deadLetters?.pending || deadLetters?.expired) && (
-        <button onClick={() => open({ action: 'dismiss', selection: {} })}>Dismiss dead letters</button>
+        <button onClick={() => open({ action: 'dismiss', selection })}>Dismiss dead letters</button>
       )}
       {queue && may.group(group, 'ALTER_CONFIGS') && (
         <button onClick={() => open('pause')}>{queue.isPaused ? 'Resume' : 'Pause'}</button>
@@ -138,7 +147,7 @@ function Actions({ data, may, open }: PartProps) {
   )
 }
 
-function Details({ data, may, open }: PartProps) {
+function Details({ data, may, open, filter, setFilter }: PartProps & { setFilter: (filter: string) => void }) {
   const { group, queue, deadLetters } = data
   const pending = (deadLetters?.topic && may.topic(deadLetters.topic, 'READ') && deadLetters.pending) || 0
   const redrive = mayRedrive(data, may) ? (selection: Selection) => open({ action: 'redrive', selection }) : null
@@ -178,7 +187,16 @@ function Details({ data, may, open }: PartProps) {
       </dl>
       <Charts data={data} />
       {queue !== null && <Jobs data={data} may={may} />}
-      {pending > 0 && <DeadLetterTable group={group} pending={pending} redrive={redrive} dismiss={dismiss} />}
+      {pending > 0 && (
+        <DeadLetterTable
+          group={group}
+          pending={pending}
+          filter={filter}
+          setFilter={setFilter}
+          redrive={redrive}
+          dismiss={dismiss}
+        />
+      )}
       <section>
         <h2>Partitions</h2>
         {queue === null ? <Partitions data={data} /> : <QueuePartitions queue={queue} />}

@@ -81,6 +81,12 @@ export function RetriesDialog({ data, bootstrap, onClose }: Props) {
         options={FAILED_RECORDS}
         {...field('failed')}
       />
+      {(deliveries !== undefined || failed !== undefined) && (
+        <p class="notice warning">
+          A worker whose code sets <code>attempts</code> or <code>deadLetters</code> restores that value for all workers
+          when it starts. Change or remove the option there too.
+        </p>
+      )}
     </ActionDialog>
   )
 }

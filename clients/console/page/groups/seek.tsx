@@ -4,10 +4,11 @@
 import { useState } from 'preact/hooks'
 import type { SeekRequest, SeekResult } from '../../contract/groups.ts'
 import { pathOf } from '../../contract/paths.ts'
-import { type Column, Dialog, Field, inputOf, Problem, Table, Terminal, useAction } from '../components/ui.tsx'
+import { PreviewDialog, TimeField } from '../components/forms.tsx'
+import { type Column, Field, inputOf, Table } from '../components/ui.tsx'
 import { NoteList } from '../records/filter-notices.tsx'
 import { request } from '../state/api.ts'
-import { count, localInput, plural, utcOf } from '../text/format.ts'
+import { count, plural, utcOf } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
 
 const PLACES = [
@@ -29,16 +30,17 @@ const COLUMNS: readonly Column<Moved>[] = [
   { name: 'Records', isNumber: true, cell: each => differenceText(each) }
 ]
 
-function differenceText({ from, to, earlierJobs }: Moved): string {
-  if (from === null || from === to) return 'no change'
-  if (earlierJobs === 'kept' && from < to) return 'earlier jobs kept'
-  return from > to ? `${count(from - to)} again` : `${count(to - from)} skipped`
+function differenceText({ from, skipped, earlierJobs }: Moved): string {
+  if (skipped === 0) return from === null ? 'none skipped' : 'no change'
+  if (earlierJobs === 'kept' && skipped > 0) return 'earlier jobs kept'
+  return skipped < 0 ? `${count(-skipped)} again` : `${count(skipped)} skipped`
 }
 
 function requestOf(place: Place, value: string, topics: string): SeekRequest {
   const chosen = topics.split(/[\s,]+/).filter(each => each !== '')
+  const to = { start: 'start', end: 'end', time: utcOf(value), offset: value }
   return {
-    ...(place === 'by' ? { by: value } : { to: place === 'start' || place === 'end' ? place : value }),
+    ...(place === 'by' ? { by: value } : { to: to[place] }),
     ...(chosen.length > 0 && { topics: chosen })
   }
 }
@@ -57,22 +59,12 @@ export function SeekDialog({
   const [place, setPlace] = useState<Place>('time')
   const [value, setValue] = useState('')
   const [topics, setTopics] = useState('')
-  const [result, setResult] = useState<SeekResult | null>(null)
-  const { isBusy, error, run } = useAction()
   const asked = requestOf(place, value, topics)
-  const change =
-    <T,>(set: (value: T) => void) =>
-    (next: T): void => {
-      set(next)
-      setResult(null)
-    }
-  const submit = (event: Event): void => {
-    event.preventDefault()
-    const body = { ...asked, dryRun: result === null }
-    void run(async () => setResult(await request('POST', pathOf('group', group, '/seek'), body)))
-  }
+  const send = (more: SeekRequest) =>
+    request<SeekResult>('POST', pathOf('group', group, '/seek'), { ...asked, ...more })
+  const show = (result: SeekResult) => <Result result={result} isQueue={isQueue} />
   const choose = (next: Place): void => {
-    change(setPlace)(next)
+    setPlace(next)
     setValue('')
   }
   const command = commandLine(bootstrap, ['group', 'seek', group], {
@@ -81,56 +73,37 @@ export function SeekDialog({
     '--topic': asked.topics
   })
   return (
-    <Dialog title={`Reset the offsets of ${group}`} onClose={onClose}>
-      <form onSubmit={submit}>
-        <Field label="Continue at">
-          <select
-            value={place}
-            onChange={(event: Event) => choose((event.currentTarget as HTMLSelectElement).value as Place)}
-          >
-            {PLACES.map(([name, text]) => (
-              <option value={name}>{text}</option>
-            ))}
-          </select>
-        </Field>
-        <Value place={place} value={value} set={change(setValue)} />
-        <Field label="Only topics" hint="orders, or orders:1 for one partition. Empty: all topics of the group">
-          <input spellcheck={false} value={topics} onInput={inputOf(change(setTopics))} />
-        </Field>
-        {error !== null && <Problem text={error} />}
-        <NoteList texts={result?.warnings ?? []} />
-        {result !== null && <Result result={result} isQueue={isQueue} />}
-        <Terminal command={command} />
-        <footer>
-          {result?.isChanged ? (
-            <button type="button" class="main" onClick={onClose}>
-              Close
-            </button>
-          ) : (
-            <button class="main" disabled={isBusy}>
-              {result === null ? 'Preview' : 'Reset the offsets'}
-            </button>
-          )}
-        </footer>
-      </form>
-    </Dialog>
+    <PreviewDialog
+      title={`Reset the offsets of ${group}`}
+      asked={asked}
+      preview={() => send({ dryRun: true })}
+      show={show}
+      verb={() => 'Reset the offsets'}
+      action={async ({ preview = '' }) => show(await send({ preview }))}
+      command={command}
+      onClose={onClose}
+    >
+      <Field label="Continue at">
+        <select
+          value={place}
+          onChange={(event: Event) => choose((event.currentTarget as HTMLSelectElement).value as Place)}
+        >
+          {PLACES.map(([name, text]) => (
+            <option value={name}>{text}</option>
+          ))}
+        </select>
+      </Field>
+      <Value place={place} value={value} set={setValue} />
+      <Field label="Only topics" hint="orders, or orders:1 for one partition. Empty: all topics of the group">
+        <input spellcheck={false} value={topics} onInput={inputOf(setTopics)} />
+      </Field>
+    </PreviewDialog>
   )
 }
 
 function Value({ place, value, set }: { place: Place; value: string; set: (value: string) => void }) {
-  if (place === 'time') {
-    return (
-      <Field label="Time" hint="In your time zone">
-        <input
-          type="datetime-local"
-          required
-          autofocus
-          value={localInput(value)}
-          onInput={inputOf(text => set(utcOf(text)))}
-        />
-      </Field>
-    )
-  }
+  if (place === 'time')
+    return <TimeField label="Time" hint="In your time zone" required autofocus value={value} set={set} />
   if (place === 'offset') {
     return (
       <Field label="Offset">
@@ -146,17 +119,19 @@ function Value({ place, value, set }: { place: Place; value: string; set: (value
   )
 }
 
-function Result({ result: { isChanged, members, partitions }, isQueue }: { result: SeekResult; isQueue: boolean }) {
+function Result({ result, isQueue }: { result: SeekResult; isQueue: boolean }) {
+  const { isChanged, members, partitions, warnings = [] } = result
   const running = membersText(members, isQueue)
   return (
     <>
+      <NoteList texts={warnings} />
       <p class={isChanged ? 'notice ok' : 'notice'} role="status">
         {isChanged ? `The offsets were reset. ${running}` : `Nothing has changed yet. ${running}`}
       </p>
       <Table
         label="Partitions"
         columns={COLUMNS}
-        rows={partitions.slice(0, 200)}
+        rows={partitions}
         keyOf={(each: Moved) => `${each.topic} ${each.partition}`}
       />
     </>

@@ -1,8 +1,9 @@
 // The dialog that copies a range of records to another topic or to the same one: first a preview, then the progress.
 import { useEffect, useState } from 'preact/hooks'
 import type { Replay, ReplayRequest } from '../../contract/contract.ts'
-import { Dialog, Field, inputOf, Problem, Terminal, useAction } from '../components/ui.tsx'
-import { request } from '../state/api.ts'
+import { PreviewDialog, TimeField } from '../components/forms.tsx'
+import { Field, inputOf, Problem, useAction } from '../components/ui.tsx'
+import { ApiError, messageOf, request } from '../state/api.ts'
 import { linkTo } from '../state/router.ts'
 import { filtersOf } from '../text/conditions.ts'
 import { count, localInput, plural, time, utcOf } from '../text/format.ts'
@@ -29,9 +30,9 @@ interface Form {
 function requestOf(topic: string, { from, to, into, search, rate }: Form): ReplayRequest {
   return {
     topic,
-    into,
-    from: from === '' ? 'start' : from,
-    ...(to !== '' && { to }),
+    into: into.trim(),
+    from: from === '' ? 'start' : utcOf(from),
+    ...(to !== '' && { to: utcOf(to) }),
     exact: true,
     ...(rate !== '' && { rate }),
     filters: [...filtersOf(search)],
@@ -41,55 +42,41 @@ function requestOf(topic: string, { from, to, into, search, rate }: Form): Repla
 
 export function ReplayDialog({ topic, bootstrap, onClose }: DialogProps) {
   const [form, setForm] = useState<Form>({
-    from: new Date(new Date(Date.now() - AN_HOUR_MS).setSeconds(0, 0)).toISOString(),
+    from: localInput(new Date(Date.now() - AN_HOUR_MS).toISOString()),
     to: '',
     into: `${topic}-replay`,
     search: '',
     rate: ''
   })
-  const [replay, setReplay] = useState<Replay | null>(null)
-  const { isBusy, error, run } = useAction()
-  const set = (changes: Partial<Form>): void => {
-    setForm({ ...form, ...changes })
-    setReplay(null)
-  }
   const asked = requestOf(topic, form)
-  const start = (dryRun: boolean) => run(async () => setReplay(await request('POST', 'replays', { ...asked, dryRun })))
-  const submit = (event: Event): void => {
-    event.preventDefault()
-    void start(replay === null)
-  }
-  const command = commandLine(bootstrap, ['replay', topic, ...flag('--create', form.into !== topic)], {
+  const { into } = asked
+  const send = (more: object) => request<Replay>('POST', 'replays', { ...asked, ...more })
+  const command = commandLine(bootstrap, ['replay', topic, ...flag('--create', into !== topic)], {
     '--from': asked.from,
     '--to': asked.to,
-    '--into': form.into || 'TOPIC',
+    '--into': into || 'TOPIC',
     '--filter': asked.filters,
     '--rate': form.rate
   })
-  const isStarted = replay !== null && replay.state !== 'preview'
   return (
-    <Dialog title={`Replay records of ${topic}`} onClose={onClose}>
-      <form onSubmit={submit}>
-        {isStarted ? (
-          <Progress first={replay} into={form.into} />
-        ) : (
-          <>
-            <Fields form={form} set={set} />
-            {replay !== null && <ReadAsText search={form.search} />}
-            {replay !== null && <Preview replay={replay} into={form.into} hasFilter={form.search !== ''} />}
-          </>
-        )}
-        {error !== null && <Problem text={error} />}
-        <Terminal command={command} />
-        {!isStarted && (
-          <footer>
-            <button class="main" disabled={isBusy || form.into === ''}>
-              {replay === null ? 'Preview' : 'Copy the records'}
-            </button>
-          </footer>
-        )}
-      </form>
-    </Dialog>
+    <PreviewDialog
+      title={`Replay records of ${topic}`}
+      asked={asked}
+      isIncomplete={into === ''}
+      preview={() => send({ dryRun: true })}
+      show={replay => (
+        <>
+          <ReadAsText search={form.search} />
+          <Preview replay={replay} into={into} hasFilter={form.search !== ''} />
+        </>
+      )}
+      verb={() => 'Copy the records'}
+      action={async ({ preview }) => <Progress first={await send({ preview })} into={into} />}
+      command={command}
+      onClose={onClose}
+    >
+      <Fields form={form} set={changes => setForm(before => ({ ...before, ...changes }))} />
+    </PreviewDialog>
   )
 }
 
@@ -97,20 +84,8 @@ function Fields({ form, set }: { form: Form; set: (changes: Partial<Form>) => vo
   return (
     <>
       <div class="fields">
-        <Field label="From" hint="Empty: the first record">
-          <input
-            type="datetime-local"
-            value={localInput(form.from)}
-            onInput={inputOf(text => set({ from: utcOf(text) }))}
-          />
-        </Field>
-        <Field label="To" hint="Empty: until now">
-          <input
-            type="datetime-local"
-            value={localInput(form.to)}
-            onInput={inputOf(text => set({ to: utcOf(text) }))}
-          />
-        </Field>
+        <TimeField label="From" hint="Empty: the first record" value={form.from} set={from => set({ from })} />
+        <TimeField label="To" hint="Empty: until now" value={form.to} set={to => set({ to })} />
       </div>
       <Field
         label="Into topic"
@@ -131,12 +106,11 @@ function Fields({ form, set }: { form: Form; set: (changes: Partial<Form>) => vo
 }
 
 function Preview({ replay, into, hasFilter }: { replay: Replay; into: string; hasFilter: boolean }) {
-  const { first, last, warnings = [] } = replay
+  const { first, last, records, warnings = [] } = replay
   if (replay.offsets === 0) return <NoteList texts={[...warnings, 'there are no records in this range']} />
   const times = first !== null && last !== null ? ` from ${time(first)} to ${time(last)}` : ''
-  const amount = hasFilter
-    ? `the matching ones of up to ${plural(replay.offsets, 'record')}`
-    : `up to ${plural(replay.offsets, 'record')}`
+  const atMost = `${hasFilter ? 'the matching ones of ' : ''}up to ${plural(replay.offsets, 'record')}`
+  const amount = records === undefined ? atMost : plural(records, 'record')
   return (
     <>
       <NoteList texts={warnings} />
@@ -151,14 +125,23 @@ function Preview({ replay, into, hasFilter }: { replay: Replay; into: string; ha
 function Progress({ first, into }: { first: Replay; into: string }) {
   const [replay, setReplay] = useState(first)
   const [error, setError] = useState<string | null>(null)
+  const stopping = useAction()
   useEffect(() => {
     if (replay.state !== 'running') return
-    const timer = setTimeout(() => {
-      request<Replay>('GET', `replays/${replay.id}`).then(setReplay, failure => setError((failure as Error).message))
-    }, REFRESH_MS)
+    const refresh = async (): Promise<void> => {
+      try {
+        setReplay(await request<Replay>('GET', `replays/${replay.id}`))
+        setError(null)
+      } catch (failure) {
+        setError(messageOf(failure))
+        // A new object starts the next attempt.
+        if (!(failure instanceof ApiError && failure.status < 500)) setReplay(before => ({ ...before }))
+      }
+    }
+    const timer = setTimeout(() => void refresh(), REFRESH_MS)
     return () => clearTimeout(timer)
   }, [replay])
-  const stop = async (): Promise<void> => setReplay(await request<Replay>('DELETE', `replays/${replay.id}`))
+  const stop = () => stopping.run(async () => setReplay(await request<Replay>('DELETE', `replays/${replay.id}`)))
   const texts = {
     preview: '',
     running: `${count(replay.copied)} copied, ${count(replay.done)} of ${count(replay.offsets)} read`,
@@ -188,6 +171,7 @@ function Progress({ first, into }: { first: Replay; into: string }) {
         </p>
       )}
       {error !== null && <Problem text={error} />}
+      {stopping.error !== null && <Problem text={stopping.error} />}
       <p>
         <a href={linkTo(['topics', into])}>Open {into}</a>
       </p>
