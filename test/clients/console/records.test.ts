@@ -106,6 +106,23 @@ async function columns(t: Test, broker: ConsoleProcess): Promise<void> {
   }
 }
 
+async function formulas(t: Test, broker: ConsoleProcess): Promise<void> {
+  const values = ['a;=1+1', 'a\t+1', 'a\n@b', 'a; "-1', 'a;b=1', '-1.5']
+  await topicWith(
+    broker.remote,
+    'formulas',
+    values.map(each => content(null, each))
+  )
+  const text = textOf(await exported(broker, 'formulas', { format: 'csv', columns: 'value' }))
+  t.strictSame(
+    text
+      .split('\r\n')
+      .slice(0, -1)
+      .map(each => each.split(',,')[1]),
+    [`"a;'=1+1"`, `"a\t'+1"`, `"a\n'@b"`, `"a;' ""-1"`, '"a;b=1"', '-1.5']
+  )
+}
+
 async function exportsInParts(t: Test, broker: ConsoleProcess): Promise<void> {
   const filling = Array.from({ length: 300 }, (_, index) => ({
     ...content(`${index}`, 'x'.repeat(8000)),
@@ -142,5 +159,6 @@ test('records in /api', async t => {
   await t.test('a copy has the bytes and the partition of its original, except for its changes', t => copies(t, broker))
   await t.test('the history of a key has the records with exactly its bytes', t => history(t, broker))
   await t.test('columns have the fields of whole values, also in CSV', t => columns(t, broker))
+  await t.test('no separator turns the text of a CSV file into a formula', t => formulas(t, broker))
   await t.test('an export has each record once and whole, or names it', t => exportsInParts(t, broker))
 })

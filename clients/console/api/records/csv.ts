@@ -8,6 +8,9 @@ import { cellsOf, cellText } from './cells.ts'
 const KEY = parseColumns('key')
 const KEY_AND_VALUE = parseColumns('key, value')
 const NUMBER = /^-\d+(\.\d+)?(e[-+]?\d+)?$/i
+const FORMULA = /^\s*[-+=@]/
+/** With another separator than the comma, a spreadsheet ignores the quotes, and begins a cell after these characters. */
+const INNER_FORMULA = /[;\t\r\n](?=["\v\f\p{Zs}]*[-+=@])/gu
 
 /** Chosen columns take the place of the value and the headers. */
 export function csvHeading(columns: readonly FieldColumn[]): string {
@@ -32,6 +35,6 @@ const lineOf = (cells: readonly (string | null)[]): string => `${cells.map(quote
 /** Quotes tell an empty text from null. An apostrophe keeps a spreadsheet from running a record's text as a formula. */
 function quotedCell(cell: string | null): string {
   if (cell === null) return ''
-  const text = /^\s*[-+=@]/.test(cell) && !NUMBER.test(cell) ? `'${cell}` : cell
+  const text = (FORMULA.test(cell) && !NUMBER.test(cell) ? `'${cell}` : cell).replace(INNER_FORMULA, "$&'")
   return text === '' || /[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
 }
