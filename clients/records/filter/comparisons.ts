@@ -3,6 +3,7 @@ import { parseAge } from '../../../broker/config/units.ts'
 import type { Content } from './fields.ts'
 import { compareNumbers, compareTexts, epochMsOf, isNumber, type Time, timeOf } from './quantities.ts'
 import { type Condition, cited, type Field, FilterRefusal, type Operand, type Order } from './syntax.ts'
+import type { Zone } from './zones.ts'
 
 /** Null if the content cannot be compared with the operand, such as a word with a number. */
 export type Comparison = (content: Content) => boolean | null
@@ -14,6 +15,7 @@ export interface Context {
   readonly typed: string
   readonly compile: Compile
   readonly nowMs: number
+  readonly zone: Zone
 }
 
 const HOLDS: Readonly<Record<Order, (sign: number) => boolean>> = {
@@ -63,8 +65,8 @@ function equality(field: Field, operand: Operand, isByValue: boolean, context: C
     return content => compare(content) === 0
   }
   if (parts.length > 1) return content => hasParts(content.text, parts)
-  const time = isByValue ? timeOf(text) : null
-  if (time !== null) return content => msOf(content) === time.ms
+  const time = isByValue ? timeOf(text, context.zone) : null
+  if (time !== null) return content => msOf(content, context.zone) === time.ms
   if (isQuoted || !isAmount(text)) return content => content.text === text
   return content => {
     const isByNumber = (isByValue || content.type === 'number') && isAmount(content.text)
@@ -135,10 +137,10 @@ function ordering(field: Field, operand: Operand, context: Context): (content: C
     return content => (isNumber(content.text.trim()) ? compareNumbers(content.text.trim(), text) : null)
   }
   if (field.root === 'partition' || field.root === 'offset') refuse('is not a number')
-  const ms = timeOf(text)?.ms ?? (isQuoted ? null : relativeMsOf(text, context.nowMs))
+  const ms = timeOf(text, context.zone)?.ms ?? (isQuoted ? null : relativeMsOf(text, context.nowMs))
   if (ms !== null) {
     return content => {
-      const found = msOf(content)
+      const found = msOf(content, context.zone)
       return found === null ? null : found - ms
     }
   }
@@ -150,8 +152,8 @@ function ordering(field: Field, operand: Operand, context: Context): (content: C
   return content => (content.type === 'number' ? null : compareTexts(content.text, text))
 }
 
-function msOf({ text }: Content): number | null {
-  return isNumber(text) ? epochMsOf(Number(text)) : (timeOf(text)?.ms ?? null)
+function msOf({ text }: Content, zone: Zone): number | null {
+  return isNumber(text) ? epochMsOf(Number(text)) : (timeOf(text, zone)?.ms ?? null)
 }
 
 /** Parses `now`, `now-2h` and `now+1d`. */
@@ -161,11 +163,11 @@ function relativeMsOf(text: string, nowMs: number): number | null {
   return ageMs === null ? null : nowMs + (sign === '-' ? -ageMs : ageMs)
 }
 
-function timestampOf({ text, at }: Operand, { typed, nowMs }: Context): Time {
+function timestampOf({ text, at }: Operand, { typed, nowMs, zone }: Context): Time {
   // A number of ten digits is the seconds of a date of our time; as milliseconds it would be in the year 1970.
   const count = /^-?\d+$/.test(text) ? Number(text) * (/^\d{10}$/.test(text) ? 1000 : 1) : null
   const ms = count ?? relativeMsOf(text, nowMs) ?? relativeMsOf(`now-${text}`, nowMs)
-  const time = ms === null ? timeOf(text) : { ms, endMs: ms + 1 }
+  const time = ms === null ? timeOf(text, zone) : { ms, endMs: ms + 1 }
   if (time === null) throw new FilterRefusal(typed, at, `${cited(text)} is not a time; ${TIMES}`)
   return time
 }

@@ -6,6 +6,7 @@ import { RecordFields } from './fields.ts'
 import { ConditionWatch, type Note } from './notes.ts'
 import { parseExpression } from './parser.ts'
 import { type Expression, FilterRefusal } from './syntax.ts'
+import { splitZone } from './zones.ts'
 
 export const FILTERS_HELP = `A FILTER is one or more conditions, with and, or, not and brackets:
   key=customer-1            the key has this text; * stands for any text
@@ -41,9 +42,10 @@ export class Filter {
   /** Throws a FilterRefusal for a filter with a mistake. */
   constructor(typed: readonly string[], { compile = compileNative, nowMs = Date.now() }: FilterOptions = {}) {
     this.#parts = typed.map(each => {
-      const expression = parseExpression(each)
+      const { conditions, zone } = splitZone(each)
+      const expression = parseExpression(conditions)
       if (expression instanceof FilterRefusal) throw expression
-      return this.#compile(expression, { typed: each, compile, nowMs })
+      return this.#compile(expression, { typed: conditions, compile, nowMs, zone })
     })
   }
 

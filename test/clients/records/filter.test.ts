@@ -5,6 +5,7 @@ import { filterOf } from '../../../clients/console/api/records/filters.ts'
 import { filtersOf, whyNoCondition } from '../../../clients/console/page/text/conditions.ts'
 import { Filter } from '../../../clients/records/filter/filter.ts'
 import { FilterRefusal } from '../../../clients/records/filter/syntax.ts'
+import { splitZone } from '../../../clients/records/filter/zones.ts'
 
 const START_MS = Date.parse('2026-12-18T09:00Z')
 const HOUR_MS = 3_600_000
@@ -161,6 +162,25 @@ const MATCHES: Readonly<Record<string, readonly string[]>> = {
   ],
   '1234': ['value.status!=paid', 'value.status not in (paid)', 'value.status not like pa%', 'value.status !~ ^p']
 }
+
+test('a filter can name the zone of the times that have none', t => {
+  const at = (typed: string, zone: string): string => found(new Filter([`${typed} at time zone "${zone}"`]))
+  t.equal(at('timestamp>=2026-12-18 20:00:00.000', 'Asia/Tokyo'), '234')
+  t.equal(at('timestamp=2026-12-18T15:30', 'Asia/Kolkata'), '1')
+  t.equal(at('timestamp=2026-12-17', 'Pacific/Honolulu'), '0')
+  t.equal(at('value.at==2026-12-18T04:00', 'America/New_York'), '0')
+  t.equal(at('timestamp<2026-12-18T10:00Z', 'Asia/Tokyo'), '0')
+  const { zone } = splitZone('key=a at time zone "Europe/Prague"')
+  t.strictSame(
+    ['03-29T01:59', '03-29T02:30', '03-29T03:00', '10-25T02:30', '10-25T03:00'].map(each =>
+      new Date(zone(`2026-${each}`)).toISOString().slice(11, 16)
+    ),
+    ['00:59', '01:30', '01:00', '00:30', '02:00'],
+    'where the clocks change'
+  )
+  t.match(refusalOf('key=a at time zone "Mars"')?.message, /'Mars' is not a time zone.*position 21/)
+  t.end()
+})
 
 test('filters find the same records in the commands and in the console, in every spelling', t => {
   for (const [offsets, filters] of Object.entries(MATCHES)) {

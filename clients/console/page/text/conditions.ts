@@ -6,13 +6,17 @@ import { FilterRefusal, quoted } from '../../../records/filter/syntax.ts'
 const BEGINS_AS_CONDITION = /^(any|key|value|(key|value)\.[^=~\s]+|header:[^=~]+)[=~]/
 /** An operator, or the beginning of a field. */
 const LIKE_CONDITION = /^[^=~<>]*[\w\])] ?(!?[=~]|[<>])|^[(!]*(not )?((key|value|headers?|\$)[.:[]|\.[a-z])/i
+const HAS_TIME = /\d{4}-\d\d-\d\d|\bnow\b/i
+const HAS_ZONE = / at time zone ["']/i
 
 /** Converts the search text to filters in the syntax of /api and `--filter`. */
 export function filtersOf(typed: string): readonly string[] {
   const text = typed.trim()
   if (text === '') return []
-  const isText = !BEGINS_AS_CONDITION.test(text) && parseExpression(text) instanceof FilterRefusal
-  return [isText ? anywhere(text) : text]
+  if (HAS_ZONE.test(text)) return [text]
+  if (parseExpression(text) instanceof FilterRefusal) return [BEGINS_AS_CONDITION.test(text) ? text : anywhere(text)]
+  // The page shows times in the browser's zone, and the broker may have another.
+  return [HAS_TIME.test(text) ? `${text} at time zone "${Intl.DateTimeFormat().resolvedOptions().timeZone}"` : text]
 }
 
 /** The filter that finds a text in the key, the value or a header. */
