@@ -16,10 +16,7 @@ export interface SchemaSource {
   readonly imports: readonly Imported[]
 }
 
-/** A schema, a value or a payload that cannot be used. The message is one line, and says where the fault is. */
-export class SchemaError extends Error {
-  override readonly name = 'SchemaError'
-}
+export { SchemaError } from './schema-error.ts'
 
 export interface SchemaFormat {
   /** Throws a SchemaError. A schema that is stored already (`isNew` false) need not pass the checks that another

@@ -1,6 +1,6 @@
 // JSON with the order of its keys and the digits of its numbers, which JSON.parse loses. Both are part of a schema's
 // identity, and records have 64-bit numbers.
-import { SchemaError } from './format.ts'
+import { SchemaError } from './schema-error.ts'
 
 export class JsonNumber {
   /** As written. */

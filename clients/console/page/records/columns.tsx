@@ -1,12 +1,13 @@
 // The choice of the fields that a list of records shows as columns.
 import { useState } from 'preact/hooks'
+import { isArray, isObject, type Json } from '../../../../protocol/schema-formats/base/json-tree.ts'
 import { FilterRefusal, quoted } from '../../../records/filter/syntax.ts'
 import { COLUMNS_MAX, parseColumns } from '../../contract/columns.ts'
 import type { RecordView } from '../../contract/contract.ts'
 import { ActionDialog, TextField } from '../components/forms.tsx'
 import { goTo } from '../state/router.ts'
 import { Mistake } from './filter-notices.tsx'
-import { Digits, parsedJson } from './json.tsx'
+import { parsedJson } from './json.tsx'
 import { linkFor, type RecordsProps } from './question.ts'
 
 const SAMPLED = 50
@@ -100,8 +101,8 @@ function fieldsIn(records: readonly RecordView[]): readonly string[] {
   return [...new Set(['value', ...found])].slice(0, OFFERED_MAX)
 }
 
-function pathsIn(value: unknown, path: string, depth: number): readonly string[] {
-  if (typeof value !== 'object' || value === null || value instanceof Digits || depth === DEPTH_MAX) return [path]
-  if (Array.isArray(value)) return value.flatMap(each => pathsIn(each, path, depth + 1))
-  return Object.entries(value).flatMap(([name, each]) => pathsIn(each, `${path}.${nameText(name)}`, depth + 1))
+function pathsIn(value: Json | undefined, path: string, depth: number): readonly string[] {
+  if (!(isObject(value) || isArray(value)) || depth === DEPTH_MAX) return [path]
+  if (isArray(value)) return value.flatMap(each => pathsIn(each, path, depth + 1))
+  return [...value].flatMap(([name, each]) => pathsIn(each, `${path}.${nameText(name)}`, depth + 1))
 }

@@ -1,36 +1,30 @@
 // JSON as a tree that can be folded. Long lists are shown in parts, so that a large value does not freeze the page.
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
+import {
+  isArray,
+  isObject,
+  JsonNumber,
+  parseJson,
+  type Json as Tree
+} from '../../../../protocol/schema-formats/base/json-tree.ts'
 
 const SHOWN = 100
 const OPEN_DEPTH = 2
 
 /** Parses a JSON object or array. Returns undefined for any other text, because that text is easier to read
  *  unparsed. */
-export function parsedJson(text: string): unknown {
+export function parsedJson(text: string): Tree | undefined {
   if (!/^\s*[[{]/.test(text)) return undefined
   try {
-    return JSON.parse(text, withAllDigits)
+    return parseJson(text)
   } catch {
     return undefined
   }
 }
 
-export class Digits {
-  readonly text: string
-
-  constructor(text: string) {
-    this.text = text
-  }
-}
-
-/** JSON.parse rounds numbers with more than 15 digits, such as ids and decimals, but tells their source. */
-function withAllDigits(_name: string, value: unknown, { source = '' }: { source?: string } = {}): unknown {
-  return typeof value === 'number' && source.length > 15 ? new Digits(source) : value
-}
-
 interface JsonProps {
-  readonly value: unknown
+  readonly value: Tree
   readonly name?: string
   readonly depth?: number
 }
@@ -44,11 +38,11 @@ export function Json({ value, name, depth = 0 }: JsonProps) {
         <span class="name">{name}</span>:{' '}
       </>
     )
-  if (typeof value !== 'object' || value === null || value instanceof Digits) {
+  if (!isObject(value) && !isArray(value)) {
     return (
       <div>
         {label}
-        {value instanceof Digits ? (
+        {value instanceof JsonNumber ? (
           <span class="number">{value.text}</span>
         ) : (
           <span class={typeof value}>{JSON.stringify(value)}</span>
@@ -56,8 +50,8 @@ export function Json({ value, name, depth = 0 }: JsonProps) {
       </div>
     )
   }
-  const entries = Object.entries(value)
-  const [open, close] = Array.isArray(value) ? ['[', ']'] : ['{', '}']
+  const entries = [...value.entries()]
+  const [open, close] = isArray(value) ? ['[', ']'] : ['{', '}']
   if (entries.length === 0)
     return (
       <div>
@@ -73,7 +67,7 @@ interface FoldedProps {
   readonly label: ComponentChildren
   readonly open: string
   readonly close: string
-  readonly entries: readonly [string, unknown][]
+  readonly entries: readonly [string | number, Tree][]
   readonly depth: number
 }
 
@@ -97,7 +91,7 @@ function Folded({ label, open, close, entries, depth }: FoldedProps) {
         <>
           <div class="nested">
             {entries.slice(0, shown).map(([key, each]) => (
-              <Json key={key} name={key} value={each} depth={depth + 1} />
+              <Json key={key} name={String(key)} value={each} depth={depth + 1} />
             ))}
             {entries.length > shown && (
               <button class="small" onClick={() => setShown(shown * 10)}>
