@@ -31,6 +31,7 @@ export interface AccessOptions {
 }
 
 const CODES = {
+  400: 'ERR_USAGE',
   401: 'ERR_AUTHENTICATION',
   403: 'ERR_FORBIDDEN',
   409: 'ERR_CONFLICT',

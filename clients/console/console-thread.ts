@@ -48,7 +48,7 @@ const WAITING_OF_USER_MAX = 64
 const BODY_BYTES_IN_THREAD = 4 * 1024 * 1024
 /** Requests with smaller bodies never wait for those with large bodies. */
 const QUICK_BODY_BYTES = 16 * 1024
-/** A request that reads records holds whole batches in memory. Live views are not counted: they share their reads. */
+/** A request that reads records holds whole batches in memory. Live views are not counted: they mostly wait. */
 const READS_IN_THREAD = 4
 const RECORDS_PATH = /^[^?]*\/records(\?|$|\/\d|\/export)/
 const COPY_PATH = /^[^?]*\/copy(\?|$)/

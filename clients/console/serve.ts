@@ -21,6 +21,7 @@ import { addSessionRoutes } from './session-routes.ts'
 
 /** The maximum size of the body of a request. */
 const BODY_BYTES = 32 * 1024 * 1024
+const QUERY_BYTES = 1024 * 1024
 
 /** The files of the page by path. scripts/build.mjs puts them beside this program. */
 const FILES: Readonly<Record<string, readonly [file: string, type: string]>> = {
@@ -107,19 +108,32 @@ function addThreadRoutes(app: FastifyInstance, context: HttpContext, thread: Con
     // is checked again afterwards, because the user may have been deleted while the body arrived.
     const first = await access?.callerOf(request, response)
     const memory = bodyOf(request, response, bodies, first?.principal ?? null)
-    const body = await receive(request, bodies, memory, Math.min(BODY_BYTES, bodies.largestBytes))
+    const bytesMax = hasQueryInBody(request) ? QUERY_BYTES : BODY_BYTES
+    const body = await receive(request, bodies, memory, Math.min(bytesMax, bodies.largestBytes))
     memory.waitsForClient = false
     const caller = (await access?.callerOf(request, response)) ?? null
     const result = await passOn(request, body, caller, thread, context)
     memory.waitsForClient = true
     // The result of an action is sent in any case, because the caller must not repeat the action.
-    if (request.method !== 'GET') bodies.force(memory, result.body.length)
+    if (request.method !== 'GET' && !hasQueryInBody(request)) bodies.force(memory, result.body.length)
     else if (!bodies.resize(memory, result.body.length)) throw busy()
     return response
       .code(result.status)
       .headers({ ...result.headers, 'content-length': result.body.length })
       .send(paced([Buffer.from(result.body.buffer, result.body.byteOffset, result.body.byteLength)]))
   })
+}
+
+/** Servers and proxies limit a URL to a few KiB, and a cursor grows with the partitions. Such a request counts as a GET. */
+function hasQueryInBody({ method, headers }: FastifyRequest): boolean {
+  return method === 'POST' && headers['x-http-method-override'] === 'GET'
+}
+
+/** The body of every request is JSON. A percent-encoded query needs no escapes in it. */
+function queryIn(body: Buffer): string {
+  const query = /^"([^"\\]*)"$/.exec(body.toString().trim())?.[1]
+  if (query === undefined) throw new Refusal(400, 'the body must be the query as a JSON string, such as "limit=5"')
+  return query
 }
 
 function securityOf(httpCaller: HttpCaller | null, { access, security }: HttpContext): RequestSecurity | null {
@@ -151,17 +165,17 @@ async function passOn(
 ): Promise<ApiResponse> {
   const { access } = context
   const { method, url, headers } = incoming
-  const remoteAddress = addressOf(incoming)
   const contentType = headers['content-type']
+  const message = hasQueryInBody(incoming)
+    ? { method: 'GET', url: `${url}${url.includes('?') ? '&' : '?'}${queryIn(body)}`, headers: {}, body: null }
+    : {
+        method,
+        url,
+        headers: contentType === undefined ? {} : { 'content-type': contentType },
+        body: body.length > 0 ? body : null
+      }
   try {
-    const request = {
-      method,
-      url,
-      remoteAddress,
-      security: securityOf(caller, context),
-      headers: contentType === undefined ? {} : { 'content-type': contentType },
-      body: body.length > 0 ? body : null
-    }
+    const request = { ...message, remoteAddress: addressOf(incoming), security: securityOf(caller, context) }
     return await thread.request(request, replay => caller && access && replayProblem(caller, replay, access))
   } catch (error) {
     if (!isFailure(error)) throw error

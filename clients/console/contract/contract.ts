@@ -303,7 +303,10 @@ export const RecordPage = Type.Object({
   cursor: nullable(Type.String({ description: 'The cursor for the next page; null if there are no more records' })),
   searched: count('Offsets that this request has read'),
   left: count('Offsets that are left to read'),
-  skipped: count('Live only: records that were left out, because the topic grows faster than the view reads'),
+  skipped: count('Live only: new records that were left out, because they are too many or were deleted'),
+  isReplaced: Type.Optional(
+    Type.Boolean({ description: 'Live only: the topic was deleted and created again since the last response' })
+  ),
   notes: Type.Optional(
     Type.Array(Type.Object({ kind: Type.Enum(['missing', 'mismatch']), field: Type.String(), text: Type.String() }), {
       description: 'Fields of the filters that the records of this request lack, or that cannot be compared'

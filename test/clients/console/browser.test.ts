@@ -81,7 +81,7 @@ test(
     await writer.flush()
     const page = await openPage(t, `${address}/#/topics/orders`)
     const records = page.getByRole('list', { name: 'Records' }).getByRole('listitem')
-    await page.getByText('50 records of 401').waitFor()
+    await page.getByText('50 records of at most 401').waitFor()
     t.match(await records.first().textContent(), /3 B binary.*null/, 'the newest record is on top')
 
     await page.getByRole('button', { name: 'Write a record' }).click()
@@ -92,7 +92,7 @@ test(
     await page.getByText('Written.').waitFor()
     await page.getByRole('button', { name: 'Close' }).click()
     await page.reload()
-    await page.getByText('50 records of 402').waitFor()
+    await page.getByText('50 records of at most 402').waitFor()
     t.match(await records.first().textContent(), harmful)
     t.equal(await page.locator('main img, main script').count(), 0, 'the record stays text')
 
@@ -189,7 +189,7 @@ test('the console previews a range of records, and replays it into a new topic',
   await page.getByText('100 records copied to orders-again.').waitFor()
   await isAccessible(t, page, 'a finished replay')
   await page.getByRole('link', { name: 'Open orders-again' }).click()
-  await page.getByText('50 records of 100').waitFor()
+  await page.getByText('50 records of at most 100').waitFor()
 })
 
 test(

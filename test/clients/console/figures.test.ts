@@ -233,6 +233,7 @@ test('the page shows durations, times and bytes in a readable form', t => {
   ]
   for (const [ms, text] of cases) t.equal(duration(ms), text)
   t.equal(utcOf(localInput('2026-12-18T14:00:00Z')), '2026-12-18T14:00:00Z')
+  t.equal(localInput(utcOf('0002-12-18T14:00')), '0002-12-18T14:00', 'a year whose first digit has been typed')
   t.equal(utcOf('x'), '')
   t.equal(shortIds('left the group: app-0f0e1d2c-1111-2222-3333-444455556666'), 'left the group: app-0f0e')
   t.equal(hexDump('A\x00\xff'), `000000  41 00 ff${' '.repeat(41)}A..`)

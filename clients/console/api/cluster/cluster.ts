@@ -19,7 +19,6 @@ import { type TopicInfo, topicsOf } from '../../../remote/topics.ts'
 import type { Certificate } from '../../contract/security.ts'
 import { MoveRuns } from '../moves/runs.ts'
 import { Previews } from '../previews.ts'
-import { LiveFeeds } from '../records/live.ts'
 import { Replays } from '../records/replays.ts'
 import { Cached } from './cached.ts'
 import { ChangingClients } from './changing-clients.ts'
@@ -78,7 +77,6 @@ export class ClusterAccess {
   readonly options: ConsoleOptions
   readonly schemas: SchemaAccess
   traffic = new Traffic()
-  readonly feeds = new LiveFeeds()
   readonly replays = new Replays()
   readonly previews = new Previews()
   readonly moves = new MoveRuns(this.previews)

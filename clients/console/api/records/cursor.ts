@@ -1,6 +1,10 @@
-// The cursor with which a page asks for more records. It encodes the order, the block size and the offset ranges that
-// remain to be searched: `newest:256:0@10-20,3@0-7`. If the first range ends in `~SINCE~BEFORE`, these times apply to all.
+// The cursors with which a page asks for more records. That of a search has the order, the block size, the offset ranges
+// that remain and the topic id: `newest:256:0@10-20,3@0-7:ID`. If the first range ends in `~SINCE~BEFORE`, these times apply
+// to all. That of a live view has the time of its read, an offset or a time for each partition, and the topic id:
+// `live:1798000000000:0@20,3~1797000000000:ID`.
 import { MoldauError } from '../../../../protocol/failure.ts'
+import type { TimestampMs } from '../../../../protocol/types.ts'
+import type { Place } from '../../../ranges.ts'
 import type { Order, Range } from './search.ts'
 
 export interface Position {
@@ -8,13 +12,23 @@ export interface Position {
   /** How many offsets of a partition are read at once. */
   readonly block: number
   readonly ranges: readonly Range[]
+  readonly topicId?: string | undefined
+}
+
+export type LivePosition = Extract<Place, { kind: 'offset' | 'time' }>
+
+interface LiveCursor {
+  readonly readMs: TimestampMs
+  /** By partition. */
+  readonly positions: ReadonlyMap<number, LivePosition>
+  readonly topicId: string
 }
 
 const RANGE = /^(\d{1,9})@(\d{1,15})-(\d{1,15})(?:~(-?\d{1,16}|-Infinity)~(-?\d{1,16}|Infinity))?$/
 
-export function cursorText({ order, block, ranges }: Position): string {
+export function cursorText({ order, block, ranges, topicId }: Position): string {
   const texts = ranges.map((each, at) => rangeText(at === 0 ? each : { ...each, times: undefined }))
-  return `${order}:${block}:${texts.join(',')}`
+  return `${order}:${block}:${texts.join(',')}${topicId === undefined ? '' : `:${topicId}`}`
 }
 
 /** Throws ERR_USAGE if the text was not produced by `cursorText`. */
@@ -22,9 +36,31 @@ export function parseCursor(text: string): Position {
   const refuse = (): never => {
     throw new MoldauError('ERR_USAGE', 'invalid cursor; use the cursor of a previous response')
   }
-  const [, order, block, parts = ''] = /^(newest|oldest):(\d{1,6}):(.*)$/.exec(text) ?? refuse()
+  const [, order, block, parts = '', topicId] =
+    /^(newest|oldest):([1-9]\d{0,5}):([^:]*)(?::(.+))?$/.exec(text) ?? refuse()
   const ranges = parts.split(',').map(part => (RANGE.test(part) ? parseRange(part) : refuse()))
-  return { order: order as Order, block: Number(block), ranges }
+  return { order: order as Order, block: Number(block), ranges, topicId }
+}
+
+export function liveCursorText({ readMs, positions, topicId }: LiveCursor): string {
+  const texts = Array.from(positions, ([partition, each]) =>
+    each.kind === 'offset' ? `${partition}@${each.offset}` : `${partition}~${each.timestamp}`
+  )
+  return `live:${readMs}:${texts.join(',')}:${topicId}`
+}
+
+/** Null if the text was not produced by `liveCursorText`. */
+export function parseLiveCursor(text: string): LiveCursor | null {
+  const [, readMs, parts = '', topicId] = /^live:(\d{1,15}):([^:]+):(.+)$/.exec(text) ?? []
+  if (topicId === undefined) return null
+  const positions = new Map<number, LivePosition>()
+  for (const part of parts.split(',')) {
+    const [, partition, sign, digits] = /^(\d{1,9})([@~])(\d{1,15})$/.exec(part) ?? []
+    if (partition === undefined) return null
+    const at = Number(digits)
+    positions.set(Number(partition), sign === '@' ? { kind: 'offset', offset: at } : { kind: 'time', timestamp: at })
+  }
+  return { readMs: Number(readMs), positions, topicId }
 }
 
 export function rangeText({ partition, from, to, times }: Range): string {

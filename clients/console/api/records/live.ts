@@ -1,117 +1,160 @@
-// New records of a topic for the console's live views. All views with the same caller and query share one feed, so
-// opening more pages adds no load on the broker. A feed reads the newest records at most once a second. If a topic
-// grows faster than a page can show, the feed skips records and reports how many it has skipped.
-import type { Offset } from '../../../../protocol/types.ts'
+// New records of a topic for the console's live views. The cursor has the position in each partition, and the broker keeps
+// nothing, so a view continues after a pause, a restart or a leader change. Each new record is returned or counted once.
+import assert from 'node:assert/strict'
+import type { Offset, TimestampMs } from '../../../../protocol/types.ts'
 import { pause } from '../../../pause.ts'
+import { type Bounds, resolvePlaces } from '../../../ranges.ts'
+import { type LogIdentity, logsOf } from '../../../remote/log-identity.ts'
+import { boundsOf, lookupsOf } from '../../../remote/places.ts'
 import type { Remote } from '../../../remote/remote.ts'
+import { keyOf } from '../../../remote/topics.ts'
 import type { RecordDecoder } from '../../../schemas/decoder.ts'
 import type { RecordPage, RecordView } from '../../contract/contract.ts'
-import { boundsFor, isNarrowed, notesOf, readRanges, type Selection, type Wanted, wantedBy } from './records.ts'
+import { type LivePosition, liveCursorText, parseLiveCursor } from './cursor.ts'
+import {
+  isNarrowed,
+  keeping,
+  leaderWarnings,
+  notesOf,
+  partitionsOf,
+  READING,
+  readRanges,
+  SEARCH_MS,
+  type Selection,
+  topicIdOf,
+  type Wanted,
+  wantedBy
+} from './records.ts'
+import { type Range, search, sizeOf } from './search.ts'
 
-export interface LiveQuery extends Selection {
-  readonly topic: string
-  readonly cursor?: string
+interface LiveRange extends Range {
+  readonly log: LogIdentity | undefined
 }
 
-interface Tick {
-  readonly number: number
+interface Arrivals {
+  /** The newest ones, oldest first. */
   readonly records: readonly RecordView[]
-  /** Records that were left out since the feed began. */
   readonly skipped: number
+  /** The position of each range after the read. */
+  readonly next: readonly Offset[]
 }
 
+/** A view reads at most once in this time. */
 const INTERVAL_MS = 1000
-/** The maximum number of records that one read returns. */
+/** The maximum number of records in a response. */
 const LIMIT = 200
-/** With a filter, one read searches this many offsets of each partition. */
-const SEARCHED = 5000
 /** A view starts with about this many older records, so that the view of a quiet topic is not empty. */
 const OLDER = 10
-const TICKS_MAX = 10
-const FEEDS_MAX = 50
-const CURSOR = /^live:(\d+):(\d+):(\d+)$/
+/** A read for one key returns only with a match, so a request also ends after this many offsets of a partition. */
+const SEARCHED_MAX = 100_000
 
-export class LiveFeeds {
-  readonly #feeds = new Map<string, Feed>()
-
-  async next(remote: Remote, decoder: RecordDecoder, query: LiveQuery): Promise<RecordPage> {
-    const { cursor, ...question } = query
-    const key = JSON.stringify(question)
-    const wanted = this.#feeds.get(key)?.wanted ?? (await wantedBy(remote, decoder, query.topic, question))
-    const feed = this.#feeds.get(key) ?? new Feed(question, wanted)
-    // Moves the feed to the end of the map, so that the least recently used feed is evicted first.
-    this.#feeds.delete(key)
-    this.#feeds.set(key, feed)
-    const [oldest] = this.#feeds.keys()
-    if (this.#feeds.size > FEEDS_MAX && oldest !== undefined) this.#feeds.delete(oldest)
-    return await feed.after(remote, cursor)
+export async function liveRecords(
+  remote: Remote,
+  decoder: RecordDecoder,
+  topic: string,
+  query: Selection & { readonly cursor?: string }
+): Promise<RecordPage> {
+  const wanted = await wantedBy(remote, decoder, topic, query)
+  const known = parseLiveCursor(query.cursor ?? '')
+  if (known !== null) await pause(Math.max(0, Math.min(INTERVAL_MS, known.readMs + INTERVAL_MS - Date.now())))
+  const readMs = Date.now()
+  const { led, withoutLeader } = await partitionsOf(remote, topic, query.partitions)
+  const { logs, result: bounds } = await logsOf(remote, led, requests => boundsOf(requests, led, READING.isolation))
+  const topicId = logs.get(keyOf(led[0]!))?.topicId ?? (await topicIdOf(remote, topic))
+  const isReplaced = known !== null && known.topicId !== topicId
+  const positions = new Map(isReplaced ? [] : (known?.positions ?? firstPositions(bounds, withoutLeader, readMs)))
+  const offsets = await offsetsIn(remote, bounds, positions)
+  const ranges = bounds.map((each, index): LiveRange => {
+    const from = Math.min(each.end, Math.max(each.start, offsets[index]!))
+    return { partition: each.partition, from, to: each.end, log: logs.get(keyOf(each)) }
+  })
+  const read = isNarrowed(query) && known !== null ? matchesIn : newestIn
+  const { records, skipped, next } = await read(remote, topic, ranges, wanted)
+  for (const [index, { partition, from, to }] of ranges.entries()) {
+    assert(from <= next[index]! && next[index]! <= to, 'a position stays within its range')
+    positions.set(partition, { kind: 'offset', offset: next[index]! })
+  }
+  const left = sizeOf(ranges.map((each, index) => ({ ...each, from: next[index]! })))
+  const deleted = bounds.reduce((sum, { start }, index) => sum + Math.max(0, start - offsets[index]!), 0)
+  const truncated = bounds.filter(({ end }, index) => end < offsets[index]!)
+  const warnings = [
+    ...(known === null && query.cursor !== undefined ? ['the cursor is not valid, so the view has begun again'] : []),
+    ...truncated.map(({ partition, end }) => `partition ${partition} has lost its records from offset ${end} on`),
+    ...leaderWarnings(withoutLeader)
+  ]
+  return {
+    records: [...records],
+    cursor: liveCursorText({ topicId, readMs, positions }),
+    searched: sizeOf(ranges) - left,
+    left,
+    skipped: known === null ? 0 : skipped + deleted,
+    ...(isReplaced && { isReplaced }),
+    ...(warnings.length > 0 && { warnings }),
+    ...notesOf(wanted.filter)
   }
 }
 
-class Feed {
-  readonly #question: Omit<LiveQuery, 'cursor'>
-  readonly wanted: Wanted
-  /** Included in every cursor, so that a cursor from an earlier feed can be detected. */
-  readonly #id = Date.now()
-  readonly #ticks: Tick[] = []
-  /** The next offset to read, by partition. */
-  #next: ReadonlyMap<number, Offset> | null = null
-  #reading: Promise<Tick> | null = null
-  #readMs = Number.NEGATIVE_INFINITY
+/** The end of a partition without a leader is not known, so its position is the present time. */
+function firstPositions(
+  bounds: readonly Bounds[],
+  withoutLeader: readonly number[],
+  nowMs: TimestampMs
+): ReadonlyMap<number, LivePosition> {
+  const older = Math.ceil(OLDER / bounds.length)
+  const positions = new Map<number, LivePosition>()
+  for (const { partition, start, end } of bounds)
+    positions.set(partition, { kind: 'offset', offset: Math.max(start, end - older) })
+  for (const partition of withoutLeader) positions.set(partition, { kind: 'time', timestamp: nowMs })
+  return positions
+}
 
-  constructor(question: Omit<LiveQuery, 'cursor'>, wanted: Wanted) {
-    this.#question = question
-    this.wanted = wanted
-  }
+/** An offset can be outside its bounds. A partition without a position is new, and so are all its records. */
+async function offsetsIn(
+  remote: Remote,
+  bounds: readonly Bounds[],
+  positions: ReadonlyMap<number, LivePosition>
+): Promise<readonly Offset[]> {
+  const timed = bounds.filter(each => positions.get(each.partition)?.kind === 'time')
+  const found = await resolvePlaces(timed, each => positions.get(each.partition)!, lookupsOf(remote))
+  return bounds.map(each => {
+    const position = positions.get(each.partition)
+    return position?.kind === 'time' ? found[timed.indexOf(each)]! : (position?.offset ?? 0)
+  })
+}
 
-  async after(remote: Remote, cursor: string | undefined): Promise<RecordPage> {
-    const [, id, number, skipped] = CURSOR.exec(cursor ?? '') ?? []
-    const isKnown = Number(id) === this.#id
-    const seen = isKnown ? Number(number) : 0
-    // If the feed's last read is stale, a new view makes the feed read again. Otherwise the view would count all
-    // records since the stale read as new arrivals. A known view does so a little later, so that a caller who has lost
-    // the permission to read gets no stored records.
-    const isStale = performance.now() - this.#readMs > (isKnown ? 2 : 1) * INTERVAL_MS
-    if (isStale || (this.#ticks.at(-1)?.number ?? 0) <= seen) {
-      this.#reading ??= this.#read(remote).finally(() => {
-        this.#reading = null
-      })
-      await this.#reading
-    }
-    const last = this.#ticks.at(-1)!
-    const records = this.#ticks.filter(each => each.number > seen).flatMap(each => each.records)
-    return {
-      records: records.slice(-LIMIT),
-      cursor: `live:${this.#id}:${last.number}:${last.skipped}`,
-      searched: records.length,
-      left: 0,
-      ...notesOf(this.wanted.filter),
-      skipped: isKnown ? last.skipped - Number(skipped) + Math.max(0, records.length - LIMIT) : 0
-    }
-  }
+/** Reads backwards until the response is full, and counts the other offsets. */
+async function newestIn(
+  remote: Remote,
+  topic: string,
+  ranges: readonly LiveRange[],
+  wanted: Wanted
+): Promise<Arrivals> {
+  const logs = new Map(ranges.map(each => [each.partition, each.log]))
+  const withLog = (range: Range): LiveRange => ({ ...range, log: logs.get(range.partition) })
+  const isTimeUp = (): boolean => false
+  const { found, rest } = await search(ranges, {
+    order: 'newest',
+    limit: LIMIT,
+    isTimeUp,
+    read: asked => readRanges(remote, topic, asked.map(withLog), wanted, isTimeUp, keeping('newest', LIMIT + 1))
+  })
+  return { records: found.toReversed(), skipped: sizeOf(rest), next: ranges.map(each => each.to) }
+}
 
-  async #read(remote: Remote): Promise<Tick> {
-    const restMs = this.#readMs + INTERVAL_MS - performance.now()
-    if (restMs > 0) await pause(restMs)
-    this.#readMs = performance.now()
-    const { topic, partitions } = this.#question
-    const bounds = await boundsFor(remote, topic, partitions)
-    const share = (total: number): number => Math.ceil(total / bounds.length)
-    const most = isNarrowed(this.#question) ? SEARCHED : share(LIMIT)
-    let skipped = this.#ticks.at(-1)?.skipped ?? 0
-    const ranges = bounds.map(({ partition, start, end }) => {
-      const wanted = Math.max(start, this.#next?.get(partition) ?? end - share(OLDER))
-      const from = Math.max(wanted, end - most)
-      skipped += Math.max(0, from - wanted)
-      return { partition, from, to: end }
-    })
-    const unread = ranges.filter(each => each.from < each.to)
-    const found = await readRanges(remote, topic, unread, this.wanted, () => false)
-    const records = found.flatMap(each => each.found).sort((a, b) => a.timestamp - b.timestamp)
-    this.#next = new Map(bounds.map(each => [each.partition, each.end]))
-    const tick = { number: (this.#ticks.at(-1)?.number ?? 0) + 1, records, skipped }
-    this.#ticks.push(tick)
-    if (this.#ticks.length > TICKS_MAX) this.#ticks.shift()
-    return tick
-  }
+/** Reads forwards, because any record may match. The next request continues where the time has run out. */
+async function matchesIn(
+  remote: Remote,
+  topic: string,
+  ranges: readonly LiveRange[],
+  wanted: Wanted
+): Promise<Arrivals> {
+  const endMs = performance.now() + SEARCH_MS
+  const asked = ranges.map(each => ({ ...each, to: Math.min(each.to, each.from + SEARCHED_MAX) }))
+  const read = await readRanges(remote, topic, asked, wanted, () => performance.now() > endMs, keeping('newest', LIMIT))
+  const records = read
+    .flatMap(each => each.found)
+    .sort((a, b) => a.timestamp - b.timestamp)
+    .slice(-LIMIT)
+  const matchedOrLost = read.reduce((sum, each) => sum + each.matched + sizeOf(each.deleted), 0)
+  return { records, skipped: matchedOrLost - records.length, next: read.map(each => each.next) }
 }

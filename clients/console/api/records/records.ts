@@ -1,17 +1,24 @@
-// Reads the records of a topic for the page: a search in one direction, new records as they arrive, one record.
+// Reads the records of a topic for the page: a search in one direction, or one record.
 
 import { MoldauError } from '../../../../protocol/failure.ts'
+import { listed } from '../../../../protocol/listing.ts'
 import type { LogRecord } from '../../../../protocol/records/records.ts'
-import type { Offset, TopicPartition } from '../../../../protocol/types.ts'
+import { type Offset, type TopicPartition, ZERO_UUID } from '../../../../protocol/types.ts'
 import type { Search } from '../../../admin/replay-plan.ts'
-import { type Bounds, type OpenTransactions, timeFactsOf } from '../../../ranges.ts'
+import {
+  type Bounds,
+  type DeletedRange,
+  type OffsetRange,
+  type OpenTransactions,
+  timeFactsOf
+} from '../../../ranges.ts'
 import type { Filter } from '../../../records/filter/filter.ts'
 import { type Forms, inForms, sidesWithoutForm } from '../../../records/forms.ts'
 import { boundsOf, lookupsOf, parsePlace } from '../../../remote/places.ts'
 import { readSpans, type Span } from '../../../remote/reader.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import { deletionWarnings, spansOf } from '../../../remote/spans.ts'
-import { type Isolation, partitionOf, topicsOf } from '../../../remote/topics.ts'
+import { type Isolation, partitionOf, type TopicInfo, topicsOf } from '../../../remote/topics.ts'
 import type { RecordDecoder } from '../../../schemas/decoder.ts'
 import { type FieldColumn, parseColumns } from '../../contract/columns.ts'
 import type { RecordPage, RecordView } from '../../contract/contract.ts'
@@ -59,34 +66,58 @@ export async function findRecords(
   const { limit = LIMIT } = query
   const wanted = await wantedBy(remote, decoder, topic, query)
   const { filter } = wanted
-  const known =
-    query.cursor === undefined
-      ? await firstRanges(remote, topic, query)
-      : { ...parseCursor(query.cursor), warnings: [] }
-  const { order, block, ranges, warnings } = known
+  const topicId = await topicIdOf(remote, topic)
+  const { order, block, ranges, warnings } =
+    query.cursor === undefined ? await firstPosition(remote, topic, query) : laterPosition(query.cursor, topic, topicId)
   const withTimes = await timeSelection(remote, topic, ranges)
   const endMs = performance.now() + SEARCH_MS
   const isTimeUp = (): boolean => performance.now() > endMs
   // The match after the limit tells where the next request continues. Further ones would be prepared in vain.
-  const keep: Keep = matches => (order === 'oldest' ? matches.slice(0, limit + 1) : matches.slice(-limit - 1))
-  const result = await search(ranges, {
-    order,
-    limit,
-    isTimeUp,
-    block,
-    read: asked =>
-      readRanges(remote, topic, asked.map(withTimes), wanted, order === 'oldest' ? isTimeUp : () => false, keep)
-  })
+  const keep = keeping(order, limit + 1)
+  const deleted: DeletedRange[] = []
+  const read = async (asked: readonly Range[]) => {
+    const stops = order === 'oldest' ? isTimeUp : () => false
+    const parts = await readRanges(remote, topic, asked.map(withTimes), wanted, stops, keep)
+    deleted.push(...parts.flatMap(each => each.deleted))
+    return parts
+  }
+  const result = await search(ranges, { order, limit, isTimeUp, block, read })
   const { found, rest } = result
+  // Blocks that grew with each page would soon hold thousands of records of every partition.
+  const nextBlock = found.length === limit ? block : result.block
+  const all = [...warnings, ...deletionWarnings(deleted)]
   return {
     records: [...found],
-    cursor: rest.length === 0 ? null : cursorText({ order, block: result.block, ranges: rest.map(withTimes) }),
+    cursor: rest.length === 0 ? null : cursorText({ order, block: nextBlock, ranges: rest.map(withTimes), topicId }),
     searched: result.searched,
     left: sizeOf(rest),
     skipped: 0,
-    ...(warnings.length > 0 && { warnings }),
+    ...(all.length > 0 && { warnings: all }),
     ...notesOf(filter)
   }
+}
+
+async function firstPosition(remote: Remote, topic: string, query: RecordQuery) {
+  const { warnings, withoutLeader, isEmptied, ...position } = await firstRanges(remote, topic, query)
+  const emptied = isEmptied ? ['the records that were written have been deleted'] : []
+  return { ...position, warnings: [...leaderWarnings(withoutLeader), ...warnings, ...emptied] }
+}
+
+function laterPosition(cursor: string, topic: string, topicId: string) {
+  const position = parseCursor(cursor)
+  if ((position.topicId ?? topicId) === topicId) return { ...position, warnings: [] }
+  throw new MoldauError('ERR_OUT_OF_RANGE', `topic ${topic} was deleted or replaced; repeat the search`)
+}
+
+/** A topic that does not exist has the id of zeros. */
+export async function topicIdOf(remote: Remote, topic: string): Promise<string> {
+  const { topics } = await remote.persist(() => remote.metadata([topic]))
+  return topics[0]?.topicId ?? ZERO_UUID
+}
+
+export function leaderWarnings(withoutLeader: readonly number[]): string[] {
+  if (withoutLeader.length === 0) return []
+  return [`the partitions without a leader are left out: ${listed(withoutLeader.map(String))}`]
 }
 
 export function notesOf(filter: Filter): Pick<RecordPage, 'notes'> {
@@ -102,17 +133,15 @@ export async function firstRanges(
 ) {
   const { from, to } = query
   const order = query.order ?? (from === undefined ? 'newest' : 'oldest')
-  const { spans, deleted, warnings, shortening } = await spansOf(
-    remote,
-    await ledPartitions(remote, topic, query.partitions),
-    {
-      from: parsePlace(from ?? 'start'),
-      to: parsePlace(to ?? 'end'),
-      openTransactions,
-      exact: query.exact,
-      isHttp: true
-    }
-  )
+  const isWhole = (from ?? 'start') === 'start' && to === undefined
+  const { led, withoutLeader } = await partitionsOf(remote, topic, query.partitions)
+  const { spans, deleted, warnings, shortening } = await spansOf(remote, led, {
+    from: parsePlace(from ?? 'start'),
+    to: parsePlace(to ?? 'end'),
+    openTransactions,
+    exact: query.exact,
+    isHttp: true
+  })
   return {
     order,
     // A filtered search reads larger blocks, because few records are expected to match.
@@ -121,6 +150,8 @@ export async function firstRanges(
       .filter(each => each.from < each.to)
       .map(({ partition, from, to, times }): Range => ({ partition, from, to, times })),
     deleted,
+    withoutLeader,
+    isEmptied: isWhole && spans.every(each => each.from === each.to) && spans.some(each => each.to > 0),
     warnings: [...deletionWarnings(deleted), ...warnings, ...(shortening === null ? [] : [shortening])]
   }
 }
@@ -142,23 +173,25 @@ export async function boundsFor(
   partitions: readonly number[] | undefined,
   isolation: Isolation = ISOLATION
 ): Promise<readonly Bounds[]> {
-  return await boundsOf(remote, await ledPartitions(remote, topic, partitions), isolation)
+  return await boundsOf(remote, (await partitionsOf(remote, topic, partitions)).led, isolation)
 }
 
 /** Partitions without a leader are left out, so that the remaining partitions can still be read. */
-async function ledPartitions(
+export async function partitionsOf(
   remote: Remote,
   topic: string,
   partitions: readonly number[] | undefined
-): Promise<TopicPartition[]> {
-  const [info] = await topicsOf(remote, [topic])
-  if (info === undefined) return []
-  const chosen = partitions?.map(number => partitionOf(info, number)) ?? info.partitions
+): Promise<{ readonly led: readonly TopicPartition[]; readonly withoutLeader: readonly number[] }> {
+  const [info] = (await topicsOf(remote, [topic])) as [TopicInfo]
+  const chosen = partitions ? [...new Set(partitions)].map(number => partitionOf(info, number)) : info.partitions
   const led = chosen.filter(each => each.leader >= 0)
   if (led.length === 0) {
     throw new MoldauError('ERR_REQUEST_FAILED', `topic ${topic}: no partition has a leader; start the missing brokers`)
   }
-  return led.map(({ partition }) => ({ topic, partition }))
+  return {
+    led: led.map(({ partition }) => ({ topic, partition })),
+    withoutLeader: chosen.filter(each => each.leader < 0).map(each => each.partition)
+  }
 }
 
 /** Which records are wanted, and in which forms. */
@@ -204,7 +237,15 @@ async function keyNamed(remote: Remote, topic: string, text: string): Promise<Bu
 /** Chooses the matches of one partition that are returned. */
 type Keep = <T>(matches: T[]) => T[]
 
+export function keeping(order: Order, count: number): Keep {
+  return matches => (order === 'oldest' ? matches.slice(0, count) : matches.slice(-count))
+}
+
 interface Progress {
+  /** Also counts the matches that are not kept. */
+  matched: number
+  /** The offsets whose records were deleted before they could be read. */
+  readonly deleted: DeletedRange[]
   found: RecordView[]
   next: Offset
   first: number | null
@@ -217,20 +258,30 @@ export async function readRanges(
   ranges: readonly Range[],
   wanted: Wanted,
   isTimeUp: () => boolean,
-  keep: Keep = matches => matches
-): Promise<readonly Read<RecordView>[]> {
+  keep: Keep
+): Promise<readonly (Read<RecordView> & Progress)[]> {
   const progress = new Map<number, Progress>(
-    ranges.map(({ partition, from }) => [partition, { found: [], next: from, first: null, last: null }])
+    ranges.map(({ partition, from }) => [
+      partition,
+      { matched: 0, deleted: [], found: [], next: from, first: null, last: null }
+    ])
   )
   const spans = ranges.map(each => ({ topic, ...each }))
+  const onGap = (gap: OffsetRange): void => {
+    const lane = progress.get(gap.partition) as Progress
+    lane.deleted.push({ ...gap, certain: true })
+    lane.next = gap.to
+  }
+  const reading = readSpans(remote, spans, { ...READING, key: wanted.key, onGap })
   let isWhole = true
-  for await (const { partition, records, nextOffset } of readSpans(remote, spans, { ...READING, key: wanted.key })) {
+  for await (const { partition, records, nextOffset } of reading) {
     const lane = progress.get(partition) as Progress
     const decode = await wanted.decoder.prepare(topic, records, sidesWithoutForm(wanted))
     const matches = records.filter(each => wanted.filter.matches(inForms(each, wanted), partition, decode(each)))
     const views = keep(matches).map(each =>
       recordView(partition, each, LISTED_BYTES, wanted, decode(each), wanted.fields)
     )
+    lane.matched += matches.length
     lane.found = keep([...lane.found, ...views])
     lane.first ??= records[0]?.timestamp ?? null
     lane.last = records.at(-1)?.timestamp ?? lane.last

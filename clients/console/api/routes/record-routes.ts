@@ -8,6 +8,7 @@ import { CopyChanges, Exact, ExportPart, RecordDraft, RecordPage, RecordView } f
 import type { ClusterAccess } from '../cluster/cluster.ts'
 import { copyOf } from '../records/copy.ts'
 import { exportPart } from '../records/export.ts'
+import { liveRecords } from '../records/live.ts'
 import { recordView, SHOWN_BYTES } from '../records/record-view.ts'
 import { findRecords, oneRecord } from '../records/records.ts'
 import { withSchemas } from '../schemas/encoding.ts'
@@ -101,7 +102,7 @@ export const recordRoutes: readonly Route[] = [
     }),
     response: RecordPage,
     handle: async ({ params: { topic }, query }, cluster) =>
-      await cluster.feeds.next(await cluster.remote(), cluster.schemas.decoder, { ...withLists(query), topic })
+      await liveRecords(await cluster.remote(), cluster.schemas.decoder, topic, withLists(query))
   }),
   route({
     method: 'POST',

@@ -5,11 +5,12 @@ import { TextField } from '../components/forms.tsx'
 import { Field, inputOf } from '../components/ui.tsx'
 import { type ChoiceProps, SchemaFields, schemaFlags, useSchemaChoices } from '../schemas/schema-choice.tsx'
 import { bytes, plural } from '../text/format.ts'
+import { headersIn } from '../text/headers.ts'
 import { commandLine, quoted } from '../text/terminal.ts'
 import { visible } from '../text/visible.ts'
 import { isWhole } from './bytes.ts'
 import { Preview } from './preview.tsx'
-import { headersIn, WriteDialog } from './produce.tsx'
+import { WriteDialog } from './produce.tsx'
 
 /** A longer record is of no use in a command line. */
 const COMMAND_LENGTH_MAX = 4096
@@ -30,6 +31,7 @@ export function CopyDialog({ topic, bootstrap, original, onClose }: CopyProps) {
   const [dropHeaders, setDropHeaders] = useState<number[]>([])
   const [added, setAdded] = useState('')
   const [partition, setPartition] = useState('')
+  const addedHeaders = headersIn(added)
   const changes: CopyChanges = {
     ...(key.change !== undefined && { key: key.change }),
     ...(value.change !== undefined && { value: value.change }),
@@ -37,7 +39,7 @@ export function CopyDialog({ topic, bootstrap, original, onClose }: CopyProps) {
     ...(value.encoding && { valueSchema: value.encoding }),
     ...(partition !== '' && { partition: Number(partition) }),
     dropHeaders,
-    addHeaders: headersIn(added)
+    addHeaders: addedHeaders.data ?? []
   }
   return (
     <WriteDialog
@@ -45,6 +47,10 @@ export function CopyDialog({ topic, bootstrap, original, onClose }: CopyProps) {
       path={`topics/${encodeURIComponent(topic)}/partitions/${original.partition}/records/${original.offset}/copy`}
       body={changes}
       command={commandOf(topic, bootstrap, original, changes)}
+      needs={[
+        addedHeaders,
+        ...[key, value].flatMap(each => (typeof each.change === 'string' ? each.schema.lookup : []))
+      ]}
       onClose={onClose}
     >
       <p class="muted">What you do not change keeps its bytes. The copy gets the current time.</p>

@@ -7,10 +7,10 @@ import { Empty } from '../components/ui.tsx'
 import { get, messageOf, mistakeOf, queryText } from '../state/api.ts'
 import { count, short } from '../text/format.ts'
 import { ColumnsButton } from './columns.tsx'
-import { FilterNotes, ReadAsText, SearchProblem } from './filter-notices.tsx'
+import { FilterNotes, NoteList, notesAfter, ReadAsText, SearchProblem } from './filter-notices.tsx'
 import { HistoryNotice } from './key-history.tsx'
-import { apiQuery, isNarrowed, type RecordsProps } from './question.ts'
-import { RecordList } from './record-list.tsx'
+import { apiQuery, type RecordsProps } from './question.ts'
+import { placeOf, RecordList } from './record-list.tsx'
 
 const SHOWN_MAX = 200
 /** The minimum interval between two requests. */
@@ -25,24 +25,44 @@ interface Live {
   readonly skipped: number
   readonly perSecond: number
   readonly error: { readonly text: string; readonly mistake: FilterMistake | null } | null
-  /** The notes of the last response are about all records that the feed has read. */
-  readonly about?: Pick<RecordPage, 'notes'>
+  /** Offsets that a filter has not searched yet. */
+  readonly left: number
+  readonly notes?: RecordPage['notes']
+  readonly warnings: readonly string[]
   readonly hasBegun: boolean
+  /** Whether the topic was deleted and created again while the view was open. */
+  readonly isReplaced: boolean
 }
 
-const NOTHING: Live = { records: [], arrived: 0, skipped: 0, perSecond: 0, error: null, hasBegun: false }
+const NOTHING: Live = {
+  records: [],
+  arrived: 0,
+  skipped: 0,
+  perSecond: 0,
+  error: null,
+  left: 0,
+  warnings: [],
+  hasBegun: false,
+  isReplaced: false
+}
 
 function after(before: Live, page: RecordPage, seconds: number): Live {
   // The first response contains records from before the view was opened, so they do not count as arrivals.
   const arrived = before.hasBegun ? page.records.length + page.skipped : 0
+  // A truncated partition gives its offsets to other records.
+  const taken = new Set(page.records.map(placeOf))
+  const kept = page.isReplaced ? [] : before.records.filter(each => !taken.has(placeOf(each)))
   return {
-    records: [...[...page.records].reverse(), ...before.records].slice(0, SHOWN_MAX),
+    records: [...page.records.toReversed(), ...kept].slice(0, SHOWN_MAX),
     arrived: before.arrived + arrived,
-    skipped: before.hasBegun ? before.skipped + page.skipped : 0,
+    skipped: before.skipped + page.skipped,
     perSecond: arrived / seconds,
     error: null,
-    about: page,
-    hasBegun: true
+    left: page.left,
+    notes: notesAfter(before.notes, page.notes),
+    warnings: page.warnings ?? [],
+    hasBegun: true,
+    isReplaced: before.isReplaced || page.isReplaced === true
   }
 }
 
@@ -62,17 +82,16 @@ export function LiveRecords(props: RecordsProps) {
           const query = { ...apiQuery(question), from: undefined, cursor: cursor.current }
           const path = `topics/${encodeURIComponent(topic)}/records/live${queryText(query)}`
           const page = await get<RecordPage>(path, stop.signal)
+          if (stop.signal.aborted) return
           const nowMs = performance.now()
           const seconds = Math.max(0.001, (nowMs - lastMs) / 1000)
           lastMs = nowMs
-          // With a search filter, an empty response does not mean that the topic is idle. Polling stays fast then,
-          // because slower polling would skip more records.
-          if (page.records.length > 0 || isNarrowed(question)) busyMs = nowMs
+          if (page.searched > 0) busyMs = nowMs
           cursor.current = page.cursor ?? undefined
           setLive(before => after(before, page, seconds))
         } catch (failure) {
           if (stop.signal.aborted) return
-          setLive(before => ({ ...before, error: { text: messageOf(failure), mistake: mistakeOf(failure) } }))
+          setLive(before => ({ ...before, error: { text: messageOf(failure, true), mistake: mistakeOf(failure) } }))
         }
         const intervalMs = lastMs - busyMs > QUIET_MS ? QUIET_INTERVAL_MS : INTERVAL_MS
         const restMs = intervalMs - (performance.now() - lastMs)
@@ -88,13 +107,17 @@ export function LiveRecords(props: RecordsProps) {
       <HistoryNotice {...props} example={live.records[0]} />
       {live.error !== null && <SearchProblem {...live.error} />}
       {live.records.length === 0 && <ReadAsText search={question.search} />}
-      <FilterNotes notes={live.about?.notes} hasRecords={live.records.length > 0} />
+      <NoteList
+        texts={live.isReplaced ? ['the topic was deleted and created again', ...live.warnings] : live.warnings}
+      />
+      <FilterNotes notes={live.notes} hasRecords={live.records.length > 0} />
       <div class="result-bar">
         <p class="searching">
           <span class={isPaused ? 'muted' : 'pulse'}>
             {isPaused ? 'Paused' : `${short(live.perSecond)} records/s`}, {count(live.arrived)} since you opened this
             view
             {live.skipped > 0 && `, ${count(live.skipped)} not shown`}
+            {live.left > 0 && `, ${count(live.left)} still to search`}
           </span>
           <button type="button" class="small" onClick={() => setPaused(!isPaused)}>
             {isPaused ? 'Continue' : 'Pause'}

@@ -1,12 +1,14 @@
 // Shows the records of a topic: the newest records, the records from a given time or offset, or new records as they
 // arrive. The URL contains the whole query, so a link shows the same records again.
-import { useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { CopyButton, inputOf, Terminal } from '../components/ui.tsx'
 import { goTo, type Place } from '../state/router.ts'
 import { localInput, plural, utcOf } from '../text/format.ts'
 import { LiveRecords } from './live-records.tsx'
+import { RECORDS_WRITTEN } from './produce.tsx'
 import { commandFor, FORMS, linkFor, type Question, questionIn, type RecordsProps, VIEWS } from './question.ts'
 import { RecordSearch } from './record-search.tsx'
+import type { KeptSearches } from './searching.ts'
 
 const AN_HOUR_MS = 3_600_000
 
@@ -25,39 +27,57 @@ export function Messages({ topic, partitions, place, bootstrap, mayWrite }: Mess
   const command = commandFor(topic, bootstrap, question)
   const results = useRef<HTMLDivElement>(null)
   const shownKey = useRef(key)
+  const [kept] = useState<KeptSearches>(() => new Map())
+  const [turn, setTurn] = useState(0)
+  const isLive = question.view === 'live'
+  const searchAgain = (): void => setTurn(before => before + 1)
+  useEffect(() => {
+    if (isLive) return
+    addEventListener(RECORDS_WRITTEN, searchAgain)
+    return () => removeEventListener(RECORDS_WRITTEN, searchAgain)
+  }, [isLive])
+  const ask = (asked: Question): void => {
+    const link = linkFor(topic, asked)
+    if (link === linkFor(topic, question)) searchAgain()
+    else goTo(link)
+  }
+  const view = `${turn} ${key}`
   useLayoutEffect(() => {
     if (shownKey.current === key) return
     shownKey.current = key
     // A link or a button among the results has gone with them.
     if (document.activeElement !== document.body) return
-    scrollTo(0, 0)
-    results.current?.focus()
+    if (!kept.has(view)) scrollTo(0, 0)
+    results.current?.focus({ preventScroll: true })
   }, [key])
   return (
     <>
-      <QuestionForm {...props} />
+      <QuestionForm {...props} ask={ask} />
       <div class="results" ref={results} tabindex={-1}>
         <h2 class="unseen">Results</h2>
-        {question.view === 'live' ? <LiveRecords key={key} {...props} /> : <RecordSearch key={key} {...props} />}
+        {isLive ? (
+          <LiveRecords key={view} {...props} />
+        ) : (
+          <RecordSearch key={view} {...props} kept={kept} name={view} />
+        )}
       </div>
       {command !== null && <Terminal command={command} />}
     </>
   )
 }
 
-function QuestionForm({ topic, partitions, question }: RecordsProps) {
+function QuestionForm({ partitions, question, ask }: RecordsProps & { readonly ask: (asked: Question) => void }) {
   const [draft, setDraft] = useState(question)
   // The form stays when the question changes, so that its field keeps the focus.
   useLayoutEffect(() => setDraft(question), [JSON.stringify(question)])
   const set = (changes: Partial<Question>): void => setDraft({ ...draft, ...changes })
-  const ask = (asked: Question): void => goTo(linkFor(topic, asked))
   const submit = (event: Event): void => {
     event.preventDefault()
     ask(draft)
   }
   const choose = (event: Event): void => {
     const view = (event.currentTarget as HTMLSelectElement).value as Question['view']
-    const from = view === 'time' ? new Date(Date.now() - AN_HOUR_MS).toISOString() : ''
+    const from = view === 'time' ? utcOf(localInput(new Date(Date.now() - AN_HOUR_MS).toISOString())) : ''
     const next = { ...draft, view, from, until: '' }
     setDraft(next)
     // The views 'time' and 'offset' load nothing until the user has entered a value.

@@ -1,11 +1,28 @@
 // The dialog that writes a record.
 import type { ComponentChildren } from 'preact'
-import { useEffect, useRef, useState } from 'preact/hooks'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { RecordDraft } from '../../contract/contract.ts'
-import { Dialog, Field, inputOf, Problem, Terminal, useAction } from '../components/ui.tsx'
+import { ActionDialog } from '../components/forms.tsx'
+import { Field, inputOf } from '../components/ui.tsx'
 import { SchemaFields, schemaFlags, useSchemaChoices } from '../schemas/schema-choice.tsx'
 import { request } from '../state/api.ts'
+import { headersIn } from '../text/headers.ts'
 import { commandLine, quoted } from '../text/terminal.ts'
+
+/** The name of the event that is dispatched on `window` when a dialog that may have written records has closed. */
+export const RECORDS_WRITTEN = 'records-written'
+
+/** Returns a wrapper for a request that writes records. The list waits for the dialog to close, because the dialog of a copy
+ *  is a part of the list. A request that fails may have written too. */
+export function useListRefresh(): <T>(writing: Promise<T>) => Promise<T> {
+  const last = useRef<Promise<unknown> | null>(null)
+  const refresh = (): boolean => dispatchEvent(new Event(RECORDS_WRITTEN))
+  useLayoutEffect(() => () => void last.current?.then(refresh, refresh), [])
+  return writing => {
+    last.current = writing
+    return writing
+  }
+}
 
 interface ProduceProps {
   readonly topic: string
@@ -21,10 +38,11 @@ export function Produce({ topic, partitions, bootstrap, onClose }: ProduceProps)
   const [partition, setPartition] = useState('')
   const [isDeletion, setDeletion] = useState(false)
   const schemas = useSchemaChoices(topic)
+  const typedHeaders = headersIn(headers)
   const draft: RecordDraft = {
     key: key === '' ? null : key,
     value: isDeletion ? null : value,
-    headers: headersIn(headers),
+    headers: typedHeaders.data ?? [],
     partition: partition === '' ? null : Number(partition),
     ...(key !== '' && schemas.key.choice && { keySchema: schemas.key.choice }),
     ...(!isDeletion && schemas.value.choice && { valueSchema: schemas.value.choice })
@@ -35,6 +53,7 @@ export function Produce({ topic, partitions, bootstrap, onClose }: ProduceProps)
       path={`topics/${encodeURIComponent(topic)}/records`}
       body={draft}
       command={commandOf(topic, bootstrap, draft)}
+      needs={[typedHeaders, ...(key === '' ? [] : [schemas.key.lookup]), ...(isDeletion ? [] : [schemas.value.lookup])]}
       onClose={onClose}
     >
       <Field label="Key" hint="Records with the same key go to the same partition. Empty: no key">
@@ -66,46 +85,24 @@ interface WriteProps {
   readonly path: string
   readonly body: object
   readonly command: string | null
+  /** What the body cannot be built without, such as the schemas of the topic. */
+  readonly needs: readonly { readonly data: unknown; readonly error: string | null }[]
   readonly onClose: () => void
   readonly children?: ComponentChildren
 }
 
 /** Stays open after a write, so that the user can write further records. */
-export function WriteDialog({ title, path, body, command, onClose, children }: WriteProps) {
-  const [written, setWritten] = useState(0)
-  const { isBusy, error, run } = useAction()
-  const outcome = useRef<HTMLDivElement>(null)
-  useEffect(() => {
-    if (written > 0 || error !== null) outcome.current?.scrollIntoView({ block: 'center' })
-  }, [written, error])
-  const submit = (event: Event): void => {
-    event.preventDefault()
-    if (isBusy) return
-    void run(async () => {
-      await request('POST', path, body)
-      setWritten(written + 1)
-    })
-  }
+export function WriteDialog({ path, body, command, ...form }: WriteProps) {
+  const withRefresh = useListRefresh()
+  const isComplete = form.needs.every(each => each.data !== null)
   return (
-    <Dialog title={title} onClose={onClose}>
-      <form onSubmit={submit}>
-        {children}
-        <div ref={outcome}>
-          {error !== null && <Problem text={error} />}
-          {written > 0 && error === null && (
-            <p class="notice ok" role="status">
-              Written{written > 1 ? ` (${written} times)` : ''}.
-            </p>
-          )}
-        </div>
-        {command !== null && <Terminal command={command} />}
-        <footer>
-          <button class="main" aria-disabled={isBusy}>
-            Write
-          </button>
-        </footer>
-      </form>
-    </Dialog>
+    <ActionDialog
+      {...form}
+      verb="Write"
+      command={command !== null && isComplete ? command : []}
+      action={() => withRefresh(request<void>('POST', path, body))}
+      success={{ text: 'Written', input: body }}
+    />
   )
 }
 
@@ -119,14 +116,4 @@ function commandOf(topic: string, bootstrap: string, draft: RecordDraft): string
   }
   const all = { '-k': key, ...options, '-H': headers.map(each => `${each.key}=${each.value ?? ''}`) }
   return `printf '%s\\n' ${quoted(value)} | ${commandLine(bootstrap, ['produce', topic], all)}`
-}
-
-export function headersIn(text: string): { key: string; value: string | null }[] {
-  return text
-    .split('\n')
-    .filter(each => each.trim() !== '')
-    .map(line => {
-      const at = line.indexOf('=')
-      return at < 0 ? { key: line.trim(), value: null } : { key: line.slice(0, at).trim(), value: line.slice(at + 1) }
-    })
 }

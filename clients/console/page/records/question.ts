@@ -93,6 +93,15 @@ export function apiQuery({ view, from, until, search, partition, keyAs, valueAs,
   }
 }
 
+/** Whether the view begins at a place that other records may precede. */
+export const hasOlder = ({ view, from }: Question): boolean =>
+  (view === 'time' || view === 'offset') && from !== '' && from !== '0'
+
+/** The query for the records before the beginning of the view, the nearest first. */
+export function olderQuery(question: Question) {
+  return { ...apiQuery(question), order: 'newest', from: undefined, to: question.from }
+}
+
 /** Null if no command selects the same records. */
 export function commandFor(
   topic: string,

@@ -1,110 +1,48 @@
-// Finds records step by step: each request searches briefly and returns where to continue. So the page can show the
-// progress of a long search, and can stop the search.
+// The results of a search, with its progress, the ways to further records, and the reason if there are none.
 
-import { useEffect, useRef, useState } from 'preact/hooks'
-import type { FilterMistake, RecordPage, RecordView } from '../../contract/contract.ts'
 import { Empty } from '../components/ui.tsx'
-import { get, messageOf, mistakeOf, queryText } from '../state/api.ts'
-import { linkTo } from '../state/router.ts'
 import { anywhere, filtersOf } from '../text/conditions.ts'
-import { count, plural } from '../text/format.ts'
+import { capital, count, plural, time } from '../text/format.ts'
 import { ColumnsButton } from './columns.tsx'
 import { DownloadButton } from './download.tsx'
-import { FilterNotes, NoteList, notesAfter, ReadAsText, SearchProblem } from './filter-notices.tsx'
+import { FilterNotes, NoteList, ReadAsText, SearchProblem } from './filter-notices.tsx'
 import { HistoryNotice } from './key-history.tsx'
-import { apiQuery, isNarrowed, type RecordsProps } from './question.ts'
+import { hasOlder, isNarrowed, linkFor, type Question, type RecordsProps } from './question.ts'
 import { RecordList } from './record-list.tsx'
+import { type Found, type Keeping, useSearch } from './searching.ts'
 
-const PAGE = 50
+type Search = ReturnType<typeof useSearch>
 
-interface Search {
-  readonly records: readonly RecordView[]
-  readonly searched: number
-  readonly left: number
-  readonly isRunning: boolean
-  readonly error: { readonly text: string; readonly mistake: FilterMistake | null } | null
-  readonly about: Pick<RecordPage, 'notes' | 'warnings'>
-  /** Continues the search. Null if there is nothing more to search. */
-  readonly more: (() => void) | null
-  readonly stop: () => void
-}
-
-function useSearch({ topic, question }: RecordsProps): Search {
-  const [records, setRecords] = useState<readonly RecordView[]>([])
-  const [{ searched, left }, setProgress] = useState({ searched: 0, left: 0 })
-  const [cursor, setCursor] = useState<string | null>(null)
-  const [isRunning, setRunning] = useState(true)
-  const [error, setError] = useState<Search['error']>(null)
-  const [about, setAbout] = useState<Search['about']>({})
-  const stop = useRef(new AbortController())
-  const run = async (from: string | null): Promise<void> => {
-    const aborter = new AbortController()
-    stop.current = aborter
-    setRunning(true)
-    setError(null)
-    let next = from
-    let found = 0
-    try {
-      do {
-        const query = { ...apiQuery(question), limit: PAGE - found, cursor: next ?? undefined }
-        const path = `topics/${encodeURIComponent(topic)}/records${queryText(query)}`
-        const page = await get<RecordPage>(path, aborter.signal)
-        found += page.records.length
-        next = page.cursor
-        setRecords(before => [...before, ...page.records])
-        setProgress(before => ({ searched: before.searched + page.searched, left: page.left }))
-        setAbout(before => {
-          const notes = notesAfter(before.notes, page.notes)
-          return {
-            warnings: page.warnings ?? before.warnings ?? [],
-            ...(notes && { notes })
-          }
-        })
-        setCursor(next)
-      } while (next !== null && found < PAGE && !aborter.signal.aborted)
-    } catch (failure) {
-      if (!aborter.signal.aborted) setError({ text: messageOf(failure), mistake: mistakeOf(failure) })
-    }
-    if (stop.current === aborter) setRunning(false)
-  }
-  useEffect(() => {
-    void run(null)
-    return () => stop.current.abort()
-  }, [])
-  return {
-    records,
-    searched,
-    left,
-    isRunning,
-    error,
-    about,
-    more: cursor === null ? null : () => void run(cursor),
-    stop: () => {
-      stop.current.abort()
-      setRunning(false)
-    }
-  }
-}
-
-export function RecordSearch(props: RecordsProps) {
-  const search = useSearch(props)
-  const { records, error, isRunning, about } = search
+export function RecordSearch({ kept, name, ...props }: RecordsProps & Keeping) {
+  const search = useSearch(props, { kept, name })
+  const { found, error, running, run } = search
+  const { records, onward, older } = found
+  const { question } = props
+  const isRunning = running !== null
+  const isSettled = !isRunning && error === null
   return (
     <>
       <HistoryNotice {...props} example={records[0]} />
       {error !== null && <SearchProblem {...error} />}
-      {records.length === 0 && error === null && <ReadAsText search={props.question.search} />}
-      <NoteList texts={about.warnings ?? []} />
-      {!isRunning && <FilterNotes notes={about.notes} hasRecords={records.length > 0} />}
+      {error?.mistake === null && <button onClick={() => run(error.direction)}>Try again</button>}
+      {records.length === 0 && error === null && <ReadAsText search={question.search} />}
+      <NoteList texts={found.warnings} />
+      {!isRunning && <FilterNotes notes={found.notes} hasRecords={records.length > 0} />}
       <div class="result-bar">
-        <Progress {...search} hasFilter={isNarrowed(props.question)} />
-        {(records.length > 0 || props.question.columns !== '') && <ColumnsButton {...props} records={records} />}
+        <Progress {...search} hasFilter={isNarrowed(question)} />
+        {hasOlder(question) && older?.cursor === null && <span class="muted">No older records</span>}
+        {hasOlder(question) && older?.cursor !== null && (
+          <button class="small" aria-disabled={isRunning} onClick={() => isRunning || run('older')}>
+            Show older
+          </button>
+        )}
+        {(records.length > 0 || question.columns !== '') && <ColumnsButton {...props} records={records} />}
         {records.length > 0 && <DownloadButton {...props} records={records} />}
       </div>
       {records.length > 0 && <RecordList {...props} records={records} />}
-      {records.length === 0 && !isRunning && error === null && <Nothing {...props} left={search.left} />}
-      {search.more !== null && (records.length > 0 || !isRunning) && (
-        <button aria-disabled={isRunning} onClick={isRunning ? undefined : search.more}>
+      {records.length === 0 && isSettled && <Nothing {...props} found={found} />}
+      {onward?.cursor !== null && (records.length > 0 || isSettled) && (
+        <button aria-disabled={isRunning} onClick={() => isRunning || run('onward')}>
           {records.length === 0 ? 'Continue the search' : 'Show more'}
         </button>
       )}
@@ -112,27 +50,24 @@ export function RecordSearch(props: RecordsProps) {
   )
 }
 
-function Progress({ records, searched, left, isRunning, stop, hasFilter }: Search & { hasFilter: boolean }) {
-  const total = searched + left
-  if (!isRunning) {
-    const all = hasFilter
-      ? ` found, ${count(searched)} of ${count(total)} searched`
-      : ` of ${count(Math.max(total, records.length))}`
+function Progress({ found, running, stop, hasFilter }: Search & { hasFilter: boolean }) {
+  const { records, searched, onward, older } = found
+  const left = (onward?.left ?? 0) + (older?.left ?? 0)
+  const amount = plural(records.length, 'record')
+  const filtered = `${amount} found, ${count(searched)} of ${count(searched + left)} searched`
+  if (running === null) {
+    // Offsets that are left may have no record, or one of another time.
+    const total = `${left > 0 ? 'at most ' : ''}${count(records.length + left)}`
     return records.length === 0 ? null : (
       <p class="muted" role="status">
-        {plural(records.length, 'record')}
-        {all}
+        {hasFilter ? filtered : `${amount} of ${total}`}
       </p>
     )
   }
   return (
     <p class="searching" role="status">
-      <progress max={total || 1} value={searched} aria-label="Progress of the search" />
-      <span>
-        {hasFilter
-          ? `${plural(records.length, 'record')} found, ${count(searched)} of ${count(total)} searched`
-          : 'Loading…'}
-      </span>
+      <progress max={searched + left || 1} value={searched} aria-label="Progress of the search" />
+      <span>{hasFilter ? filtered : 'Loading…'}</span>
       {hasFilter && (
         <button type="button" class="small" onClick={stop}>
           Stop
@@ -142,28 +77,48 @@ function Progress({ records, searched, left, isRunning, stop, hasFilter }: Searc
   )
 }
 
-function Nothing({ topic, question, left }: RecordsProps & { left: number }) {
-  if (left > 0) return <Empty title="Nothing found so far." />
-  if (question.search !== '') {
-    const asText = anywhere(question.search.trim())
-    const isCondition = filtersOf(question.search)[0] !== asText
+/** Such as " from offset 5 on". Empty if the question is about the whole log. */
+function rangeText({ view, from, until }: Question): string {
+  const timeText = (text: string): string => (Number.isNaN(Date.parse(text)) ? text : time(Date.parse(text)))
+  if (view === 'offset' && from !== '') return ` from offset ${from} on`
+  if (view !== 'time') return ''
+  if (until !== '') return ` ${from === '' ? 'before' : `from ${timeText(from)} to`} ${timeText(until)}`
+  return from === '' ? '' : ` from ${timeText(from)} on`
+}
+
+function Nothing({ topic, question, mayWrite, found }: RecordsProps & { found: Found }) {
+  if (found.onward?.cursor !== null) return <Empty title="Nothing found so far." />
+  const { search, key, partition } = question
+  const range = rangeText(question)
+  const place = `${partition === '' ? '' : ` in partition ${partition}`}${range}`
+  // The warnings say which records could not be read.
+  const isWhole = found.warnings.length === 0
+  if (search !== '') {
+    const scope = `${key === '' ? '' : ' of this key'}${place}`
+    const asText = anywhere(search.trim())
+    const isCondition = filtersOf(search)[0] !== asText
+    const everywhere = linkFor(topic, { ...question, view: 'newest', key: '', partition: '' })
     return (
       <Empty title="No record matches.">
         <span>
-          The search looked in {question.view === 'newest' ? 'all records' : 'all records from that place on'}.
+          The search looked in {scope === '' ? 'all records' : `the records${scope}`}
+          {isWhole ? '' : ' that could be read'}.
         </span>
-        {isCondition && !question.search.startsWith('any=') && (
-          <a href={linkTo(['topics', topic], { ...question, search: asText })}>Search for these words as a text</a>
+        {scope !== '' && <a href={everywhere}>Search all records</a>}
+        {isCondition && !search.startsWith('any=') && (
+          <a href={linkFor(topic, { ...question, search: asText })}>Search for these words as a text</a>
         )}
       </Empty>
     )
   }
-  if (question.key !== '') return <Empty title="No record has this key." />
-  return question.view === 'time' || question.view === 'offset' ? (
-    <Empty title="There are no records at or after this position." />
-  ) : (
-    <Empty title="The topic has no records yet.">
-      <span>Write one with the button above.</span>
+  if (!isWhole) return <Empty title={`No record${key === '' ? '' : ' of this key'} could be read${place}.`} />
+  if (key !== '') return <Empty title={`No record${place} has this key.`} />
+  if (range !== '') return <Empty title={`There are no records${place}.`} />
+  const owner = partition === '' ? 'the topic' : `partition ${partition}`
+  // Offsets without records are those of aborted transactions, or of compacted records.
+  return (
+    <Empty title={`${capital(owner)} has no records${found.searched === 0 ? ' yet' : ''}.`}>
+      {mayWrite && <span>Write one with the button above.</span>}
     </Empty>
   )
 }

@@ -17,15 +17,19 @@ export interface ChoiceProps {
   readonly choice: SchemaChoice | null
   /** Whether the user has chosen another schema than the one that was offered. */
   readonly isChanged: boolean
+  /** Without data while the choice depends on subjects that are not known. */
+  readonly lookup: { readonly data: unknown; readonly error: string | null }
   readonly set: (choice: SchemaChoice | null) => void
 }
+
+const KNOWN = { data: true, error: null }
 
 type Side = { readonly side: 'Key' | 'Value' }
 
 /** Until the user chooses, a copy has the schemas of its original, and a new record those of `TOPIC-key` and
  *  `TOPIC-value`. */
 export function useSchemaChoices(topic: string, like?: RecordView): Record<'key' | 'value', ChoiceProps> {
-  const { data: subjects } = useData<SubjectsOfTopic>(pathOf('topic', topic, '/subjects'), 4 * REFRESH_MS)
+  const { data: subjects, error } = useData<SubjectsOfTopic>(pathOf('topic', topic, '/subjects'), 4 * REFRESH_MS)
   const [chosen, setChosen] = useState<{ key?: SchemaChoice | null; value?: SchemaChoice | null }>({})
   const usual = (side: 'key' | 'value'): SchemaChoice | null => {
     const { subject, version } = like?.[side]?.schema ?? {}
@@ -37,12 +41,20 @@ export function useSchemaChoices(topic: string, like?: RecordView): Record<'key'
     subjects,
     choice: chosen[side] === undefined ? usual(side) : chosen[side],
     isChanged: chosen[side] !== undefined && JSON.stringify(chosen[side]) !== JSON.stringify(usual(side)),
+    lookup: subjects !== null || chosen[side] !== undefined || like?.[side] ? KNOWN : { data: null, error },
     set: choice => setChosen({ ...chosen, [side]: choice })
   })
   return { key: propsOf('key'), value: propsOf('value') }
 }
 
-export function SchemaFields({ side, subjects, choice, set }: ChoiceProps & Side) {
+export function SchemaFields({ side, subjects, choice, lookup, set }: ChoiceProps & Side) {
+  // A user who may write, but may not read the registry, never gets the subjects.
+  if (lookup.error !== null)
+    return (
+      <button type="button" class="small" onClick={() => set(null)}>
+        The schemas are not known: take the {side.toLowerCase()} as text
+      </button>
+    )
   const own = new Set([...(subjects?.subjects ?? []).map(each => each.subject), ...(choice ? [choice.subject] : [])])
   const others = (subjects?.others ?? []).filter(each => !own.has(each))
   if (own.size + others.length === 0) return null

@@ -15,6 +15,9 @@ export class ApiError extends Error {
   }
 }
 
+/** A request that would change something has got no response, so it may have taken effect. */
+class UnknownOutcome extends Error {}
+
 /** The name of the event that is dispatched on `window` when a session begins or ends. */
 export const SESSION_CHANGED = 'session-changed'
 
@@ -60,26 +63,40 @@ async function checkAlive(): Promise<void> {
   isChecking = false
 }
 
+/** Proxies refuse URLs of a few KiB, so a longer query is sent as the body. */
+const PATH_LENGTH_MAX = 2000
+
+function send(method: string, path: string, body: unknown, signal: AbortSignal | null): Promise<Response> {
+  // X-Requested-With tells the broker not to trigger the browser's own password dialog.
+  const headers: Record<string, string> = { 'x-requested-with': 'console' }
+  const sendAs = (verb: string, to: string, content: unknown): Promise<Response> => {
+    if (content !== undefined) headers['content-type'] = 'application/json'
+    return fetch(`api/${to}`, { method: verb, signal, headers, body: JSON.stringify(content) })
+  }
+  const queryAt = path.indexOf('?')
+  if (method === 'GET' && path.length > PATH_LENGTH_MAX && queryAt >= 0) {
+    headers['x-http-method-override'] = 'GET'
+    return sendAs('POST', path.slice(0, queryAt), path.slice(queryAt + 1))
+  }
+  return sendAs(method, path, body)
+}
+
 export async function request<T>(method: string, path: string, body?: unknown, signal?: AbortSignal): Promise<T> {
   let response: Response
+  let text: string
   const watch = setInterval(() => void checkAlive(), SLOW_MS)
   try {
-    response = await fetch(`api/${path}`, {
-      method,
-      ...(signal && { signal }),
-      // X-Requested-With tells the broker not to trigger the browser's own password dialog.
-      headers: { 'x-requested-with': 'console', ...(body !== undefined && { 'content-type': 'application/json' }) },
-      ...(body !== undefined && { body: JSON.stringify(body) })
-    })
+    response = await send(method, path, body, signal ?? null)
+    text = await response.text()
   } catch (error) {
-    if (!signal?.aborted) reached(false)
-    throw error
+    if (signal?.aborted) throw error
+    reached(false)
+    throw method === 'GET' ? error : new UnknownOutcome()
   } finally {
     clearInterval(watch)
   }
   reached(true)
   if (response.status === 401 && path !== 'session') dispatchEvent(new Event(SESSION_CHANGED))
-  const text = await response.text()
   if (response.ok) return JSON.parse(text) as T
   const { error = `the broker responded with status ${response.status}`, filter, position } = failureIn(text)
   const mistake = filter === undefined || position === undefined ? null : { error, filter, position }
@@ -98,10 +115,11 @@ export function get<T>(path: string, signal?: AbortSignal): Promise<T> {
   return request<T>('GET', path, undefined, signal)
 }
 
-/** Returns the message to show to the user for an error. */
-export function messageOf(error: unknown): string {
+/** Returns the message to show to the user for an error. `isRepeated` says that the caller sends the request again. */
+export function messageOf(error: unknown, isRepeated = false): string {
   if (error instanceof ApiError) return error.message
-  return 'The broker does not respond. The page tries again by itself.'
+  const once = error instanceof UnknownOutcome ? 'It may have got the request: check, then try again.' : 'Try again.'
+  return `The broker does not respond. ${isRepeated ? 'The page tries again by itself.' : once}`
 }
 
 export function mistakeOf(error: unknown): FilterMistake | null {
@@ -139,7 +157,7 @@ export function useData<T>(path: string, everyMs: number): Data<T> {
         setState(before => ({
           path,
           data: known || before.path !== path ? null : before.data,
-          error: messageOf(error),
+          error: messageOf(error, true),
           ...(error instanceof ApiError && { status: error.status })
         }))
       }

@@ -45,7 +45,7 @@ export function time(ms: number | null | undefined, withMs = false): string {
   if (ms === null || ms === undefined) return NONE
   const date = new Date(ms)
   if (Number.isNaN(date.getTime())) return String(ms)
-  const day = `${date.getFullYear()}-${pad(date.getMonth() + 1)}-${pad(date.getDate())}`
+  const day = `${pad(date.getFullYear(), 4)}-${pad(date.getMonth() + 1)}-${pad(date.getDate())}`
   const clock = `${pad(date.getHours())}:${pad(date.getMinutes())}:${pad(date.getSeconds())}`
   return `${day} ${clock}${withMs ? `.${pad(date.getMilliseconds(), 3)}` : ''}`
 }

@@ -1,0 +1,170 @@
+// Searches and live views of /api while a topic, its leaders or its storage change.
+import { test } from 'tap'
+import { askAny } from '../../../clients/admin/mirror/requests.ts'
+import { addPartitions, createEach, deleteEach } from '../../../clients/admin/topics.ts'
+import type { Topic } from '../../../clients/console/contract/contract.ts'
+import { layOutAnywhere } from '../../../clients/launch/processes/layout.ts'
+import { parseAddresses } from '../../../clients/remote/addresses.ts'
+import { Remote } from '../../../clients/remote/remote.ts'
+import { DEFAULT_MIRROR_SETTINGS } from '../../../protocol/calls/mirror-description.ts'
+import { createTopics } from '../../../protocol/messages/create-topics.ts'
+import { leaderOf, over } from '../../cluster/local.ts'
+import { longOnly } from '../../form.ts'
+import { temporaryDirectory } from '../../harness/directories.ts'
+import { shows } from '../../harness/shows.ts'
+import { eventually } from '../../harness/waiting.ts'
+import { brokerWith, run } from '../commands/command-process.ts'
+import { has, QUICK, trim, until } from '../mirror/clusters.ts'
+import { startConsole } from './console-process.ts'
+import { numbers, pager, restOf, write } from './record-views.ts'
+import { send } from './secured-console.ts'
+
+const topicAt = async (address: string, topic: string) =>
+  (await (await fetch(`${address}/api/topics/${topic}`)).json()) as Partial<Topic>
+
+test('views of a topic that changes', longOnly, async t => {
+  const broker = await startConsole(t, [
+    ...Object.entries(QUICK).map(each => each.join('=')),
+    `moldau.remote.store=file:${temporaryDirectory()}`,
+    'remote.log.manager.task.interval.ms=100',
+    'log.retention.check.interval.ms=100',
+    'log.initial.task.delay.ms=0',
+    'moldau.remote.upload.max.age.ms=1'
+  ])
+  const { address, remote } = broker
+
+  await t.test('a live view returns or counts each record', async t => {
+    await createEach(remote, [{ name: 'counted', partitions: 3 }])
+    const all = pager(address, 'counted/records/live')
+    const filtered = pager(address, 'counted/records/live', { filter: 'value=*0' })
+    const both = () => Promise.all([all(), filtered()])
+    await both()
+    await write(remote, 'counted', numbers(0, 3000))
+    shows(t, await both(), [
+      { values: numbers(2800, 3000), skipped: 2800 },
+      { values: numbers(100, 300).map(each => `${each}0`), skipped: 100 }
+    ])
+    await write(remote, 'counted', numbers(3000, 3020))
+    await trim(remote, 'counted', 3015)
+    await addPartitions(remote, 'counted', 4)
+    await write(remote, 'counted', numbers(3020, 3070), () => ({ partition: 3 }))
+    const [page] = await both()
+    t.strictSame([page.values.toSorted(), page.skipped], [numbers(3015, 3070), 15])
+    shows(t, await all(), { values: [], skipped: 0 })
+    shows(t, await pager(address, 'counted/records/live', { cursor: 'x' })(), { warnings: [/cursor is not valid/] })
+  })
+
+  await t.test('a search names deleted records, and does not continue in another topic of its name', async t => {
+    await createEach(remote, [{ name: 'shrinks', partitions: 1 }])
+    await write(remote, 'shrinks', numbers(0, 100))
+    const next = pager(address, 'shrinks/records', { from: 'start', limit: '10' })
+    await next()
+    await trim(remote, 'shrinks', 20)
+    shows(t, await next(), { values: numbers(20, 30), warnings: [/deleted: offsets 10 to 19 of shrinks:0/] })
+    await deleteEach(remote, ['shrinks'])
+    await createEach(remote, [{ name: 'shrinks', partitions: 1 }])
+    await write(remote, 'shrinks', numbers(0, 30))
+    await t.rejects(next(), /was deleted or replaced/)
+  })
+
+  await t.test('a query in the body only reads', async t => {
+    const headers = { 'x-http-method-override': 'GET' }
+    const ask = (body: unknown) => send(address, { headers }, 'POST /api/topics/shrinks/records', body)
+    shows(t, JSON.parse((await ask('limit=1&from=7')).text), { records: [{ offset: 7 }], left: 22 })
+    shows(t, await ask({ value: 'written' }), { status: 400, text: /JSON string/ })
+    shows(t, await ask('x'.repeat(1_100_000)), { status: 413 })
+  })
+
+  await t.test('a mirrored topic is followed live, and searched', async t => {
+    const source = await brokerWith(t, { copied: 1 })
+    const settings = {
+      ...DEFAULT_MIRROR_SETTINGS,
+      from: [{ host: '127.0.0.1', port: source.broker.port }],
+      topics: '*'
+    }
+    await write(source.remote, 'copied', numbers(0, 5))
+    await askAny(remote, { action: 'create', name: 'old', settings, properties: {}, validateOnly: false })
+    await until(remote, has(5))
+    const live = pager(address, 'copied/records/live')
+    shows(t, await live(), { values: numbers(0, 5) })
+    await write(source.remote, 'copied', numbers(5, 120))
+    await until(remote, has(120))
+    shows(t, await live(), { values: numbers(5, 120), skipped: 0 })
+    t.strictSame(
+      await restOf(pager(address, 'copied/records', { order: 'newest', to: '70' })),
+      numbers(0, 70).reverse()
+    )
+  })
+
+  await t.test(
+    'records that only the object store has are paged in both directions, and reach a live view',
+    async t => {
+      const settings = ['remote.storage.enable=true', 'local.retention.ms=1', 'segment.ms=100']
+      t.equal(
+        (await run(broker, ['topic', 'create', 'cold', '-p', '1', ...settings.flatMap(each => ['-s', each])])).err,
+        ''
+      )
+      const live = pager(address, 'cold/records/live')
+      await live()
+      await write(remote, 'cold', numbers(0, 150))
+      await eventually(
+        () => topicAt(address, 'cold'),
+        each => each.partitions?.[0]?.tiers?.localStart === 150
+      )
+      shows(t, await live(), { values: numbers(0, 150), skipped: 0 })
+      t.strictSame(await restOf(pager(address, 'cold/records', { from: '70' })), numbers(70, 150))
+      t.strictSame(
+        await restOf(pager(address, 'cold/records', { order: 'newest', to: '70' })),
+        numbers(0, 70).reverse()
+      )
+    }
+  )
+})
+
+test('views while a leader changes or is missing', longOnly, async t => {
+  const nodes = await layOutAnywhere({ directory: temporaryDirectory(), brokers: 3, withConsole: true })
+  const { cluster } = over(t, nodes)
+  await cluster.start()
+  await cluster.whole()
+  const address = `http://localhost:${nodes[0]?.consolePort}`
+  const remote = await Remote.connect({ addresses: parseAddresses(cluster.bootstrap, 'test') })
+  t.teardown(() => remote.close())
+  for (const [name, replicas] of Object.entries({ safe: [[2, 3, 1]], single: [[1], [2]] })) {
+    const assignments = replicas.map((brokerIds, partitionIndex) => ({ partitionIndex, brokerIds }))
+    await remote.any(createTopics, {
+      topics: [{ name, numPartitions: -1, replicationFactor: -1, assignments }],
+      timeoutMs: 30_000
+    })
+    await eventually(
+      () => topicAt(address, name),
+      each => each.partitions !== undefined
+    )
+  }
+  await write(remote, 'single', ['old 0', 'old 1'], partition => ({ partition }))
+  await write(remote, 'safe', numbers(0, 200))
+  const search = pager(address, 'safe/records', { from: 'start' })
+  const live = pager(address, 'safe/records/live')
+  const first = await search()
+  await live()
+  await write(remote, 'safe', numbers(200, 220))
+
+  await cluster.process(2).kill()
+  // The next page is requested while the dead broker is still the leader.
+  t.strictSame([...first.values, ...(await restOf(search))], numbers(0, 200))
+  await write(remote, 'safe', numbers(220, 240))
+  t.not(await leaderOf(cluster, 'safe', 0), 2)
+  shows(t, await live(), { values: numbers(200, 240), skipped: 0 })
+
+  await eventually(
+    () => topicAt(address, 'single'),
+    each => each.partitions?.[1]?.leader === -1
+  )
+  const lacking = { values: ['old 0'], warnings: ['the partitions without a leader are left out: 1'] }
+  shows(t, await pager(address, 'single/records')(), lacking)
+  const partial = pager(address, 'single/records/live')
+  shows(t, await partial(), lacking)
+  await cluster.process(2).start()
+  await cluster.whole()
+  await write(remote, 'single', ['new'], () => ({ partition: 1 }))
+  shows(t, await eventually(partial, each => each.warnings === undefined), { values: ['new'], skipped: 0 })
+})
