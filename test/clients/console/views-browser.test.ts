@@ -11,6 +11,7 @@ import { LONG_IN_CHROMIUM, openPage } from './chromium.ts'
 import { startConsole, startProcess } from './console-process.ts'
 import { content, printed, storedIn } from './odd-records.ts'
 import { numbers, write } from './record-views.ts'
+import { send } from './secured-console.ts'
 
 const START_MS = Math.floor(Date.now() / 3_600_000 - 24) * 3_600_000
 const timeAt = (seconds: number): string => new Date(START_MS + seconds * 1000).toISOString()
@@ -71,6 +72,22 @@ test('lists of records', LONG_IN_CHROMIUM, async t => {
   await t.test('the total of a range of time counts its records', async t => {
     const page = await open(t, `timed?view=time&from=${timeAt(600)}&until=${timeAt(660)}`)
     await sees(t, page, /^30 records of 30$/)
+    const range = { topic: 'timed', into: 'timed', from: timeAt(600), to: timeAt(660), exact: true, dryRun: true }
+    t.equal(JSON.parse((await send(address, {}, 'POST /api/replays', range)).text).records, 30, 'and so does a preview')
+  })
+
+  await t.test('the list follows a replay into its own topic', async t => {
+    await create('twice')
+    await write(remote, 'twice', ['a'])
+    const page = await open(t, 'twice')
+    await sees(t, page, '1 record of 1')
+    await press(page, 'Replay')
+    await page.getByLabel('Into topic').fill('twice')
+    await press(page, 'Preview')
+    await press(page, 'Copy the records')
+    await sees(t, page, '1 record copied')
+    await press(page, 'Close')
+    await sees(t, page, '2 records of 2')
   })
 
   await t.test('an empty list gives the true reason', async t => {

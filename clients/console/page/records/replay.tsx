@@ -9,6 +9,7 @@ import { filtersOf } from '../text/conditions.ts'
 import { count, localInput, plural, time, utcOf } from '../text/format.ts'
 import { commandLine, flag } from '../text/terminal.ts'
 import { NoteList, ReadAsText } from './filter-notices.tsx'
+import { useListRefresh } from './produce.tsx'
 
 const REFRESH_MS = 500
 const AN_HOUR_MS = 3_600_000
@@ -51,6 +52,8 @@ export function ReplayDialog({ topic, bootstrap, onClose }: DialogProps) {
   const asked = requestOf(topic, form)
   const { into } = asked
   const send = (more: object) => request<Replay>('POST', 'replays', { ...asked, ...more })
+  const withRefresh = useListRefresh()
+  const start = (preview: string | undefined) => (into === topic ? withRefresh(send({ preview })) : send({ preview }))
   const command = commandLine(bootstrap, ['replay', topic, ...flag('--create', into !== topic)], {
     '--from': asked.from,
     '--to': asked.to,
@@ -71,7 +74,7 @@ export function ReplayDialog({ topic, bootstrap, onClose }: DialogProps) {
         </>
       )}
       verb={() => 'Copy the records'}
-      action={async ({ preview }) => <Progress first={await send({ preview })} into={into} />}
+      action={async ({ preview }) => <Progress first={await start(preview)} into={into} />}
       command={command}
       onClose={onClose}
     >
@@ -133,7 +136,7 @@ function Progress({ first, into }: { first: Replay; into: string }) {
         setReplay(await request<Replay>('GET', `replays/${replay.id}`))
         setError(null)
       } catch (failure) {
-        setError(messageOf(failure))
+        setError(messageOf(failure, true))
         // A new object starts the next attempt.
         if (!(failure instanceof ApiError && failure.status < 500)) setReplay(before => ({ ...before }))
       }
