@@ -121,6 +121,7 @@ export const FILES: Readonly<Record<SetName, readonly string[]>> = {
     'broker/features/undelete/store',
     'clients/commands/import',
     'clients/console/accessibility',
+    'clients/console/dialogs',
     'clients/console/names',
     'clients/console/previews-browser',
     'clients/console/queue-browser',

@@ -152,6 +152,7 @@ export const MoveRun = Type.Object({
 
 export const Moves = Type.Object({
   isRunning: Type.Boolean({ description: 'Whether a run of any console or command has begun and not ended' }),
+  runId: nullable(Type.String({ description: 'A stop with this `runId` refuses any other run' })),
   throttle: nullable(count('Bytes per second')),
   run: nullable(MoveRun),
   moves: Type.Array(

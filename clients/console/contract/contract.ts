@@ -171,6 +171,7 @@ export const Partition = Type.Object({
 
 export const Topic = Type.Object({
   topic: Type.String(),
+  topicId: Type.String({ description: 'A deletion with this `topicId` refuses a later topic of the same name' }),
   isInternal: Type.Boolean(),
   mirror,
   partitions: Type.Array(Partition),
@@ -348,6 +349,7 @@ export const CopyChanges = Type.Object(
     value: Type.Optional(orNull(Type.String())),
     keySchema: Type.Optional(SchemaChoice),
     valueSchema: Type.Optional(SchemaChoice),
+    originalMs: Type.Optional(Type.Number({ description: 'Refuses an original with another timestamp' })),
     dropHeaders: Type.Optional(Type.Array(Type.Integer({ minimum: 0 }), { description: 'Their positions, from 0' })),
     addHeaders: Type.Optional(TypedHeaders)
   },

@@ -15,6 +15,8 @@ export function copyOf(
   changes: CopyChanges
 ): OutgoingRecord {
   const { key, value, addHeaders = [] } = changes
+  if ((changes.originalMs ?? original.timestamp) !== original.timestamp)
+    throw new MoldauError('ERR_CONFLICT', `offset ${original.offset} has another record meanwhile; open it again`)
   for (const side of SIDES) {
     if (changes[`${side}Schema`] !== undefined && changes[side] === undefined) {
       throw new MoldauError('ERR_USAGE', `${side}Schema needs a new ${side} as JSON`)

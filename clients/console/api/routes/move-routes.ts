@@ -1,6 +1,8 @@
 // The routes under /api/moves: the moves in progress, and balance and drain with their preview.
 
+import { Type } from 'typebox'
 import { ErrorCode } from '../../../../protocol/errors.ts'
+import { MoldauError } from '../../../../protocol/failure.ts'
 import { busiestBytes, endlessMoves, partitionsAfter, shareOf } from '../../../admin/balance/figures.ts'
 import { bytesToCopy, type Goal, namesText } from '../../../admin/balance/layout.ts'
 import { checkNodes } from '../../../admin/balance/membership.ts'
@@ -42,8 +44,9 @@ export const moveRoutes: readonly Route[] = [
         ])
       )
       const run = latestRun(cluster, around)
-      const isRunning = run?.state === 'running' || (state?.runId ?? null) !== null
-      return { isRunning, throttle: state && Number.isFinite(state.rate) ? state.rate : null, run, moves }
+      const runId = state?.runId ?? null
+      const isRunning = run?.state === 'running' || runId !== null
+      return { isRunning, runId, throttle: state && Number.isFinite(state.rate) ? state.rate : null, run, moves }
     }
   }),
   route({
@@ -83,10 +86,14 @@ export const moveRoutes: readonly Route[] = [
     url: '/api/moves',
     summary: 'Stop the running balance or drain. Its unfinished moves are cancelled, and the finished ones stay',
     needs: TO_MOVE,
+    query: Type.Object({ runId: Type.Optional(Type.String()) }),
     response: Done,
-    handle: async (_, cluster) => {
+    handle: async ({ query: { runId } }, cluster) => {
       requireAlter(cluster)
-      await stopRun(await cluster.remote())
+      const remote = await cluster.remote()
+      if (runId !== undefined && ((await runStateOf(remote)).runId ?? runId) !== runId)
+        throw new MoldauError('ERR_CONFLICT', 'another run has begun meanwhile; nothing was stopped')
+      await stopRun(remote)
       return { done: true }
     }
   })

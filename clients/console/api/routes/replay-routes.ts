@@ -21,6 +21,7 @@ import { type BoundedSpan, deletionWarnings, refuseDeleted } from '../../../remo
 import { type TopicInfo, topicsOf } from '../../../remote/topics.ts'
 import { Replay, ReplayRequest, RunningReplays } from '../../contract/contract.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
+import { requireSameTopic, topicIdOf } from '../cluster/topic-id.ts'
 import { filterOf } from '../records/filters.ts'
 import { type Replays, rangeOf } from '../records/replays.ts'
 import { type Route, route, type Surroundings } from './route.ts'
@@ -109,7 +110,7 @@ function expiryCheck(remote: Remote, topic: string, exists: boolean, warnings: s
   })
 }
 
-type Plan = Awaited<ReturnType<typeof rangesOf>> & { readonly lastRun: string | null }
+type Plan = Awaited<ReturnType<typeof rangesOf>> & { readonly topicId: string; readonly lastRun: string | null }
 
 async function planOf(remote: Remote, topic: TopicInfo, request: ReplayRequest): Promise<Plan> {
   const { into, filters, from, to, partitions, exact, openTransactions } = request
@@ -121,11 +122,13 @@ async function planOf(remote: Remote, topic: TopicInfo, request: ReplayRequest):
     ...(to !== undefined && { to: parsePlace(to) }),
     ...(partitions !== undefined && { partition: partitions })
   })
-  return { ...ranges, lastRun: await lastRunOf(remote, replayAction(into, ranges.spans, filters)) }
+  const topicId = await topicIdOf(remote, topic.name)
+  return { ...ranges, topicId, lastRun: await lastRunOf(remote, replayAction(into, ranges.spans, filters)) }
 }
 
 /** Rejects if the topic has lost records of the plan. */
-async function stillWhole(remote: Remote, plan: Plan): Promise<Plan> {
+async function stillWhole(remote: Remote, topic: string, plan: Plan): Promise<Plan> {
+  await requireSameTopic(remote, topic, plan.topicId)
   const filled = plan.spans.filter(each => each.from < each.to)
   const bounds = await boundsOf(remote, filled)
   const lost = filled.find(({ from, to }, index) => from < bounds[index]!.start || to > bounds[index]!.end)
@@ -165,7 +168,7 @@ async function start(body: ReplayRequest, cluster: ClusterAccess, around: Surrou
     if (known === undefined && !request.create && !dryRun) {
       throw new MoldauError('ERR_UNKNOWN_NAME', `there is no topic '${into}'; create it, or let the replay create it`)
     }
-    const plan = await (previewed ? stillWhole(remote, previewed) : planOf(remote, topic, request))
+    const plan = await (previewed ? stillWhole(remote, name, previewed) : planOf(remote, topic, request))
     const ranges = plan.spans
     const warnings = [...plan.warnings]
     const onDeleted = (lost: readonly DeletedRange[]): void => {

@@ -20,6 +20,7 @@ import { describedSettings } from '../cluster/described-settings.ts'
 import { nullIfFailed } from '../cluster/one-broker.ts'
 import { changeSettings } from '../cluster/settings-change.ts'
 import { type Contents, contentsOf } from '../cluster/topic-contents.ts'
+import { requireSameTopic, topicIdOf } from '../cluster/topic-id.ts'
 import { replicasOn, type Sizes, storeSizeOf, totalBytes } from '../cluster/topic-sizes.ts'
 import { Deletion, Done, type Route, route } from './route.ts'
 
@@ -140,12 +141,13 @@ export const topicRoutes: readonly Route[] = [
     summary: 'Delete a topic with all its records',
     needs: 'Delete on topic {topic}',
     params: Named,
-    query: Deletion,
+    query: Type.Object({ ...Deletion.properties, topicId: Type.Optional(Type.String()) }),
     response: Done,
     handle: async ({ params, query }, cluster) => {
       const remote = await cluster.remote()
       const [info] = (await topicsOf(remote, [params.topic])) as [TopicInfo]
       if (!query.internal) refuseInternalTopic(info, cluster.options.schemasTopic, '?internal=true')
+      if (query.topicId !== undefined) await requireSameTopic(remote, params.topic, query.topicId)
       const [deleted] = await deleteEach(remote, [params.topic])
       if (deleted?.error) throw deleted.error
       return { done: true }
@@ -200,6 +202,7 @@ async function topicView(name: string, cluster: ClusterAccess): Promise<Topic> {
   const rates = cluster.traffic.ratesOfTopic(name)
   return {
     topic: name,
+    topicId: await topicIdOf(remote, name),
     isInternal: cluster.isInternal(info),
     ...mirrorOf(name, mirrors),
     partitions: info.partitions.map(({ partition, leader, replicas, isr }) => ({

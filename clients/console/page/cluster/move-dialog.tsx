@@ -29,7 +29,7 @@ export function MoveDialog({ drain, bootstrap, onClose }: Props) {
     ...(factor !== '' && { replicationFactor: Number(factor) }),
     ...(throttle !== '' && { throttle })
   }
-  const begin = async ({ id }: MovePreview): Promise<void> => {
+  const begin = async ({ id }: MovePreview): Promise<undefined> => {
     await request('POST', 'moves', { preview: id })
     onClose()
     goTo(linkTo(['cluster', 'moves']))

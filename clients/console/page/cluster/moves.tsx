@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks'
 import type { MoveRun, Moves } from '../../contract/cluster.ts'
 import { ActionDialog, ListStatus } from '../components/forms.tsx'
 import { type Column, Empty, Table } from '../components/ui.tsx'
-import { request, useData } from '../state/api.ts'
+import { queryText, request, useData } from '../state/api.ts'
 import type { May } from '../state/permissions.ts'
 import { linkTo } from '../state/router.ts'
 import { bytes, capital, count, perSecond, plural } from '../text/format.ts'
@@ -56,11 +56,12 @@ const COLUMNS: readonly Column<Move>[] = [
 
 export function MovesTab({ may, bootstrap }: { may: May; bootstrap: string }) {
   const { data, error, reload } = useData<Moves>('moves', REFRESH_MS)
-  const [isStopping, setStopping] = useState(false)
+  // The run that the dialog was opened for.
+  const [stopping, setStopping] = useState<{ runId: string } | null>(null)
   if (data === null || error !== null) return <ListStatus data={data} error={error && capital(error)} />
   const { isRunning, run, moves, throttle } = data
   const close = (): void => {
-    setStopping(false)
+    setStopping(null)
     reload()
   }
   return (
@@ -73,7 +74,7 @@ export function MovesTab({ may, bootstrap }: { may: May; bootstrap: string }) {
             {throttle !== null && `, at up to ${perSecond(bytes(throttle))} for each broker`}
           </p>
           {mayMove(may) && (
-            <button class="danger" onClick={() => setStopping(true)}>
+            <button class="danger" onClick={() => setStopping({ runId: data.runId ?? '' })}>
               Stop
             </button>
           )}
@@ -90,13 +91,13 @@ export function MovesTab({ may, bootstrap }: { may: May; bootstrap: string }) {
         />
       )}
       {moves.length > SHOWN && <p class="muted">And {count(moves.length - SHOWN)} more.</p>}
-      {isStopping && (
+      {stopping !== null && (
         <ActionDialog
           title="Stop the moves"
           verb="Stop the moves"
           isDangerous
           command={commandLine(bootstrap, ['cluster', 'balance', '--stop'])}
-          action={() => request('DELETE', 'moves').then(close)}
+          action={() => request('DELETE', `moves${queryText(stopping)}`).then(close)}
           onClose={close}
         >
           <p>Finished moves stay. Unfinished moves are cancelled, and their partitions keep their old replicas.</p>

@@ -38,6 +38,7 @@ export function CopyDialog({ topic, bootstrap, original, onClose }: CopyProps) {
     ...(key.encoding && { keySchema: key.encoding }),
     ...(value.encoding && { valueSchema: value.encoding }),
     ...(partition !== '' && { partition: Number(partition) }),
+    originalMs: original.timestamp,
     dropHeaders,
     addHeaders: addedHeaders.data ?? []
   }

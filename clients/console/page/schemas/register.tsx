@@ -84,7 +84,7 @@ function RegisterDialog(props: RegisterProps & { start: Typed; onClose: () => vo
   }
   const words = ['schema', mayRegister ? 'register' : 'check', subject || 'SUBJECT', FILE_NAMES[typed.type] ?? 'FILE']
   return (
-    <Dialog title={titleOf(props)} onClose={onClose}>
+    <Dialog title={titleOf(props)} isBusy={isBusy} onClose={onClose}>
       <form class="plan" onSubmit={submit}>
         <DraftFields typed={typed} set={changes => setTyped(before => ({ ...before, ...changes }))} />
         <div ref={result}>

@@ -1,6 +1,6 @@
 // One topic: its records, partitions, groups, schemas and settings.
 
-import { useState } from 'preact/hooks'
+import { useRef, useState } from 'preact/hooks'
 import type { Topic } from '../../contract/contract.ts'
 import { DiscardedJobs } from '../components/finding.tsx'
 import { ActionDialog, TextField } from '../components/forms.tsx'
@@ -10,7 +10,7 @@ import { Messages } from '../records/messages.tsx'
 import { Produce } from '../records/produce.tsx'
 import { ReplayDialog } from '../records/replay.tsx'
 import { TopicSubjects } from '../schemas/subjects.tsx'
-import { request, useData } from '../state/api.ts'
+import { queryText, request, useData } from '../state/api.ts'
 import { type May, usePermissions } from '../state/permissions.ts'
 import { goTo, linkTo, type Place } from '../state/router.ts'
 import { bytes, capital, count, duration, perSecond, plural, short, time } from '../text/format.ts'
@@ -108,7 +108,7 @@ export function TopicPage({ topic, place, bootstrap }: TopicProps) {
       )}
       {dialog === 'produce' && <Produce {...common} partitions={data?.partitions.length ?? 1} />}
       {dialog === 'replay' && <ReplayDialog {...common} />}
-      {dialog === 'delete' && <Delete {...common} groups={data?.groups ?? []} />}
+      {dialog === 'delete' && <Delete {...common} data={data} />}
     </>
   )
 }
@@ -208,32 +208,36 @@ function Groups({ data: { groups } }: { data: Topic }) {
 }
 
 function Delete({
+  data,
   topic,
-  groups,
   bootstrap,
   onClose
 }: {
+  data: Topic | null
   topic: string
-  groups: Topic['groups']
   bootstrap: string
   onClose: () => void
 }) {
   const [typed, setTyped] = useState('')
+  // A refresh of the page must not turn the dialog to a later topic of the same name.
+  const shown = useRef(data)
+  shown.current ??= data
+  const path = `topics/${encodeURIComponent(topic)}${queryText({ topicId: shown.current?.topicId })}`
   return (
     <ActionDialog
       title={`Delete ${topic}`}
       verb={`Delete ${plural(1, 'topic')}`}
       isDangerous
-      isIncomplete={typed.trim() !== topic}
+      isIncomplete={data === null || typed.trim() !== topic}
       command={commandLine(bootstrap, ['topic', 'delete', topic])}
-      action={() => request('DELETE', `topics/${encodeURIComponent(topic)}`).then(() => goTo(linkTo(['topics'])))}
+      action={() => request('DELETE', path).then(() => goTo(linkTo(['topics'])))}
       onClose={onClose}
     >
       <p>
         This deletes the topic with all its records. It can be undone only while the list of topics shows it as recently
         deleted.
       </p>
-      {groups.map(each => each.isQueue && <DiscardedJobs group={each.group} lag={each.lag} />)}
+      {data?.groups.map(each => each.isQueue && <DiscardedJobs group={each.group} lag={each.lag} />)}
       <TextField label="Type the name of the topic to confirm" autofocus value={typed} set={setTyped} />
     </ActionDialog>
   )

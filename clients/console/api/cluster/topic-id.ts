@@ -1,0 +1,16 @@
+// Tells a topic from a later one with the same name.
+import { MoldauError } from '../../../../protocol/failure.ts'
+import type { Remote } from '../../../remote/remote.ts'
+
+export async function topicIdOf(remote: Remote, name: string): Promise<string> {
+  const { topics } = await remote.persist(() => remote.metadata([name]))
+  return topics[0]?.topicId ?? ''
+}
+
+export async function requireSameTopic(remote: Remote, name: string, id: string): Promise<void> {
+  if ((await topicIdOf(remote, name)) === id) return
+  throw new MoldauError(
+    'ERR_CONFLICT',
+    `topic ${name} has been deleted and created again meanwhile; nothing was changed`
+  )
+}
