@@ -106,13 +106,15 @@ export class Brokers {
    * Null if the topic does not exist. A node that was paused or cut off may believe in a replaced leader, which lacks
    * the newest records. So a majority of the replicas is asked: one of them has each committed record, and knows its
    * epoch. With fewer than three replicas, one answer has to do. If the majority is not running, the controller confirms this
-   * node's metadata instead.
+   * node's metadata instead. A node that does not know the topic needs a confirmation also in a small cluster: broker 3
+   * may have been cut off before broker 2 joined and the topic was created.
    */
   async leader(): Promise<Leader | null> {
     const own = await this.#view(this.own)
     this.live = own.brokers.map(each => each.nodeId)
     const replicas = partitionIn(own)?.replicaNodes ?? this.live
-    const needed = replicas.length < 3 ? 1 : Math.floor(replicas.length / 2) + 1
+    const isUnknown = own.topics[0]?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    const needed = replicas.length >= 3 ? Math.floor(replicas.length / 2) + 1 : isUnknown ? 2 : 1
     const others = replicas.filter(each => each !== this.own)
     const isMajorityDown = replicas.filter(each => this.live.includes(each)).length < needed
     const views =
