@@ -1,5 +1,5 @@
-// Bugs in voter changes and log directory handling. Like those in planted.ts, they are injected into the compiled
-// program to test the simulator.
+// Bugs in voter changes, log directory handling and the default replication. Like those in planted.ts, they are
+// injected into the compiled program to test the simulator.
 import { one, type Plant } from './planted.ts'
 
 const QUORUM = 'replication/quorum'
@@ -69,9 +69,26 @@ const DIRECTORY_BUGS: readonly Plant[] = [
   }
 ]
 
+const DEFAULT_BUGS: readonly Plant[] = [
+  {
+    name: 'changes: one of three replicas commits by default',
+    expected: ['enough-copies'],
+    kinds: ['blocked-port', 'cut', 'restart', 'kill'],
+    layout: { usesDefaults: true },
+    changes: one('replication/metadata/min-isr.js', '? 2 : 1', '? 1 : 1')
+  },
+  {
+    name: 'changes: topics do not follow the growth of their cluster',
+    expected: ['progress'],
+    layout: { usesDefaults: true, features: ['voters'] },
+    changes: one('replication/controller/partitions/added-replicas.js', 'while (to.length < factor)', 'while (false)')
+  }
+]
+
 export const CHANGE_PLANTS: readonly Plant[] = [
   ...VOTER_BUGS.map((each): Plant => ({ ...each, clients: [], layout: { features: ['voters'] } })),
   ...DIRECTORY_BUGS.map((each): Plant => ({ ...each, layout: { features: ['directories', 'throttles'] } })),
+  ...DEFAULT_BUGS,
   {
     name: 'changes: placement ignores machines',
     expected: ['placement'],
