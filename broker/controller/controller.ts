@@ -47,7 +47,7 @@ import {
 } from '../../replication/controller/topics/topics.ts'
 import type { Broker, MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { givenMinIsrOf } from '../../replication/metadata/min-isr.ts'
+import { knowsReplicationDefaults } from '../../replication/metadata/min-isr.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
 import { pause } from '../../storage/files/pause.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -176,7 +176,7 @@ export class Controller implements MachineState<MetadataRecord> {
   /** False if the active controller is one of Apache Kafka or of an older release. */
   get raisesMinIsr(): boolean {
     const active = this.metadata.image.controllers.get(this.activeControllerId)
-    return this.isActive || active === undefined || givenMinIsrOf(active) !== null
+    return this.isActive || active === undefined || knowsReplicationDefaults(active)
   }
 
   /** Calls the listener whenever this node becomes the active controller. Returns a function to unsubscribe. */

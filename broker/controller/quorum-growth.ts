@@ -8,7 +8,7 @@ import { type Outcome, refused } from '../../replication/controller/decision.ts'
 import { decideUpdateFeatures } from '../../replication/controller/features/update-features.ts'
 import { REPLICA_STATE } from '../../replication/metadata/feature-state.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
-import { givenMinIsrOf } from '../../replication/metadata/min-isr.ts'
+import { knowsReplicationDefaults } from '../../replication/metadata/min-isr.ts'
 import { kafkaNodes, markedMachineOf, runsKafka } from '../../replication/metadata/programs.ts'
 import type { Replica } from '../../replication/quorum/state.ts'
 import { KRAFT_VERSION, type Voter, voterOf } from '../../replication/quorum/voters.ts'
@@ -32,8 +32,8 @@ export const growingEntry = REPLICA_STATE.entry<true>('quorum', 'is-growing')
 /** The name of a controller's machine, or its node id if it names none. Null if that is not known. */
 function machineOf(image: MetadataImage, nodeId: BrokerId): string | BrokerId | null {
   const controller = image.controllers.get(nodeId)
-  if (controller && givenMinIsrOf(controller) !== null) return markedMachineOf(controller) ?? nodeId
-  // A release without the mark of min.insync.replicas registers only the machine of its broker.
+  if (controller && knowsReplicationDefaults(controller)) return markedMachineOf(controller) ?? nodeId
+  // An older release registers only the machine of its broker.
   const broker = image.brokers.get(nodeId)
   return broker ? (broker.machine ?? nodeId) : null
 }

@@ -1,7 +1,7 @@
 // The min.insync.replicas of a partition if nobody has set one: 2 with three or more replicas, otherwise 1. The controller
 // and the leaders derive it from the metadata with the same function. It is never stored, because Kafka's setting
 // cannot express it: a cluster-wide 2 would stop a topic with two replicas at each restart of a broker.
-import { ResourceType } from '../../protocol/constants.ts'
+import { DEFAULT_REPLICAS, ResourceType } from '../../protocol/constants.ts'
 import { REPLICA_STATE } from './feature-state.ts'
 import type { MetadataImage } from './image.ts'
 import type { Partition } from './partition.ts'
@@ -30,6 +30,11 @@ export function givenMinIsrOf({ features }: Registration): number | null {
   return features.findLast(each => each.name === MARK)?.maxSupportedVersion ?? null
 }
 
+/** Whether the node runs moldau 0.8.0 or later. Such a node also registers the machine of its controller. */
+export function knowsReplicationDefaults(registration: Registration): boolean {
+  return givenMinIsrOf(registration) !== null
+}
+
 /** Whether the metadata has a cluster-wide value that someone has chosen. */
 export function isMinIsrStored(image: MetadataImage): boolean {
   const stored = image.configs(ResourceType.BROKER, '').get(MIN_ISR)
@@ -45,7 +50,7 @@ export function isMinIsrUnset(image: MetadataImage): boolean {
   if (given.includes(null) || (given.length > 0 && !given.includes(0))) return false
   // A node that has given up the controller role keeps the registration of its last controller.
   for (const [id, controller] of image.controllers) {
-    if (!image.brokers.has(id) && givenMinIsrOf(controller) === null) return false
+    if (!image.brokers.has(id) && !knowsReplicationDefaults(controller)) return false
   }
   return true
 }
@@ -53,7 +58,7 @@ export function isMinIsrUnset(image: MetadataImage): boolean {
 /** Replicas that a reassignment is adding do not count, so a move needs no more of them in sync than before. */
 export function defaultMinIsrOf({ replicas, addingReplicas }: Replicas): number {
   const added = addingReplicas.length === 0 ? 0 : replicas.filter(id => addingReplicas.includes(id)).length
-  return replicas.length - added >= 3 ? 2 : 1
+  return replicas.length - added >= DEFAULT_REPLICAS ? 2 : 1
 }
 
 /** The min.insync.replicas of a partition. `configs` are its topic's own settings, and `setting` is the value that they
