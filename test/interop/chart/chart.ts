@@ -56,6 +56,7 @@ async function play(story: string, scratch: string, checks: Checks): Promise<voi
     `clone=${CLONE}`,
     `node=${process.execPath}`,
     `cluster=${dirname(realpathSync(which('kubelet')!))}`,
+    `helm=${dirname(realpathSync(which('helm')!))}`,
     `containerd=${unpacked('containerd')}`,
     `images.tar=${join(scratch, 'images.tar')}`,
     `previous=${PREVIOUS}`

@@ -21,7 +21,7 @@ confine() {
   coproc unshare --user sh -c 'echo $$; read -r _'
   read -r holder <&"${COPROC[0]}"
   tee "/proc/$holder/uid_map" > "/proc/$holder/gid_map" <<< "0 $first_id 70000"
-  env --ignore-environment PATH=/mnt/cluster:/mnt/containerd/usr/bin:/usr/sbin:/usr/bin:/sbin:/bin IS_CONFINED=1 \
+  env --ignore-environment PATH=/mnt/cluster:/mnt/helm:/mnt/containerd/usr/bin:/usr/sbin:/usr/bin:/sbin:/bin IS_CONFINED=1 \
     nsenter --user --target "$holder" unshare --mount --net --uts --ipc --pid --fork --mount-proc \
     bash /mnt/clone/test/interop/chart/machine.sh "$story"
 }
