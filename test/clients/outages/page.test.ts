@@ -70,7 +70,9 @@ test('a group is not shown as healthy while it cannot read, or while nobody know
     await cause.getByRole('link', { name: 'Topic single' }).waitFor({ timeout: 60_000 })
     t.equal(await overview.locator('.findings .notice').count(), 1, 'one stopped broker is one finding')
     await overview.close()
-    t.match(await (await fetch(`${from(1).console}/api/topics/single/records/export`)).text(), /"withoutLeader":\[\d\]/)
+    const download = `${from(1).console}/api/topics/single/records/export`
+    t.equal((await fetch(download)).status, 422)
+    t.match(await (await fetch(`${download}?allowMissing=true`)).text(), /"withoutLeader":\[\d\]/)
 
     // Without a controller the member could not leave, and would keep trying after the test.
     await member.leave()
