@@ -39,5 +39,15 @@ export const INTENDED: readonly Intended[] = [
     lines: /^handlers > failInHandler > \[0\]: "ERR_JOB_DISCARDED: .* -> "ERR_JOB_DISCARDED: /,
     kind: 'correction',
     reason: 'the warning about a discarded job says that dead letters are turned off'
+  },
+  {
+    lines: /^(records > topic alter|deletions > config set) .*retention\.ms=\d+ > stdout\[0\]: .* \(1[dh]\)/,
+    kind: 'addition',
+    reason: 'a changed amount is shown with its unit'
+  },
+  {
+    lines: /^deletions > config set topic:deletions retention\.ms=\d+ > stderrLines: 0 -> 1$/,
+    kind: 'safe default',
+    reason: 'a change of retention names the records that it deletes'
   }
 ]
