@@ -7,7 +7,7 @@ import { type QuorumReading, type Status, type Survey, statusesOf, unheardMs } f
 type Redundancy = Status['redundancy'][number]
 
 /** The smallest quorum that tolerates a failure. */
-const TOLERANT_VOTERS = 3
+export const TOLERANT_VOTERS = 3
 
 export function redundancyFindings(survey: Survey): readonly Finding[] {
   const [newest] = statusesOf(survey)
@@ -30,7 +30,9 @@ export function redundancyFindings(survey: Survey): readonly Finding[] {
 function missingVoters(quorum: QuorumReading, { expectedVoters, controllerIds }: Redundancy): Finding[] {
   const voters = quorum.currentVoters.map(each => each.replicaId)
   const available = controllerIds.filter(id => !voters.includes(id) && unheardMs(quorum, id)! < LOST_CONTACT_MS)
-  const expected = Math.max(expectedVoters, voters.length + available.length >= TOLERANT_VOTERS ? TOLERANT_VOTERS : 0)
+  // A single voter without further controllers is a choice. Two voters only double the risk.
+  const shouldTolerate = voters.length > 1 || voters.length + available.length >= TOLERANT_VOTERS
+  const expected = Math.max(expectedVoters, shouldTolerate ? TOLERANT_VOTERS : 0)
   const missing = expected - voters.length
   if (missing <= 0) return []
   const steps = available.slice(0, missing).map(id => `moldau quorum add ${id}`)

@@ -14,10 +14,12 @@ import { growingPartitions, stopRun } from '../../admin/balance/run-state.ts'
 import { raiseMinimumOfStateTopics } from '../../admin/balance/state-topics.ts'
 import { parseThrottle, THROTTLE } from '../../admin/balance/throttle.ts'
 import { planWarnings } from '../../admin/balance/warnings.ts'
+import { TOLERANT_VOTERS } from '../../admin/checks/redundancy.ts'
 import { parseTopicChoice, partitionsIn, type TopicChoice } from '../../admin/partitions/choice.ts'
 import { bytesText, plural } from '../../admin/quantities.ts'
 import { minimumsOf } from '../../admin/write-tolerance.ts'
 import { unlessDenied } from '../../remote/denied.ts'
+import { describeQuorum } from '../../remote/quorum.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { topicsOf } from '../../remote/topics.ts'
 import {
@@ -164,6 +166,14 @@ async function stop(remote: Remote, { output }: Flags): Promise<void> {
   )
 }
 
+async function warnOfFewVoters(remote: Remote, steps: readonly NodeStep[]): Promise<void> {
+  const removed = steps.filter(each => each.action === 'remove voter').length
+  if (removed === 0) return
+  const left = (await remote.persist(() => describeQuorum(remote))).voters.length - removed
+  if (left < TOLERANT_VOTERS)
+    noteWarnings([`this leaves ${plural(left, 'voter')}, so the cluster has no controller as soon as one stops`])
+}
+
 async function reach(remote: Remote, goal: Goal, flags: Flags): Promise<void> {
   const interrupt = interrupts()
   const isTable = flags.output === 'table'
@@ -172,6 +182,7 @@ async function reach(remote: Remote, goal: Goal, flags: Flags): Promise<void> {
     goal.kind === 'replace' || flags.remove ? await removalSteps(remote, goal, earlier) : []
   // If the voters cannot be changed, the command fails here, before any partition has moved.
   const planned = await stepsNow([])
+  if (goal.kind === 'drain') await warnOfFewVoters(remote, planned)
   const steps: NodeStep[] = []
   const perform = async (list: readonly NodeStep[]): Promise<void> => {
     for (const step of list) {

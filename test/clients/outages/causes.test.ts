@@ -445,6 +445,7 @@ test('missing voters and a lowered min.insync.replicas are warnings', async t =>
   t.equal(adviceOf(2, { expectedVoters: 3 }), 'moldau quorum add 3')
   t.equal(adviceOf(3, { expectedVoters: 3 }), '')
   t.equal(adviceOf(1, { controllerIds: [1] }), '')
+  t.match(adviceOf(2, { controllerIds: [1, 2] }), /^start 1 more controller/)
   t.match(adviceOf(3, { expectedVoters: 5 }), /^start 2 more controllers/)
   t.match(adviceOf(3, { loweredTopics: 1 }), /the setting is restored/)
 })

@@ -203,6 +203,7 @@ test('a dead node cannot be removed while it has the only replica of a partition
   await run(cluster, ['topic', 'delete', 'single'])
   const removed = await run(cluster, ['cluster', 'drain', '3', '--remove', '--measure', '0s'])
   t.match(`${removed.out}${removed.err}`, /node 3 is no longer a voter\nnode 3 is unregistered/)
+  t.match(removed.err, /this leaves 2 voters/)
   t.equal((await cluster.records('a')).length, 4)
 }).finally(async () => {
   remote.close()
