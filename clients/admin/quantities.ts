@@ -31,6 +31,11 @@ export function ageText(ms: number): string {
   return parts.join('')
 }
 
+/** As `ageText`, but a short duration is not rounded: 1500ms. */
+export function durationText(ms: number): string {
+  return ms < 60_000 && ms % 1000 !== 0 ? `${ms}ms` : ageText(ms)
+}
+
 /** Formats a count with its noun: "1 partition", "2 partitions". */
 export function plural(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`

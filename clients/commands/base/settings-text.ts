@@ -2,7 +2,7 @@
 
 import { InvalidArgumentError } from 'commander'
 import { plainBytes, plainValue } from '../../../broker/config/units.ts'
-import { ageText, bytesText } from '../../admin/quantities.ts'
+import { bytesText, durationText } from '../../admin/quantities.ts'
 
 export interface TypedSetting {
   readonly name: string
@@ -41,6 +41,6 @@ export function parseByteRate(text: string): number {
 export function settingText({ name, value }: TypedSetting): string {
   const amount = Number(value)
   if (!(amount > 0 && Number.isSafeInteger(amount))) return `${name}=${value}`
-  if (name.endsWith('.ms')) return `${name}=${value} (${amount < 1000 ? `${amount}ms` : ageText(amount)})`
+  if (name.endsWith('.ms')) return `${name}=${value} (${durationText(amount)})`
   return name.endsWith('.bytes') ? `${name}=${value} (${bytesText(amount)})` : `${name}=${value}`
 }

@@ -1,5 +1,5 @@
 // moldau group configure: settings of one group, with short options for the settings of a queue.
-import { type Command, Option } from 'commander'
+import { type Command, InvalidArgumentError, Option } from 'commander'
 import { DEAD_LETTER_TOPIC } from '../../admin/dead-letters.ts'
 import { configureGroup } from '../../admin/group-changes.ts'
 import { ORDER } from '../../admin/queue-settings.ts'
@@ -34,8 +34,8 @@ export function defineConfigure(command: Command): void {
     .option('--dead-letters [TOPIC]', 'keep failed records in this topic, and create it if needed (default: dlq.GROUP)')
     .option('--no-dead-letters', 'discard failed records')
     .option('--deliveries <N>', 'the maximum number of delivery attempts for a record')
-    .option('--retry-pause <TIME>', 'the first retry delay, such as 5s; doubles with each retry; 0 for none')
-    .option('--max-retry-pause <TIME>', 'the maximum retry delay')
+    .option('--retry-pause <TIME>', 'the first retry delay, such as 5s; doubles with each retry; 0 for none', withUnit)
+    .option('--max-retry-pause <TIME>', 'the maximum retry delay', withUnit)
     .option('--not-before', 'delay each record until the time in its moldau.not.before header (the default)')
     .option('--no-not-before', 'ignore that header, and deliver such records at once')
     .addOption(
@@ -43,6 +43,11 @@ export function defineConfigure(command: Command): void {
     )
     .addHelpText('after', HELP)
     .action(configure)
+}
+
+function withUnit(text: string): string {
+  if (Number(text) > 0) throw new InvalidArgumentError(`Add a unit: ${text}s or ${text}ms.`)
+  return text
 }
 
 async function configure(group: string, typed: readonly TypedSetting[], flags: Flags, command: Command): Promise<void> {

@@ -22,7 +22,7 @@ test('a typed duration needs a unit, and a stored one is offered with one', t =>
     t.strictSame(read(text), { value: '604800000', text: 'Understood as 7 days' }, text)
   t.strictSame(read('90 minutes'), { value: '5400000', text: 'Understood as 90 minutes' })
   t.strictSame(read('1 millisecond'), { value: '1', text: 'Understood as 1 millisecond' })
-  for (const text of ['7', '1.5', '604800000']) shows(t, read(text), { problem: /^Add a unit/ }, text)
+  for (const text of ['0', '7', '1.5', '604800000']) shows(t, read(text), { problem: /^Add a unit/ }, text)
   for (const text of ['1 month', '1M', '-7', 'soon']) shows(t, read(text), { problem: /not a duration/ }, text)
   for (const value of ['-1', '0', '7', '86400001', '604800000', '9223372036854775807'])
     shows(t, read(editableDuration(value)), { value }, value)
@@ -104,6 +104,9 @@ test('a shorter retention', async t => {
     })
     const created = await run(broker, ['topic', 'create', 'brief', '--compact', '-s', 'retention.ms=7'])
     shows(t, created, { code: 0, err: /after 7 milliseconds.*has no effect/s })
+    shows(t, await run(broker, ['config', 'set', 'topic:brief', 'segment.ms=1500']), { out: /\(1500ms\)/ })
+    const pause = await run(broker, ['group', 'configure', 'g', '--retry-pause', '5'])
+    shows(t, pause, { code: 2, err: /Add a unit: 5s/ })
   })
 
   await t.test('is confirmed in the page, which refuses a bare number', { skip: WITHOUT_CHROMIUM }, async t => {

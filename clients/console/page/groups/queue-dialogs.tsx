@@ -3,9 +3,11 @@
 import { useState } from 'preact/hooks'
 import type { Group, GroupChange } from '../../contract/groups.ts'
 import { pathOf } from '../../contract/paths.ts'
+import { AmountField } from '../components/amount-field.tsx'
 import { ActionDialog, Choice, TextField, useFields } from '../components/forms.tsx'
 import { request } from '../state/api.ts'
 import { commandLine, flag } from '../text/terminal.ts'
+import { editableDuration } from '../text/typed-amount.ts'
 
 interface Props {
   readonly data: Group
@@ -24,7 +26,7 @@ function retriesOf({ settings }: Group) {
   const setting = (name: string) => settings?.find(each => each.name === name)
   return {
     deliveries: setting(DELIVERIES)?.value ?? '',
-    backoff: (setting(BACKOFF)?.isSetHere && setting(BACKOFF)?.value) || '',
+    backoff: editableDuration((setting(BACKOFF)?.isSetHere && setting(BACKOFF)?.value) || ''),
     failed: setting(DEAD_LETTER_TOPIC)?.value ? 'keep' : 'skip'
   }
 }
@@ -32,7 +34,8 @@ function retriesOf({ settings }: Group) {
 export function RetriesDialog({ data, bootstrap, onClose }: Props) {
   const { group } = data
   const { changes, isChanged, field } = useFields(retriesOf(data))
-  const { deliveries, backoff, failed } = changes
+  const { deliveries, failed } = changes
+  const backoff = changes.backoff?.trim()
   const switchesOn = failed === 'keep'
   const switchesOff = failed === 'skip'
   const change: GroupChange = {
@@ -69,9 +72,10 @@ export function RetriesDialog({ data, bootstrap, onClose }: Props) {
         required
         {...field('deliveries')}
       />
-      <TextField
+      <AmountField
         label="Backoff (pause before a retry)"
-        hint="Milliseconds, or 5s, 2m. It doubles each time. Empty: each worker's own backoff. 0: none"
+        unit="milliseconds"
+        hint="5s or 2m. It doubles each time. Empty: each worker's own backoff. 0s: none"
         placeholder="not set"
         {...field('backoff')}
       />

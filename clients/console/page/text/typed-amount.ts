@@ -15,12 +15,13 @@ const DURATIONS = [
   ['ms', 1, 'millisecond']
 ] as const
 
-const largestUnitOf = (ms: number) => DURATIONS.find(([, size]) => ms % size === 0) ?? DURATIONS[4]
+const largestUnitOf = (ms: number) => DURATIONS.find(([, size]) => ms > 0 && ms % size === 0) ?? DURATIONS[4]
 
-/** 0 and the negative values need no unit, and their meaning depends on the setting. */
+/** Negative values need no unit, and their meaning depends on the setting. A duration of 0 needs one, because a bare 0 is
+ *  often meant as "no limit". */
 export function readAmount(typed: string, unit: AmountUnit): Reading {
   const text = typed.trim()
-  if (/^(0|-[12])$/.test(text)) return { value: text, text: '' }
+  if (/^-[12]$/.test(text)) return { value: text, text: '' }
   const isDuration = unit === 'milliseconds'
   if (isDuration && /^[\d.,]+$/.test(text)) return { problem: `Add a unit: ${text}d, ${text}h, ${text}s or ${text}ms` }
   const value = isDuration ? plainValue('.ms', text) : plainBytes(text)
@@ -35,7 +36,7 @@ export function readAmount(typed: string, unit: AmountUnit): Reading {
 
 /** 604800000 becomes 7d. Nothing is rounded. */
 export function editableDuration(value: string): string {
-  if (!/^[1-9]\d*$/.test(value)) return value
+  if (!/^\d+$/.test(value)) return value
   const [name, size] = largestUnitOf(Number(value))
   return Number.isSafeInteger(Number(value)) ? `${Number(value) / size}${name}` : `${value}ms`
 }
