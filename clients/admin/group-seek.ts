@@ -18,6 +18,7 @@ import { setShareOffsets } from '../remote/share-offsets.ts'
 import { deletionWarnings, spansOf } from '../remote/spans.ts'
 import { keyOf, offsetsAt, topicsOf } from '../remote/topics.ts'
 import { type Action, Claim, changedSincePreview, lastRunOf } from './claims.ts'
+import { isProgressGroup } from './dead-letters.ts'
 import { partitionsOf, timesAt } from './group-positions.ts'
 import { type ChosenPartition, partitionsIn, type TopicChoice } from './partitions/choice.ts'
 import { plural } from './quantities.ts'
@@ -63,6 +64,8 @@ export interface SeekPlan {
 const NEWEST = -3
 const STORAGE_WAIT_MS = 30_000
 const NAMED_MAX = 10
+const PROGRESS_MOVES =
+  'dead letters before its new offsets count as dismissed, and later ones are pending, even if they were redriven'
 const NEEDS_NO_MEMBERS = 'a share group can only be moved while it has no members'
 
 /** Parses a number of records or a duration. Throws ERR_USAGE with examples for any other text. */
@@ -183,6 +186,7 @@ export async function planSeek(remote: Remote, info: GroupInfo, target: SeekTarg
   const positions = bounds.map(each => ({ ...each, offset: each.committed ?? each.start }))
   const placed = by === undefined ? await spansOf(remote, partitions, { from: to as Place, exact: false }) : null
   const warnings = placed === null ? [] : [...deletionWarnings(placed.deleted), ...placed.warnings]
+  if (isProgressGroup(info)) warnings.push(`group ${info.group} is internal: ${PROGRESS_MOVES}`)
   if (warnings.length > 0) target.onWarnings?.(warnings)
   const targets = placed?.spans.map(each => each.from) ?? (await shifted(remote, positions, by as Shift))
   return await withEarlierJobs(remote, info, movesTo(bounds, targets), target)

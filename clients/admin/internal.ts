@@ -1,10 +1,9 @@
 // The topics and groups in which the cluster keeps its own state. An ordinary deletion refuses them.
-import { REDRIVE_SUFFIX } from '../../protocol/constants.ts'
+import { INTERNAL_TOPICS, REDRIVE_SUFFIX } from '../../protocol/constants.ts'
 import { ignoreFailure, MoldauError } from '../../protocol/failure.ts'
 import { describeConfigs } from '../../protocol/messages/describe-configs.ts'
 import { RESOURCE_TYPES } from '../remote/configs.ts'
 import type { Remote } from '../remote/remote.ts'
-import type { TopicInfo } from '../remote/topics.ts'
 import { isProgressGroup } from './dead-letters.ts'
 
 /** Other registries have the same default, so it also serves for Apache Kafka. */
@@ -22,11 +21,16 @@ export async function schemasTopicOf(remote: Remote): Promise<string> {
   return SCHEMAS
 }
 
+/** What the loss of the topic's records means. Null for an ordinary topic. */
+export function internalLoss(topic: string, schemasTopic: string): string | null {
+  if (topic === schemasTopic) return 'all schemas would be lost, and the records that use them unreadable'
+  return INTERNAL_TOPICS.has(topic) ? 'groups or transactions would lose their state permanently' : null
+}
+
 /** `override` is how the user asks for the deletion all the same. */
-export function refuseInternalTopic({ name, isInternal }: TopicInfo, schemasTopic: string, override: string): void {
-  if (name === schemasTopic)
-    throw refusal(`topic ${name}`, 'all schemas would be lost, and the records that use them unreadable', override)
-  if (isInternal) throw refusal(`topic ${name}`, 'groups or transactions would lose their state permanently', override)
+export function refuseInternalTopic({ name }: { readonly name: string }, schemasTopic: string, override: string): void {
+  const loss = internalLoss(name, schemasTopic)
+  if (loss !== null) throw refusal(`topic ${name}`, loss, override)
 }
 
 export function refuseInternalGroup(info: { readonly group: string; readonly type: string }, override: string): void {

@@ -8,8 +8,9 @@ import { type Resource, settingsOf } from '../remote/configs.ts'
 import { boundsOf } from '../remote/places.ts'
 import type { Remote } from '../remote/remote.ts'
 import { keyOf, offsetsAt, type TopicInfo, topicsOf } from '../remote/topics.ts'
+import { internalLoss, schemasTopicOf } from './internal.ts'
 import { directoriesOf } from './partitions/directories.ts'
-import { ageText, bytesText } from './quantities.ts'
+import { bytesText, durationText } from './quantities.ts'
 import { runningBroker, type splitChanges } from './settings.ts'
 import { type LayeredSetting, layeredSettings, SOURCE } from './topic-settings.ts'
 
@@ -57,6 +58,10 @@ export async function retentionLoss(remote: Remote, of: Resource, changes: Chang
     const own = settings.get(topic.name) ?? []
     const limits = tightenedLimits(own, source, changes, coarse)
     if (limits === null) continue
+    // The state in an internal topic is needed however young its records are today.
+    const lost = of.type === 'topic' ? internalLoss(topic.name, await schemasTopicOf(remote)) : null
+    if (lost !== null)
+      return { records: null, text: `topic ${topic.name} is internal: once its records expire, ${lost}` }
     // The disks have only a part of a tiered topic.
     const isTiered = own.some(each => each.name === TIERED && each.value === 'true')
     if (limits.bytes < NONE) sizes ??= partitionSizes(remote)
@@ -171,7 +176,7 @@ function summed(losses: readonly TopicLoss[]): Loss | null {
 
 function reasonsOf({ ms, bytes, isCompacted }: Limits): string[] {
   return [
-    ...(ms < NONE ? [`those older than ${ms < 1000 ? `${ms}ms` : ageText(ms)}`] : []),
+    ...(ms < NONE ? [`those older than ${durationText(ms)}`] : []),
     ...(bytes < NONE ? [`the oldest beyond ${bytesText(bytes)} in a partition`] : []),
     ...(isCompacted ? ['all but the last of each key'] : [])
   ]

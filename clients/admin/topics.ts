@@ -1,6 +1,8 @@
 // Creates, enlarges and deletes topics.
 import type { Operation } from '../../protocol/acls.ts'
+import { INTERNAL_TOPICS } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
+import { MoldauError } from '../../protocol/failure.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
 import { ofTopic, settingsOf } from '../remote/configs.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
@@ -129,6 +131,10 @@ export async function addPartitions(
   count: number,
   { validateOnly = false } = {}
 ): Promise<void> {
+  if (INTERNAL_TOPICS.has(name)) {
+    const why = 'with more partitions, groups or transactions would no longer find their state'
+    throw new MoldauError('ERR_USAGE', `topic ${name} is internal: ${why}`)
+  }
   const topics = [{ name, count, assignments: null }]
   const results = await requestPartitions(remote, { topics, timeoutMs: TIMEOUT_MS, validateOnly })
   for (const { errorCode, errorMessage } of results) {

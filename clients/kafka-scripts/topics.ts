@@ -3,6 +3,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { describeTopicPartitions } from '../../protocol/messages/describe-topic-partitions.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
+import { internalLoss, refuseInternalTopic, schemasTopicOf } from '../admin/internal.ts'
 import { addPartitions, createEach, deleteEach, type TopicDraft } from '../admin/topics.ts'
 import { printLine } from '../commands/base/print.ts'
 import { pause } from '../pause.ts'
@@ -104,9 +105,15 @@ async function alter(remote: Remote, flags: Flags): Promise<void> {
   for (const name of await existing(remote, flags)) await addPartitions(remote, name, count)
 }
 
+/** A pattern such as .* means the user's topics. */
 async function remove(remote: Remote, flags: Flags): Promise<void> {
-  const names = await existing(remote, flags)
-  if (names.length === 0) return
+  const matched = await existing(remote, flags)
+  const [name] = matched
+  if (name === undefined) return
+  const schemasTopic = await schemasTopicOf(remote)
+  const names = matched.filter(each => internalLoss(each, schemasTopic) === null)
+  if (names.length === 0 && !flags.one('topic')?.includes('*'))
+    refuseInternalTopic({ name }, schemasTopic, "--internal to 'moldau topic delete'")
   for (const { error } of await deleteEach(remote, names)) if (error !== null) throw error
 }
 

@@ -64,6 +64,10 @@ test('kafka-topics creates, lists, enlarges, describes and deletes', async t => 
   t.equal((await topics('--describe --topic a')).code, 1)
   t.strictSame(await topics('--delete --topic a --if-exists'), printed(''))
   t.strictSame(await topics('--list'), printed('other\n'))
+  await topics('--create --topic _schemas')
+  t.match((await topics('--delete --topic _schemas')).out, /_schemas is internal/)
+  t.strictSame(await topics('--delete --topic .*'), printed(''))
+  t.strictSame(await topics('--list'), printed('_schemas\n'))
 })
 
 test('the checks of a running broker succeed', async t => {

@@ -12,6 +12,7 @@ import { type Remote, ResponseError } from '../../remote/remote.ts'
 import { requestTrim } from '../../remote/topic-changes.ts'
 import { checkWritable, keyOf } from '../../remote/topics.ts'
 import { commandText } from '../../shell-command.ts'
+import { schemasTopicOf } from '../internal.ts'
 import { mirrorsOfTopics } from '../mirror/requests.ts'
 import { partitionsIn, type TopicChoice } from './choice.ts'
 
@@ -31,6 +32,9 @@ export interface Unread {
 export async function planTrim(remote: Remote, choices: readonly TopicChoice[], before: Place): Promise<Trim[]> {
   const topics = [...new Set(choices.map(each => each.topic))]
   for (const topic of topics) checkWritable(topic)
+  const schemasTopic = await schemasTopicOf(remote)
+  if (topics.includes(schemasTopic))
+    throw new MoldauError('ERR_REQUEST_FAILED', `topic ${schemasTopic} is internal: a trim would delete schemas`)
   const partitions = await partitionsIn(remote, choices)
   const policies = await unlessDenied(settingsOf(remote, topics.map(ofTopic), ['cleanup.policy']), [])
   const compacted = topics.find((_, index) => policies[index]?.[0]?.value === 'compact')

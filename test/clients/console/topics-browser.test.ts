@@ -93,6 +93,16 @@ test('topics and groups', longOnly, async t => {
     ])
   })
 
+  await t.test('no other change loses the state in an internal one unnoticed', async t => {
+    const expiring = { settings: { 'cleanup.policy': 'compact,delete' } }
+    shows(t, await ask('PATCH /api/topics/shapes', expiring), { status: 409, error: /all schemas would be lost/ })
+    shows(t, await moldau('topic trim shapes --before end'), { code: 1, err: /is internal/ })
+    const grown = await ask('PATCH /api/topics/__share_group_state', { partitions: 60 })
+    shows(t, grown, { status: 400, error: /is internal/ })
+    const seek = await ask('POST /api/groups/cashier.redrive/seek', { to: 'start', dryRun: true })
+    t.match(JSON.stringify(seek), /is internal: .* even if they were redriven/)
+  })
+
   await t.test('the API and the commands delete an internal one only on request', async t => {
     shows(t, (await ask('GET /api/overview')).behind, [{ group: 'cashier' }])
     t.match((await moldau('topic list')).out, /INTERNAL\n.*^shapes .* yes$/ms)

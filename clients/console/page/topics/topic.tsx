@@ -116,7 +116,7 @@ export function TopicPage({ topic, place, bootstrap }: TopicProps) {
 function Tab(props: { tab: string; may: May; data: Topic; bootstrap: string; reload: () => void }) {
   const { tab, may, data } = props
   if (tab === 'records') return <Empty title="You need Read on this topic to see its records." />
-  if (tab === 'partitions') return <Partitions {...props} mayAdd={may.topic(data.topic, 'ALTER')} />
+  if (tab === 'partitions') return <Partitions {...props} mayAdd={may.topic(data.topic, 'ALTER') && !data.isInternal} />
   if (tab === 'groups') return <Groups data={data} />
   if (tab === 'schemas') return <TopicSubjects may={may} topic={data.topic} bootstrap={props.bootstrap} />
   if (tab === 'settings')
