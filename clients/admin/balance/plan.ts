@@ -210,7 +210,10 @@ class Planner {
     const needs = `partition ${nameOf(partition)} needs ${plural(this.#factorOf(partition), 'replica')}`
     const found = `${plural(usable, 'running broker')} with room for its ${bytesText(partition.bytes)}`
     const fewer = usable > 0 && this.#goal.kind !== 'replace' ? `, or use --replication-factor ${usable}` : ''
-    return new MoldauError('ERR_REQUEST_FAILED', `${needs}, but would have ${found}; add a broker${fewer}`)
+    const id = this.#staying.find(each => each.isCordoned)?.id
+    const more =
+      id === undefined ? 'add a broker' : `uncordon broker ${id} (moldau config delete broker:${id} cordoned.log.dirs)`
+    return new MoldauError('ERR_REQUEST_FAILED', `${needs}, but would have ${found}; ${more}${fewer}`)
   }
 }
 

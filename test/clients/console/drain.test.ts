@@ -84,6 +84,7 @@ test('drains and their repair', LONG_IN_CHROMIUM, async t => {
   await begin('The drain of broker 3 is done')
   await hasReplicas(all => all.every(each => each === '12'))
   t.match((await moldau('doctor')).out, INTOLERANT)
+  shows(t, await moldau('cluster balance --replication-factor 3 --measure 0s'), { code: 1, err: /uncordon broker 3/ })
   await page.goto(`${address}/#/`)
   await page.getByText(INTOLERANT).waitFor()
   await page.getByRole('row', { name: /^Broker 3.*running, cordoned/ }).waitFor()
