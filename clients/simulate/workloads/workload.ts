@@ -379,7 +379,7 @@ export class Workload {
     this.#operator = new Operator({ courier, operations, fewestReplicas, ...of })
     this.#operating = this.#operator.run().catch(onFailed)
     if (this.#world.brokers.length < LEAST_FOR_PAIRS) return
-    this.#replicaAdder = new ReplicaAdder(this.#courier('replica-adder'), this.#rest)
+    this.#replicaAdder = new ReplicaAdder(this.#courier('replica-adder'), this.#rest, usesDefaults)
     this.#operating = Promise.all([this.#operating, this.#replicaAdder.run().catch(onFailed)])
   }
 

@@ -19,17 +19,22 @@ const TIMEOUT_MS = 2000
 /** The client's timeout for a response. It is slightly longer than the timeout in the request. */
 const RESPONSE_TIMEOUT_MS = 3000
 
+type Setting = { readonly name: string; readonly value: string }
+
 export class ReplicaAdder {
   readonly #courier: Courier
   readonly #brokers: readonly BrokerId[]
   readonly #rest: number
+  readonly #configs: readonly Setting[]
   #isStopping = false
 
   /** The pause between two requests for metadata is multiplied by `rest`. */
-  constructor(courier: Courier, rest: number) {
+  constructor(courier: Courier, rest: number, usesDefaults: boolean) {
     this.#courier = courier
     this.#brokers = [...courier.room.bootstrap.keys()]
     this.#rest = rest
+    // By default, one of two replicas may commit alone. If its disk were then wiped, no clean election would be possible.
+    this.#configs = usesDefaults ? [{ name: 'min.insync.replicas', value: String(REPLICAS) }] : []
   }
 
   stop(): void {
@@ -53,7 +58,9 @@ export class ReplicaAdder {
       partitionIndex,
       brokerIds: [id, brokers[(partitionIndex + 1) % brokers.length] as BrokerId]
     }))
-    const topics = [{ name: PAIRS_TOPIC, numPartitions: -1, replicationFactor: -1, assignments }]
+    const topics = [
+      { name: PAIRS_TOPIC, numPartitions: -1, replicationFactor: -1, assignments, configs: this.#configs }
+    ]
     const request = { topics, timeoutMs: TIMEOUT_MS }
     const answer = await this.#courier.ask(
       this.#courier.anyNode(),
