@@ -9,13 +9,15 @@ const DAY_MS = 86_400_000
 
 export const LOCAL_ZONE: Zone = Date.parse
 
+export const withoutZone = (typed: string): string => typed.replace(CLAUSE, '')
+
 /** Splits `timestamp>2026-12-18 at time zone "Asia/Tokyo"`. Throws a FilterRefusal for an unknown zone. */
 export function splitZone(typed: string): { readonly conditions: string; readonly zone: Zone } {
   const clause = CLAUSE.exec(typed)
   if (clause === null) return { conditions: typed, zone: LOCAL_ZONE }
   const name = clause[2]!
   try {
-    return { conditions: typed.slice(0, clause.index), zone: zoneNamed(name) }
+    return { conditions: withoutZone(typed), zone: zoneNamed(name) }
   } catch (error) {
     if (!(error instanceof RangeError)) throw error
     throw new FilterRefusal(typed, typed.lastIndexOf(name), `'${name}' is not a time zone, such as Europe/Prague`)

@@ -179,6 +179,9 @@ test('a filter can name the zone of the times that have none', t => {
     'where the clocks change'
   )
   t.match(refusalOf('key=a at time zone "Mars"')?.message, /'Mars' is not a time zone.*position 21/)
+  const named = 'timestamp>2026-12-18 at time zone "Asia/Tokyo"'
+  t.strictSame(filtersOf(named), [named], 'the search field adds no second zone')
+  t.match(filtersOf("select created at time zone 'UTC'")[0], /^any=/, 'and takes other words with the clause as a text')
   t.end()
 })
 
