@@ -65,19 +65,30 @@ export async function continuedLog(
   end: Offset
 ): Promise<LogIdentity> {
   const { topic, partition } = place
-  const where = `topic ${topic}, partition ${partition}`
   const current = logsIn(await remote.metadata([topic])).get(keyOf(place)) ?? known
   if (current.topicId !== known.topicId)
     throw new MoldauError('ERR_REQUEST_FAILED', `topic ${topic} was deleted or replaced while it was read`)
   if (current.leaderEpoch <= known.leaderEpoch || current.leaderId < 0) return known
-  const partitions = [{ partition, currentLeaderEpoch: current.leaderEpoch, leaderEpoch: known.leaderEpoch }]
+  const endOffset = await endOfEpoch(remote, place, current, known.leaderEpoch)
+  if (endOffset >= end) return current
+  throw new MoldauError(
+    'ERR_REQUEST_FAILED',
+    `topic ${topic}, partition ${partition}: the log was truncated at offset ${endOffset} while it was read`
+  )
+}
+
+/** One attempt. The offset up to which the present log has the records of an earlier leader; infinite if not known. */
+export async function endOfEpoch(
+  remote: Remote,
+  place: TopicPartition,
+  current: LogIdentity,
+  leaderEpoch: LeaderEpoch
+): Promise<Offset> {
+  const { topic, partition } = place
+  const partitions = [{ partition, currentLeaderEpoch: current.leaderEpoch, leaderEpoch }]
   const request = { replicaId: -1, topics: [{ topic, partitions }] }
   const response = await remote.to(current.leaderId, offsetForLeaderEpoch, request, { partitions: [place] })
   const { errorCode = ErrorCode.NETWORK_EXCEPTION, endOffset = -1 } = response.topics[0]?.partitions[0] ?? {}
-  if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, where)
-  if (endOffset < 0 || endOffset >= end) return current
-  throw new MoldauError(
-    'ERR_REQUEST_FAILED',
-    `${where}: the log was truncated at offset ${endOffset} while it was read`
-  )
+  if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `topic ${topic}, partition ${partition}`)
+  return endOffset < 0 ? Number.POSITIVE_INFINITY : endOffset
 }

@@ -304,9 +304,14 @@ export const RecordPage = Type.Object({
   cursor: nullable(Type.String({ description: 'The cursor for the next page; null if there are no more records' })),
   searched: count('Offsets that this request has read'),
   left: count('Offsets that are left to read'),
-  skipped: count('Live only: new records that were left out, because they are too many or were deleted'),
+  skipped: count('Live only: new offsets that were left out, because they are too many or were deleted'),
   isReplaced: Type.Optional(
     Type.Boolean({ description: 'Live only: the topic was deleted and created again since the last response' })
+  ),
+  truncated: Type.Optional(
+    Type.Array(Type.Object({ partition: count(), offset: count() }), {
+      description: 'Live only: partitions that have lost their records from this offset on since the last response'
+    })
   ),
   notes: Type.Optional(
     Type.Array(Type.Object({ kind: Type.Enum(['missing', 'mismatch']), field: Type.String(), text: Type.String() }), {

@@ -55,6 +55,46 @@ test('lists of records', LONG_IN_CHROMIUM, async t => {
     t.strictSame(await values(page), ['theirs', 'mine'])
   })
 
+  await t.test('Back from Live leads to a list with what was written there', async t => {
+    await create('left')
+    const page = await open(t, 'left')
+    await sees(t, page, 'The topic has no records yet.')
+    await page.getByLabel('Which records').selectOption('live')
+    await sees(t, page, 'Waiting for new records')
+    await press(page, 'Write a record')
+    await press(page, 'Write')
+    await sees(t, page, 'Written.')
+    await press(page, 'Close')
+    await page.goBack()
+    await sees(t, page, '1 record of 1')
+  })
+
+  await t.test('a range of time has seconds, and can be typed', async t => {
+    const page = await open(t, `timed?view=time&from=${timeAt(10)}&until=${timeAt(20)}`)
+    await sees(t, page, /^5 records of 5$/)
+    const until = page.getByLabel('To, in your time zone')
+    const shown = await until.inputValue()
+    t.match(shown, /T\d\d:\d\d:20$/)
+    await until.focus()
+    await page.keyboard.type(shown.slice(5, 7) + shown.slice(8, 10) + shown.slice(0, 4))
+    t.equal(await until.inputValue(), shown)
+    await until.fill(shown.replace(/20$/, '30'))
+    await press(page, 'Search')
+    await sees(t, page, /^10 records of 10$/)
+  })
+
+  await t.test('the permissions for many long names are loaded', async t => {
+    const names = numbers(0, 10).map(each => each.padEnd(240, 'x'))
+    for (const name of names) await create(name)
+    await deleteEach(remote, names)
+    const page = await open(t, 'fresh')
+    const answer = page.waitForResponse(
+      each => each.url().includes('/api/rights') && (each.request().postData() ?? each.url()).includes('xxx')
+    )
+    await page.goto(`${address}/#/topics`)
+    t.equal((await answer).status(), 200)
+  })
+
   await t.test('records page in both directions from an offset and from a time', async t => {
     for (const view of ['view=offset&from=70', `view=time&from=${timeAt(140)}`]) {
       const page = await open(t, `timed?${view}`)
@@ -229,6 +269,37 @@ test('lists of records', LONG_IN_CHROMIUM, async t => {
     await sees(t, pages[1], /, 1 since you opened this view$/)
     t.strictSame(await values(pages[1]), ['needle'])
   })
+
+  await t.test(
+    'Live calls a count of offsets a maximum, keeps the notice of a loss, and promises no retry in a pause',
+    async t => {
+      await create('marked')
+      const page = await open(t, 'marked?view=live')
+      await sees(t, page, 'Waiting for new records')
+      await press(page, 'Pause')
+      await write(remote, 'marked', numbers(0, 250))
+      await press(page, 'Continue')
+      await sees(t, page, /, at most 250 since you opened this view, at most 50 not shown$/)
+      await page.route(
+        /\/live/,
+        async route => {
+          const json: object = await (await route.fetch()).json()
+          await route.fulfill({ json: { ...json, truncated: [{ partition: 0, offset: 52 }] } })
+        },
+        { times: 1 }
+      )
+      const loss = 'The records of partition 0 from offset 52 on were lost.'
+      await sees(t, page, loss)
+      await write(remote, 'marked', ['after'])
+      await sees(t, page, 'at most 251 since')
+      t.strictSame([await values(page), await page.getByText(loss).count()], [['after', '51', '50'], 1])
+      await page.route(/\/live/, route => route.abort())
+      await sees(t, page, 'The page tries again by itself.')
+      await press(page, 'Pause')
+      await sees(t, page, 'Paused')
+      t.equal(await page.getByText('by itself').count(), 0)
+    }
+  )
 
   await t.test('Live forgets the records of a deleted topic', async t => {
     const page = await open(t, 'busy?view=live')

@@ -1,4 +1,5 @@
 // Searches and live views of /api while a topic, its leaders or its storage change.
+import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import { test } from 'tap'
 import { askAny } from '../../../clients/admin/mirror/requests.ts'
 import { addPartitions, createEach, deleteEach } from '../../../clients/admin/topics.ts'
@@ -52,6 +53,54 @@ test('views of a topic that changes', longOnly, async t => {
     t.strictSame([page.values.toSorted(), page.skipped], [numbers(3015, 3070), 15])
     shows(t, await all(), { values: [], skipped: 0 })
     shows(t, await pager(address, 'counted/records/live', { cursor: 'x' })(), { warnings: [/cursor is not valid/] })
+  })
+
+  await t.test('in the filter of a live view, now is the time at which the view began', async t => {
+    await createEach(remote, [{ name: 'recent', partitions: 1 }])
+    const live = pager(address, 'recent/records/live', { filter: 'timestamp>=now' })
+    await live()
+    const timestamp = Date.now()
+    await write(remote, 'recent', ['new', 'late'], index => ({ timestamp: timestamp - index * 60_000 }))
+    shows(t, await live(), { values: ['new'], skipped: 0 })
+  })
+
+  await t.test('pages from an offset or a time have each committed record once, whatever its timestamp', async t => {
+    await createEach(remote, [{ name: 'mixed', partitions: 3 }])
+    const kafka = new Kafka({ brokers: [broker.bootstrap], logLevel: logLevel.NOTHING })
+    const producer = kafka.producer({ transactionalId: 'mixed', createPartitioner: Partitioners.DefaultPartitioner })
+    await producer.connect()
+    t.teardown(() => producer.disconnect())
+    const startMs = Date.now() - 3_600_000
+    const committed: string[] = []
+    for (let round = 0; round < 6; round++) {
+      const values = numbers(round * 60, round * 60 + 60)
+      const transaction = await producer.transaction()
+      const messages = values.map(value => ({
+        value,
+        partition: Number(value) % 3,
+        timestamp: String(startMs + ((Number(value) * 77) % 360) * 1000)
+      }))
+      await transaction.send({ topic: 'mixed', messages })
+      await (round % 3 === 1 ? transaction.abort() : transaction.commit())
+      if (round % 3 !== 1) committed.push(...values)
+    }
+    await eventually(
+      () => pager(address, 'mixed/records', { limit: '500' })(),
+      each => each.values.length === committed.length
+    )
+    await trim(remote, 'mixed', 5)
+    const kept = committed.filter(each => Number(each) % 3 !== 0 || Number(each) >= 15)
+    for (const place of ['30', '70', new Date(startMs + 200_000).toISOString()]) {
+      for (const [filter, expected] of [
+        ['value=*', kept],
+        ['value=*1*', kept.filter(each => each.includes('1'))]
+      ] as const) {
+        const query = { filter, limit: '17', exact: 'true' }
+        const onward = await restOf(pager(address, 'mixed/records', { ...query, from: place }))
+        const older = await restOf(pager(address, 'mixed/records', { ...query, order: 'newest', to: place }))
+        t.strictSame([...older, ...onward].sort(), expected.toSorted(), `${filter} around ${place}`)
+      }
+    }
   })
 
   await t.test('a search names deleted records, and does not continue in another topic of its name', async t => {
@@ -122,17 +171,22 @@ test('views of a topic that changes', longOnly, async t => {
 })
 
 test('views while a leader changes or is missing', longOnly, async t => {
-  const nodes = await layOutAnywhere({ directory: temporaryDirectory(), brokers: 3, withConsole: true })
+  const set = ['unclean.leader.election.interval.ms=500']
+  const nodes = await layOutAnywhere({ directory: temporaryDirectory(), brokers: 3, withConsole: true, set })
   const { cluster } = over(t, nodes)
   await cluster.start()
   await cluster.whole()
   const address = `http://localhost:${nodes[0]?.consolePort}`
   const remote = await Remote.connect({ addresses: parseAddresses(cluster.bootstrap, 'test') })
   t.teardown(() => remote.close())
-  for (const [name, replicas] of Object.entries({ safe: [[2, 3, 1]], single: [[1], [2]] })) {
+  for (const [name, replicas] of Object.entries({ safe: [[2, 3, 1]], single: [[1], [2]], lossy: [[3, 2]] })) {
     const assignments = replicas.map((brokerIds, partitionIndex) => ({ partitionIndex, brokerIds }))
+    const lossy = [
+      { name: 'unclean.leader.election.enable', value: 'true' },
+      { name: 'min.insync.replicas', value: '1' }
+    ]
     await remote.any(createTopics, {
-      topics: [{ name, numPartitions: -1, replicationFactor: -1, assignments }],
+      topics: [{ name, numPartitions: -1, replicationFactor: -1, assignments, configs: name === 'lossy' ? lossy : [] }],
       timeoutMs: 30_000
     })
     await eventually(
@@ -142,6 +196,7 @@ test('views while a leader changes or is missing', longOnly, async t => {
   }
   await write(remote, 'single', ['old 0', 'old 1'], partition => ({ partition }))
   await write(remote, 'safe', numbers(0, 200))
+  await write(remote, 'lossy', ['kept'])
   const search = pager(address, 'safe/records', { from: 'start' })
   const live = pager(address, 'safe/records/live')
   const first = await search()
@@ -163,8 +218,26 @@ test('views while a leader changes or is missing', longOnly, async t => {
   shows(t, await pager(address, 'single/records')(), lacking)
   const partial = pager(address, 'single/records/live')
   shows(t, await partial(), lacking)
+
+  await write(remote, 'lossy', ['lost', 'lost too'])
+  const paused = pager(address, 'lossy/records/live')
+  shows(t, await paused(), { values: ['kept', 'lost', 'lost too'] })
+  await cluster.process(3).kill()
   await cluster.process(2).start()
+  await eventually(
+    () => leaderOf(cluster, 'lossy', 0),
+    each => each === 2
+  )
+  await cluster.process(3).start()
   await cluster.whole()
+  await write(remote, 'lossy', numbers(1, 5))
+  shows(
+    t,
+    await paused(),
+    { values: numbers(1, 5), truncated: [{ partition: 0, offset: 1 }] },
+    'the log has grown again'
+  )
+
   await write(remote, 'single', ['new'], () => ({ partition: 1 }))
   shows(t, await eventually(partial, each => each.warnings === undefined), { values: ['new'], skipped: 0 })
 })

@@ -1,9 +1,9 @@
 // The cursors with which a page asks for more records. That of a search has the order, the block size, the offset ranges
 // that remain and the topic id: `newest:256:0@10-20,3@0-7:ID`. If the first range ends in `~SINCE~BEFORE`, these times apply
-// to all. That of a live view has the time of its read, an offset or a time for each partition, and the topic id:
-// `live:1798000000000:0@20,3~1797000000000:ID`.
+// to all. That of a live view has the times of its first and its last read, an offset with a leader epoch or a time for
+// each partition, and the topic id: `live:1797000000000:1798000000000:0@20e4,3~1797000000000:ID`.
 import { MoldauError } from '../../../../protocol/failure.ts'
-import type { TimestampMs } from '../../../../protocol/types.ts'
+import type { LeaderEpoch, TimestampMs } from '../../../../protocol/types.ts'
 import type { Place } from '../../../ranges.ts'
 import type { Order, Range } from './search.ts'
 
@@ -15,9 +15,11 @@ export interface Position {
   readonly topicId?: string | undefined
 }
 
-export type LivePosition = Extract<Place, { kind: 'offset' | 'time' }>
+export type LivePosition = Extract<Place, { kind: 'offset' | 'time' }> & { readonly epoch?: LeaderEpoch | undefined }
 
 interface LiveCursor {
+  /** What `now` means in the view's filters. */
+  readonly beganMs: TimestampMs
   readonly readMs: TimestampMs
   /** By partition. */
   readonly positions: ReadonlyMap<number, LivePosition>
@@ -42,25 +44,30 @@ export function parseCursor(text: string): Position {
   return { order: order as Order, block: Number(block), ranges, topicId }
 }
 
-export function liveCursorText({ readMs, positions, topicId }: LiveCursor): string {
+export function liveCursorText({ beganMs, readMs, positions, topicId }: LiveCursor): string {
   const texts = Array.from(positions, ([partition, each]) =>
-    each.kind === 'offset' ? `${partition}@${each.offset}` : `${partition}~${each.timestamp}`
+    each.kind === 'offset' ? `${partition}@${each.offset}e${each.epoch ?? ''}` : `${partition}~${each.timestamp}`
   )
-  return `live:${readMs}:${texts.join(',')}:${topicId}`
+  return `live:${beganMs}:${readMs}:${texts.join(',')}:${topicId}`
 }
 
 /** Null if the text was not produced by `liveCursorText`. */
 export function parseLiveCursor(text: string): LiveCursor | null {
-  const [, readMs, parts = '', topicId] = /^live:(\d{1,15}):([^:]+):(.+)$/.exec(text) ?? []
+  const [, beganMs, readMs, parts = '', topicId] = /^live:(\d{1,15}):(\d{1,15}):([^:]+):(.+)$/.exec(text) ?? []
   if (topicId === undefined) return null
   const positions = new Map<number, LivePosition>()
   for (const part of parts.split(',')) {
-    const [, partition, sign, digits] = /^(\d{1,9})([@~])(\d{1,15})$/.exec(part) ?? []
+    const [, partition, sign, digits, epoch] = /^(\d{1,9})([@~])(\d{1,15})(?:e(\d{0,9}))?$/.exec(part) ?? []
     if (partition === undefined) return null
     const at = Number(digits)
-    positions.set(Number(partition), sign === '@' ? { kind: 'offset', offset: at } : { kind: 'time', timestamp: at })
+    positions.set(
+      Number(partition),
+      sign === '@'
+        ? { kind: 'offset', offset: at, epoch: epoch ? Number(epoch) : undefined }
+        : { kind: 'time', timestamp: at }
+    )
   }
-  return { readMs: Number(readMs), positions, topicId }
+  return { beganMs: Number(beganMs), readMs: Number(readMs), positions, topicId }
 }
 
 export function rangeText({ partition, from, to, times }: Range): string {

@@ -10,11 +10,11 @@ const ALL_LENGTH_MAX = 16_384
 const PROGRAM_SIZE_MAX = 1000
 
 /** Accepts the records that match all filters. Throws ERR_USAGE. */
-export function filterOf(typed: readonly string[] = []): Filter {
+export function filterOf(typed: readonly string[] = [], nowMs = Date.now()): Filter {
   if (typed.join('').length > ALL_LENGTH_MAX) {
     throw new MoldauError('ERR_USAGE', `the filters have more than ${ALL_LENGTH_MAX} characters`)
   }
-  return new Filter(typed, { compile })
+  return new Filter(typed, { compile, nowMs })
 }
 
 function compile(expression: string, ignoresCase: boolean): RE2JS {

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import type { Offset, TimestampMs } from '../../../../protocol/types.ts'
 import { pause } from '../../../pause.ts'
 import { type Bounds, resolvePlaces } from '../../../ranges.ts'
-import { type LogIdentity, logsOf } from '../../../remote/log-identity.ts'
+import { endOfEpoch, type LogIdentity, logsOf } from '../../../remote/log-identity.ts'
 import { boundsOf, lookupsOf } from '../../../remote/places.ts'
 import type { Remote } from '../../../remote/remote.ts'
 import { keyOf } from '../../../remote/topics.ts'
@@ -54,8 +54,9 @@ export async function liveRecords(
   topic: string,
   query: Selection & { readonly cursor?: string }
 ): Promise<RecordPage> {
-  const wanted = await wantedBy(remote, decoder, topic, query)
   const known = parseLiveCursor(query.cursor ?? '')
+  const beganMs = known?.beganMs ?? Date.now()
+  const wanted = await wantedBy(remote, decoder, topic, query, beganMs)
   if (known !== null) await pause(Math.max(0, Math.min(INTERVAL_MS, known.readMs + INTERVAL_MS - Date.now())))
   const readMs = Date.now()
   const { led, withoutLeader } = await partitionsOf(remote, topic, query.partitions)
@@ -64,31 +65,36 @@ export async function liveRecords(
   const isReplaced = known !== null && known.topicId !== topicId
   const positions = new Map(isReplaced ? [] : (known?.positions ?? firstPositions(bounds, withoutLeader, readMs)))
   const offsets = await offsetsIn(remote, bounds, positions)
+  const intactEnds = await Promise.all(
+    bounds.map(each => intactEndOf(remote, each, logs.get(keyOf(each)), positions.get(each.partition)))
+  )
   const ranges = bounds.map((each, index): LiveRange => {
-    const from = Math.min(each.end, Math.max(each.start, offsets[index]!))
+    const from = Math.max(each.start, Math.min(intactEnds[index]!, offsets[index]!))
     return { partition: each.partition, from, to: each.end, log: logs.get(keyOf(each)) }
   })
   const read = isNarrowed(query) && known !== null ? matchesIn : newestIn
   const { records, skipped, next } = await read(remote, topic, ranges, wanted)
-  for (const [index, { partition, from, to }] of ranges.entries()) {
+  for (const [index, { partition, from, to, log }] of ranges.entries()) {
     assert(from <= next[index]! && next[index]! <= to, 'a position stays within its range')
-    positions.set(partition, { kind: 'offset', offset: next[index]! })
+    positions.set(partition, { kind: 'offset', offset: next[index]!, epoch: log?.leaderEpoch })
   }
   const left = sizeOf(ranges.map((each, index) => ({ ...each, from: next[index]! })))
   const deleted = bounds.reduce((sum, { start }, index) => sum + Math.max(0, start - offsets[index]!), 0)
-  const truncated = bounds.filter(({ end }, index) => end < offsets[index]!)
+  const truncated = bounds
+    .map(({ partition }, index) => ({ partition, offset: intactEnds[index]! }))
+    .filter(({ offset }, index) => offset < offsets[index]!)
   const warnings = [
     ...(known === null && query.cursor !== undefined ? ['the cursor is not valid, so the view has begun again'] : []),
-    ...truncated.map(({ partition, end }) => `partition ${partition} has lost its records from offset ${end} on`),
     ...leaderWarnings(withoutLeader)
   ]
   return {
     records: [...records],
-    cursor: liveCursorText({ topicId, readMs, positions }),
+    cursor: liveCursorText({ topicId, beganMs, readMs, positions }),
     searched: sizeOf(ranges) - left,
     left,
     skipped: known === null ? 0 : skipped + deleted,
     ...(isReplaced && { isReplaced }),
+    ...(truncated.length > 0 && { truncated }),
     ...(warnings.length > 0 && { warnings }),
     ...notesOf(wanted.filter)
   }
@@ -122,7 +128,18 @@ async function offsetsIn(
   })
 }
 
-/** Reads backwards until the response is full, and counts the other offsets. */
+/** The end alone hides a truncation: a view at offset 8 whose log is cut at 5 and then grows to 10 would miss 5 to 7. */
+async function intactEndOf(
+  remote: Remote,
+  bounds: Bounds,
+  log: LogIdentity | undefined,
+  position: LivePosition | undefined
+): Promise<Offset> {
+  if (log === undefined || position?.epoch === undefined || log.leaderEpoch <= position.epoch) return bounds.end
+  return Math.min(bounds.end, await endOfEpoch(remote, bounds, log, position.epoch))
+}
+
+/** Reads backwards until the response is full, and counts the other offsets. Some of them may have no record. */
 async function newestIn(
   remote: Remote,
   topic: string,

@@ -3,7 +3,7 @@
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { listed } from '../../../../protocol/listing.ts'
 import type { LogRecord } from '../../../../protocol/records/records.ts'
-import { type Offset, type TopicPartition, ZERO_UUID } from '../../../../protocol/types.ts'
+import { type Offset, type TimestampMs, type TopicPartition, ZERO_UUID } from '../../../../protocol/types.ts'
 import type { Search } from '../../../admin/replay-plan.ts'
 import {
   type Bounds,
@@ -205,14 +205,15 @@ export async function wantedBy(
   remote: Remote,
   decoder: RecordDecoder,
   topic: string,
-  selection: Selection
+  selection: Selection,
+  nowMs?: TimestampMs
 ): Promise<Wanted> {
   const { keyAs, valueAs, filters, columns, key } = selection
   return {
     keyAs,
     valueAs,
     decoder,
-    filter: filterOf(filters),
+    filter: filterOf(filters, nowMs),
     fields: parseColumns(columns),
     key: key === undefined ? undefined : await keyNamed(remote, topic, key)
   }

@@ -178,19 +178,15 @@ export function TextField({ label, hint, value, set, ...attributes }: TextFieldP
   )
 }
 
+/** Without `max`, the year takes six digits. */
+export const TIME_INPUT = { type: 'datetime-local', step: '1', max: '9999-12-31T23:59:59' } as const
+
 /** The value is the field's own text, in the browser's time zone. A conversion after each key would erase a year that
  *  is half typed. */
 export function TimeField({ label, hint, value, set, ...attributes }: Omit<TextFieldProps, 'type'>) {
   return (
     <Field label={label} hint={hint}>
-      <input
-        type="datetime-local"
-        step="1"
-        max="9999-12-31T23:59:59"
-        {...attributes}
-        value={value}
-        onInput={inputOf(set)}
-      />
+      <input {...TIME_INPUT} {...attributes} value={value} onInput={inputOf(set)} />
     </Field>
   )
 }

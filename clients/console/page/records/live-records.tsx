@@ -10,7 +10,7 @@ import { ColumnsButton } from './columns.tsx'
 import { FilterNotes, NoteList, notesAfter, ReadAsText, SearchProblem } from './filter-notices.tsx'
 import { HistoryNotice } from './key-history.tsx'
 import { apiQuery, type RecordsProps } from './question.ts'
-import { placeOf, RecordList } from './record-list.tsx'
+import { RecordList } from './record-list.tsx'
 
 const SHOWN_MAX = 200
 /** The minimum interval between two requests. */
@@ -30,8 +30,8 @@ interface Live {
   readonly notes?: RecordPage['notes']
   readonly warnings: readonly string[]
   readonly hasBegun: boolean
-  /** Whether the topic was deleted and created again while the view was open. */
-  readonly isReplaced: boolean
+  /** Why records have left the list. Unlike a warning, a loss is reported by only one response. */
+  readonly losses: readonly string[]
 }
 
 const NOTHING: Live = {
@@ -43,15 +43,19 @@ const NOTHING: Live = {
   left: 0,
   warnings: [],
   hasBegun: false,
-  isReplaced: false
+  losses: []
 }
 
 function after(before: Live, page: RecordPage, seconds: number): Live {
   // The first response contains records from before the view was opened, so they do not count as arrivals.
   const arrived = before.hasBegun ? page.records.length + page.skipped : 0
-  // A truncated partition gives its offsets to other records.
-  const taken = new Set(page.records.map(placeOf))
-  const kept = page.isReplaced ? [] : before.records.filter(each => !taken.has(placeOf(each)))
+  const { isReplaced, truncated = [] } = page
+  const isLost = ({ partition, offset }: RecordView): boolean =>
+    isReplaced === true || truncated.some(each => each.partition === partition && each.offset <= offset)
+  const kept = before.records.filter(each => !isLost(each))
+  const losses = isReplaced
+    ? ['the topic was deleted and created again']
+    : truncated.map(each => `the records of partition ${each.partition} from offset ${each.offset} on were lost`)
   return {
     records: [...page.records.toReversed(), ...kept].slice(0, SHOWN_MAX),
     arrived: before.arrived + arrived,
@@ -62,7 +66,7 @@ function after(before: Live, page: RecordPage, seconds: number): Live {
     notes: notesAfter(before.notes, page.notes),
     warnings: page.warnings ?? [],
     hasBegun: true,
-    isReplaced: before.isReplaced || page.isReplaced === true
+    losses: [...new Set([...before.losses, ...losses])]
   }
 }
 
@@ -71,12 +75,13 @@ export function LiveRecords(props: RecordsProps) {
   const [live, setLive] = useState(NOTHING)
   const [isPaused, setPaused] = useState(false)
   const cursor = useRef<string | undefined>(undefined)
+  // The first response after a pause has the records of the whole pause.
+  const lastMs = useRef(performance.now())
   useEffect(() => {
     if (isPaused) return
     const stop = new AbortController()
     const follow = async (): Promise<void> => {
-      let lastMs = performance.now()
-      let busyMs = lastMs
+      let busyMs = performance.now()
       while (!stop.signal.aborted) {
         try {
           const query = { ...apiQuery(question), from: undefined, cursor: cursor.current }
@@ -84,8 +89,8 @@ export function LiveRecords(props: RecordsProps) {
           const page = await get<RecordPage>(path, stop.signal)
           if (stop.signal.aborted) return
           const nowMs = performance.now()
-          const seconds = Math.max(0.001, (nowMs - lastMs) / 1000)
-          lastMs = nowMs
+          const seconds = Math.max(0.001, (nowMs - lastMs.current) / 1000)
+          lastMs.current = nowMs
           if (page.searched > 0) busyMs = nowMs
           cursor.current = page.cursor ?? undefined
           setLive(before => after(before, page, seconds))
@@ -93,8 +98,8 @@ export function LiveRecords(props: RecordsProps) {
           if (stop.signal.aborted) return
           setLive(before => ({ ...before, error: { text: messageOf(failure, true), mistake: mistakeOf(failure) } }))
         }
-        const intervalMs = lastMs - busyMs > QUIET_MS ? QUIET_INTERVAL_MS : INTERVAL_MS
-        const restMs = intervalMs - (performance.now() - lastMs)
+        const intervalMs = lastMs.current - busyMs > QUIET_MS ? QUIET_INTERVAL_MS : INTERVAL_MS
+        const restMs = intervalMs - (performance.now() - lastMs.current)
         await new Promise(resolve => setTimeout(resolve, Math.max(restMs, INTERVAL_MS / 2)))
         if (document.hidden) await whenVisible()
       }
@@ -102,21 +107,21 @@ export function LiveRecords(props: RecordsProps) {
     void follow()
     return () => stop.abort()
   }, [isPaused])
+  // Offsets that were not read may be transaction markers, or have no record.
+  const atMost = live.skipped > 0 ? 'at most ' : ''
   return (
     <>
       <HistoryNotice {...props} example={live.records[0]} />
-      {live.error !== null && <SearchProblem {...live.error} />}
+      {live.error !== null && !isPaused && <SearchProblem {...live.error} />}
       {live.records.length === 0 && <ReadAsText search={question.search} />}
-      <NoteList
-        texts={live.isReplaced ? ['the topic was deleted and created again', ...live.warnings] : live.warnings}
-      />
+      <NoteList texts={[...live.losses, ...live.warnings]} />
       <FilterNotes notes={live.notes} hasRecords={live.records.length > 0} />
       <div class="result-bar">
         <p class="searching">
           <span class={isPaused ? 'muted' : 'pulse'}>
-            {isPaused ? 'Paused' : `${short(live.perSecond)} records/s`}, {count(live.arrived)} since you opened this
-            view
-            {live.skipped > 0 && `, ${count(live.skipped)} not shown`}
+            {isPaused ? 'Paused' : `${short(live.perSecond)} records/s`}, {atMost + count(live.arrived)} since you
+            opened this view
+            {live.skipped > 0 && `, at most ${count(live.skipped)} not shown`}
             {live.left > 0 && `, ${count(live.left)} still to search`}
           </span>
           <button type="button" class="small" onClick={() => setPaused(!isPaused)}>

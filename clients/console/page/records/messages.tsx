@@ -1,6 +1,7 @@
 // Shows the records of a topic: the newest records, the records from a given time or offset, or new records as they
 // arrive. The URL contains the whole query, so a link shows the same records again.
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { TIME_INPUT } from '../components/forms.tsx'
 import { CopyButton, inputOf, Terminal } from '../components/ui.tsx'
 import { goTo, type Place } from '../state/router.ts'
 import { localInput, plural, utcOf } from '../text/format.ts'
@@ -32,9 +33,10 @@ export function Messages({ topic, partitions, place, bootstrap, mayWrite }: Mess
   const isLive = question.view === 'live'
   const searchAgain = (): void => setTurn(before => before + 1)
   useEffect(() => {
-    if (isLive) return
-    addEventListener(RECORDS_WRITTEN, searchAgain)
-    return () => removeEventListener(RECORDS_WRITTEN, searchAgain)
+    // Live shows the write anyway, but Back must not lead to a list from before it.
+    const onWritten = isLive ? (): void => kept.clear() : searchAgain
+    addEventListener(RECORDS_WRITTEN, onWritten)
+    return () => removeEventListener(RECORDS_WRITTEN, onWritten)
   }, [isLive])
   const ask = (asked: Question): void => {
     const link = linkFor(topic, asked)
@@ -155,7 +157,7 @@ function PlaceFields({ draft, set }: { draft: Question; set: (changes: Partial<Q
   return (
     <>
       <input
-        type="datetime-local"
+        {...TIME_INPUT}
         required
         autofocus
         aria-label="From, in your time zone"
@@ -164,7 +166,7 @@ function PlaceFields({ draft, set }: { draft: Question; set: (changes: Partial<Q
       />
       <span class="muted">to (optional)</span>
       <input
-        type="datetime-local"
+        {...TIME_INPUT}
         aria-label="To, in your time zone; empty for no end"
         value={localInput(draft.until)}
         onInput={inputOf(text => set({ until: utcOf(text) }))}

@@ -9,7 +9,7 @@ import { Preview, shortened } from './preview.tsx'
 import type { RecordsProps } from './question.ts'
 import { RecordDetails } from './record-details.tsx'
 
-export const placeOf = ({ partition, offset }: RecordView): string => `${partition}@${offset}`
+const placeOf = ({ partition, offset }: RecordView): string => `${partition}@${offset}`
 
 export function RecordList(props: RecordsProps & { readonly records: readonly RecordView[] }) {
   const [open, setOpen] = useState<string | null>(null)

@@ -63,7 +63,7 @@ async function checkAlive(): Promise<void> {
   isChecking = false
 }
 
-/** Proxies refuse URLs of a few KiB, so a longer query is sent as the body. */
+/** Proxies refuse URLs of a few KiB, so a longer query is sent as the body. /api/rights takes it only in the URL. */
 const PATH_LENGTH_MAX = 2000
 
 function send(method: string, path: string, body: unknown, signal: AbortSignal | null): Promise<Response> {
@@ -74,7 +74,7 @@ function send(method: string, path: string, body: unknown, signal: AbortSignal |
     return fetch(`api/${to}`, { method: verb, signal, headers, body: JSON.stringify(content) })
   }
   const queryAt = path.indexOf('?')
-  if (method === 'GET' && path.length > PATH_LENGTH_MAX && queryAt >= 0) {
+  if (method === 'GET' && path.length > PATH_LENGTH_MAX && queryAt >= 0 && !path.startsWith('rights?')) {
     headers['x-http-method-override'] = 'GET'
     return sendAs('POST', path.slice(0, queryAt), path.slice(queryAt + 1))
   }

@@ -53,7 +53,7 @@ export function time(ms: number | null | undefined, withMs = false): string {
 /** Converts a UTC time, as it appears in a URL, to the value of an <input type="datetime-local">. */
 export function localInput(iso: string): string {
   const date = new Date(iso)
-  return Number.isNaN(date.getTime()) ? '' : time(date.getTime()).replace(' ', 'T').slice(0, 16)
+  return Number.isNaN(date.getTime()) ? '' : time(date.getTime()).replace(' ', 'T').replace(/:00$/, '')
 }
 
 export function utcOf(input: string): string {
