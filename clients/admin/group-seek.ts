@@ -123,7 +123,8 @@ export function previewedOffsets({ info, moves }: SeekPlan, positions: readonly 
     if (each.committed === from) return to
     if (!wasRunning) throw changedSincePreview(`group ${info.group} has another offset in ${nameOf(each)}`)
     // The preview of a skip from 90 to 100 has promised no repetition, so a group that has reached 120 stays there.
-    return skipped < 0 ? to : Math.max(to, each.committed ?? to)
+    // Without a commit, its position was unknown: one that began at the end, 120, must still go back to 0.
+    return skipped < 0 || from === null ? to : Math.max(to, each.committed ?? to)
   })
 }
 
@@ -131,27 +132,23 @@ type Current = Bounds & { readonly committed: Offset | null }
 
 const nameOf = ({ topic, partition }: TopicPartition): string => `${topic}:${partition}`
 
-/** A partition without a commit belongs to the group too. A shift, however, has nothing to start from there. */
+/** A partition without a commit belongs to the group too. */
 async function ownPartitions(
   remote: Remote,
   info: GroupInfo,
-  committed: readonly Position[],
-  isShift: boolean
-): Promise<readonly ChosenPartition[]> {
-  const known = partitionsOf(info, committed)
-  const keys = new Set(known.map(keyOf))
-  const names = new Set(known.map(each => each.topic))
+  committed: readonly Position[]
+): Promise<ChosenPartition[]> {
+  const names = new Set(partitionsOf(info, committed).map(each => each.topic))
   return (await topicsOf(remote, null))
     .filter(each => names.has(each.name))
     .flatMap(({ name, partitions }) => partitions.map(each => ({ topic: name, ...each })))
-    .filter(each => !isShift || keys.has(keyOf(each)))
 }
 
 /** Rejects unless all chosen partitions can be moved. A shift omits only empty ones without a commit. */
 async function chosenPositions(remote: Remote, info: GroupInfo, { by, topic }: SeekTarget): Promise<Current[]> {
   const committed = await positionsOf(remote, info)
   const offsets = new Map(committed.map(each => [keyOf(each), each.offset]))
-  const chosen = await (topic ? partitionsIn(remote, topic) : ownPartitions(remote, info, committed, by !== undefined))
+  const chosen = await (topic ? partitionsIn(remote, topic) : ownPartitions(remote, info, committed))
   const refusal = (why: string) => new MoldauError('ERR_REQUEST_FAILED', `group ${info.group} ${why}`)
   const leaderless = chosen.filter(each => each.leader < 0)
   if (leaderless.length > 0)

@@ -330,6 +330,7 @@ const SchemaChoice = Type.Object(
 )
 
 const TypedHeaders = Type.Array(Type.Object({ key: Type.String(), value: orNull(Type.String()) }))
+const writeId = Type.Optional(Type.String({ description: 'Makes it idempotent' }))
 
 export const RecordDraft = Type.Object(
   {
@@ -340,7 +341,8 @@ export const RecordDraft = Type.Object(
     isBase64: Type.Optional(Type.Boolean()),
     keySchema: Type.Optional(SchemaChoice),
     valueSchema: Type.Optional(SchemaChoice),
-    headers: Type.Optional(TypedHeaders)
+    headers: Type.Optional(TypedHeaders),
+    writeId
   },
   { additionalProperties: false }
 )
@@ -356,7 +358,8 @@ export const CopyChanges = Type.Object(
     valueSchema: Type.Optional(SchemaChoice),
     originalMs: Type.Optional(Type.Number({ description: 'Refuses an original with another timestamp' })),
     dropHeaders: Type.Optional(Type.Array(Type.Integer({ minimum: 0 }), { description: 'Their positions, from 0' })),
-    addHeaders: Type.Optional(TypedHeaders)
+    addHeaders: Type.Optional(TypedHeaders),
+    writeId
   },
   { additionalProperties: false, description: 'Whatever is not named here keeps its bytes' }
 )

@@ -2,6 +2,7 @@
 import type { Page } from 'playwright-core'
 import { test } from 'tap'
 import { GroupMember } from '../../../clients/remote/group-member.ts'
+import { Stage } from '../queue/stage.ts'
 import { LONG_IN_CHROMIUM, openPage } from './chromium.ts'
 import { HeldRequests } from './held-requests.ts'
 import { Workbench } from './workbench.ts'
@@ -96,10 +97,54 @@ test('the page of a group', LONG_IN_CHROMIUM, async t => {
     t.equal(await bench.pending('e'), 49)
   })
 
-  await t.test("a change of the attempts says that a worker's option replaces it", async t => {
+  await t.test('Escape does not wait for a preview', async t => {
     const page = await openPage(t, `${groups}/e`)
-    await press(page, 'Retries')
-    await page.getByRole('spinbutton', { name: 'Attempts' }).fill('7')
-    t.match(await page.locator('dialog .warning').textContent(), /worker whose code sets attempts/)
+    const requests = await HeldRequests.of(page)
+    requests.hold()
+    await press(page, 'Redrive dead letters')
+    await page.locator('dialog footer [aria-disabled=true]').waitFor()
+    await page.keyboard.press('Escape')
+    await t.resolves(page.locator('dialog').waitFor({ state: 'detached' }))
+  })
+
+  await t.test('a write whose response was lost is not written again, but a repetition is', async t => {
+    await bench.topic('f')
+    const page = await openPage(t, `${bench.address}/#/topics/f`)
+    await press(page, 'Write a record')
+    await page.route('**/api/topics/f/records', route => route.fetch().then(() => route.abort()), { times: 1 })
+    await press(page, 'Write')
+    await page.locator('dialog .problem').waitFor()
+    t.equal(await bench.end('f'), 1)
+    await press(page, 'Write')
+    await page.getByText('Written.').waitFor()
+    t.equal(await bench.end('f'), 1)
+    await press(page, 'Repeat')
+    await page.getByText('Written (2 times)').waitFor()
+    t.equal(await bench.end('f'), 2)
+  })
+
+  await t.test("saved attempts last until a worker's option replaces them, as the dialog says", async t => {
+    await Stage.use(bench.bootstrap, 'g', async stage => {
+      await stage.fill(['1'])
+      await stage.take(1)
+      const page = await openPage(t, `${groups}/g`)
+      const attempts = page.getByRole('spinbutton', { name: 'Attempts' })
+      await press(page, 'Retries')
+      await attempts.fill('7')
+      await page.getByLabel('Failed jobs').selectOption('skip')
+      t.match(await page.locator('dialog .warning').textContent(), /worker whose code sets attempts/)
+      await press(page, 'Save')
+      await page.locator('dialog').waitFor({ state: 'detached' })
+      for (const [options, shown] of [
+        [{}, '7'],
+        [{ attempts: 3 }, '3']
+      ] as const) {
+        await stage.write(['next'])
+        await stage.take(1, 'accept', options)
+        await page.reload()
+        await press(page, 'Retries')
+        t.strictSame([await attempts.inputValue(), await page.getByLabel('Failed jobs').inputValue()], [shown, 'skip'])
+      }
+    })
   })
 })

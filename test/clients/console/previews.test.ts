@@ -41,8 +41,10 @@ test('previews on one broker', async t => {
     await bench.topic('b', 10, 3)
     await bench.commit('b', 2)
     await bench.write('b', 40, 1)
-    const shift = await run(bench, ['group', 'seek', 'b', '--by', '+1', '--topic', 'b'])
-    shows(t, shift, { code: 1, err: /no committed offset to move in b:1;/ })
+    for (const choice of [[], ['--topic', 'b']]) {
+      const shift = await run(bench, ['group', 'seek', 'b', '--by', '+1', ...choice])
+      shows(t, shift, { code: 1, err: /no committed offset to move in b:1;/ })
+    }
     shows(t, await run(bench, ['group', 'seek', 'b', '--to', 'end']), { out: /1 +- +40 +40 skipped/ })
     t.strictSame(await bench.committed('b'), [10, 40, 0])
   })
@@ -55,6 +57,10 @@ test('previews on one broker', async t => {
       member.position({ topic: 'c', partition: 0, offset })
       await member.commit()
     }
+    await member.join()
+    const toStart = await previewed(bench, 'POST groups/c/seek', { to: 'start' })
+    await reach(20)
+    shows(t, await toStart(), { data: { partitions: [{ from: 20, to: 0 }] } }, 'the first commit has come meanwhile')
     await reach(5)
     const skip = await previewed(bench, 'POST groups/c/seek', { to: '10' })
     await reach(12)
@@ -101,6 +107,8 @@ test('previews on one broker', async t => {
     const { id } = (await confirm()).data
     await until(async () => (await bench.do(`GET replays/${id}`)).state === 'done')
     t.equal(await bench.end('f2'), 10)
+    const { warnings } = await bench.do('POST replays', { ...request, dryRun: true })
+    shows(t, warnings, [/same offsets into f2 has been started before/])
     const again = await previewed(bench, 'POST replays', request)
     const topics = [{ name: 'f', partitions: [{ partitionIndex: 0, offset: 1 }] }]
     await bench.remote.any(deleteRecords, { topics, timeoutMs: 10_000 })
@@ -108,6 +116,16 @@ test('previews on one broker', async t => {
     shows(t, await bench.do('POST replays', { ...request, filters: ['value="record 9"'], dryRun: true }), {
       records: 1
     })
+  })
+
+  await t.test('equal writes with one id take effect once, unless the first has failed', async t => {
+    const write = (value: string) => bench.ask('POST topics/g/records', { value, partition: 1, writeId: 'one' })
+    await bench.topic('g')
+    t.not((await write('a')).status, 200)
+    await bench.do('PATCH topics/g', { partitions: 2 })
+    await until(async () => (await bench.do('GET topics/g')).partitions.length === 2)
+    shows(t, await Promise.all(['a', 'a', 'b'].map(write)), [{ status: 200 }, { status: 200 }, { status: 200 }])
+    t.equal((await bench.do('GET topics/g/records')).records.length, 2)
   })
 })
 
@@ -136,6 +154,17 @@ test('previews on three brokers', longOnly, async t => {
     await bench.queue('c', 90)
     await Promise.all([1, 2, 3].map(() => run(cluster, ['group', 'redrive', 'c'])))
     t.equal(await bench.end('c'), 190)
+  })
+
+  await t.test('actions go on, once, when the broker of the claims stops responding', async t => {
+    await bench.queue('e', 20)
+    cluster.process(1).pause()
+    await Promise.all([1, 2].map(() => run(cluster, ['group', 'redrive', 'e'])))
+    const { out } = await run(cluster, ['consume', 'e', '--from', '100', '--exit', '--format', '%v'])
+    t.equal(out.match(/record/g)?.length, 20)
+    cluster.process(1).resume()
+    // The next scene needs broker 1, which reports the end 100 until it has learnt what it has missed.
+    await until(async () => (await bench.end('e')) === 120)
   })
 
   await t.test('a seek names a partition without a leader, and changes nothing', async t => {

@@ -20,6 +20,7 @@ import type { Certificate } from '../../contract/security.ts'
 import { MoveRuns } from '../moves/runs.ts'
 import { Previews } from '../previews.ts'
 import { Replays } from '../records/replays.ts'
+import { Writes } from '../records/writes.ts'
 import { Cached } from './cached.ts'
 import { ChangingClients } from './changing-clients.ts'
 import { groupFindings } from './group-findings.ts'
@@ -78,6 +79,7 @@ export class ClusterAccess {
   readonly schemas: SchemaAccess
   traffic = new Traffic()
   readonly replays = new Replays()
+  readonly writes = new Writes()
   readonly previews = new Previews()
   readonly moves = new MoveRuns(this.previews)
   readonly lags = new Lags()

@@ -112,7 +112,7 @@ export const recordRoutes: readonly Route[] = [
     params: Named,
     body: RecordDraft,
     response: Done,
-    handle: async ({ params: { topic }, body }, cluster) => {
+    handle: async ({ params, body }, cluster) => {
       const { partition = null, key = null, value, headers = [], isBase64 = false } = body
       const bytesOf = (text: string | null): Buffer | null => {
         if (text === null) return null
@@ -121,13 +121,13 @@ export const recordRoutes: readonly Route[] = [
         throw new MoldauError('ERR_USAGE', 'the key or the value is not valid base64')
       }
       const record = {
-        topic,
+        topic: params.topic,
         partition,
         key: bytesOf(key),
         value: bytesOf(value),
         headers: headers.map(each => ({ key: each.key, value: each.value === null ? null : Buffer.from(each.value) }))
       }
-      await write(cluster, await withSchemas(cluster.schemas.client, record, body))
+      await cluster.writes.once({ params, body }, () => write(cluster, record, body))
       return { done: true }
     }
   }),
@@ -140,8 +140,10 @@ export const recordRoutes: readonly Route[] = [
     body: CopyChanges,
     response: Done,
     handle: async ({ params, body }, cluster) => {
-      const original = await oneRecord(await cluster.remote(), params.topic, params.partition, params.offset)
-      await write(cluster, await withSchemas(cluster.schemas.client, copyOf(original, params, body), body))
+      await cluster.writes.once({ params, body }, async () => {
+        const original = await oneRecord(await cluster.remote(), params.topic, params.partition, params.offset)
+        await write(cluster, copyOf(original, params, body), body)
+      })
       return { done: true }
     }
   }),
@@ -178,8 +180,9 @@ function withLists<T extends { partition?: number[]; filter?: string[] }>({ part
   return { ...others, ...(partition && { partitions: partition }), ...(filter && { filters: filter }) }
 }
 
-async function write(cluster: ClusterAccess, record: OutgoingRecord): Promise<void> {
+async function write(cluster: ClusterAccess, record: OutgoingRecord, body: RecordDraft | CopyChanges): Promise<void> {
+  const encoded = await withSchemas(cluster.schemas.client, record, body)
   const writer = await RecordWriter.open(await cluster.remote())
-  await writer.write(record)
+  await writer.write(encoded)
   await writer.flush()
 }

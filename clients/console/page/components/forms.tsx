@@ -23,6 +23,8 @@ interface ActionProps extends FormProps {
   readonly success?: { readonly text: string; readonly input: unknown }
   /** Runs the action when the dialog opens. */
   readonly startsAtOnce?: boolean
+  /** The running action changes nothing, so Escape need not wait for it. */
+  readonly isPlanning?: boolean
 }
 
 /** A dialog with a form whose submit button runs one action. */
@@ -53,7 +55,7 @@ export function ActionDialog(props: ActionProps) {
     if (times > 0 || error !== null) outcome.current?.scrollIntoView({ block: 'center' })
   }, [times, error])
   return (
-    <Dialog title={title} isBusy={isBusy} onClose={onClose}>
+    <Dialog title={title} isBusy={isBusy && !props.isPlanning} onClose={onClose}>
       <form onSubmit={submit}>
         {children}
         <div ref={outcome}>
@@ -128,6 +130,7 @@ export function PreviewDialog<Plan>({ asked, preview, show, verb, allows, action
       verb={shown === null ? 'Preview' : verb(shown.plan)}
       isDangerous={shown !== null && form.isDangerous === true}
       isIncomplete={form.isIncomplete === true || (shown !== null && allows?.(shown.plan) === false)}
+      isPlanning={isPlanning}
       action={step}
     >
       {form.children}

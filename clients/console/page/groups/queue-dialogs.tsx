@@ -87,8 +87,8 @@ export function RetriesDialog({ data, bootstrap, onClose }: Props) {
       />
       {(deliveries !== undefined || failed !== undefined) && (
         <p class="notice warning">
-          A worker whose code sets <code>attempts</code> or <code>deadLetters</code> restores that value for all workers
-          when it starts. Change or remove the option there too.
+          A worker whose code sets <code>attempts</code> or <code>deadLetters</code> replaces what you save here with
+          its own value, for all workers, when it starts. Change or remove the option there too.
         </p>
       )}
     </ActionDialog>

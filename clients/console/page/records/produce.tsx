@@ -91,16 +91,25 @@ interface WriteProps {
   readonly children?: ComponentChildren
 }
 
+/** Browsers offer `randomUUID` only over HTTPS and on localhost. */
+const newWriteId = (): string => crypto.getRandomValues(new Uint32Array(4)).join('-')
+
 /** Stays open after a write, so that the user can write further records. */
 export function WriteDialog({ path, body, command, ...form }: WriteProps) {
   const withRefresh = useListRefresh()
+  // The id stays until a write is known to have succeeded, so the broker recognizes a repeated attempt.
+  const writeId = useRef(newWriteId())
+  const write = async (): Promise<void> => {
+    await withRefresh(request<void>('POST', path, { ...body, writeId: writeId.current }))
+    writeId.current = newWriteId()
+  }
   const isComplete = form.needs.every(each => each.data !== null)
   return (
     <ActionDialog
       {...form}
       verb="Write"
       command={command !== null && isComplete ? command : []}
-      action={() => withRefresh(request<void>('POST', path, body))}
+      action={write}
       success={{ text: 'Written', input: body }}
     />
   )
