@@ -10,7 +10,7 @@ import { filterOf } from '../../../clients/console/api/records/filters.ts'
 import { bytesView } from '../../../clients/console/api/records/record-view.ts'
 import { jobRates } from '../../../clients/console/contract/job-rates.ts'
 import { filtersOf } from '../../../clients/console/page/text/conditions.ts'
-import { duration, localInput, shortIds, utcOf } from '../../../clients/console/page/text/format.ts'
+import { duration, localInput, shortIds, utcOf, withLocalTimes } from '../../../clients/console/page/text/format.ts'
 import { hexDump } from '../../../clients/console/page/text/hex.ts'
 import { amountText } from '../../../clients/console/page/text/setting-value.ts'
 import { commandLine } from '../../../clients/console/page/text/terminal.ts'
@@ -235,6 +235,8 @@ test('the page shows durations, times and bytes in a readable form', t => {
   t.equal(utcOf(localInput('2026-12-18T14:00:00Z')), '2026-12-18T14:00:00Z')
   t.equal(localInput(utcOf('0002-12-18T14:00')), '0002-12-18T14:00', 'a year whose first digit has been typed')
   t.equal(utcOf('x'), '')
+  const utc = new Date(2026, 11, 18, 14, 3, 5).toISOString()
+  t.equal(withLocalTimes(`a record of ${utc}, and 'time ${utc}'`), `a record of 2026-12-18 14:03:05, and 'time ${utc}'`)
   t.equal(shortIds('left the group: app-0f0e1d2c-1111-2222-3333-444455556666'), 'left the group: app-0f0e')
   t.equal(hexDump('A\x00\xff'), `000000  41 00 ff${' '.repeat(41)}A..`)
   t.end()

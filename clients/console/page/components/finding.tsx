@@ -1,7 +1,7 @@
 // A finding of a check, with its advice, its links and its consequences.
 import type { Finding } from '../../contract/contract.ts'
 import { linkTo } from '../state/router.ts'
-import { capital, plural } from '../text/format.ts'
+import { capital, plural, withLocalTimes } from '../text/format.ts'
 
 export function FindingNotice({ finding, consequences = [] }: { finding: Finding; consequences?: readonly Finding[] }) {
   const { level, text, advice } = finding
@@ -9,7 +9,7 @@ export function FindingNotice({ finding, consequences = [] }: { finding: Finding
   const hasProblem = consequences.some(each => each.level === 'problem')
   return (
     <div class={`notice ${hasProblem ? 'problem' : level}${consequences.length > 0 ? ' cause' : ''}`}>
-      <strong>{capital(text)}</strong>
+      <strong>{capital(withLocalTimes(text))}</strong>
       {advice && <Advice text={advice} />}
       <Links finding={finding} />
       {consequences.length > 0 && (
@@ -18,7 +18,7 @@ export function FindingNotice({ finding, consequences = [] }: { finding: Finding
           <ul>
             {consequences.map(each => (
               <li>
-                {capital(each.text)}
+                {capital(withLocalTimes(each.text))}
                 <Links finding={each} />
               </li>
             ))}

@@ -4,6 +4,7 @@ import type { ComponentChildren } from 'preact'
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { messageOf } from '../state/api.ts'
 import { CallerContext } from '../state/session.ts'
+import { withLocalTimes } from '../text/format.ts'
 import { visible } from '../text/visible.ts'
 
 /** Sets the title of the window, and moves the focus to the heading, so that screen readers announce the new page. */
@@ -34,7 +35,7 @@ export function Loading() {
 export function Problem({ text }: { text: string }) {
   return (
     <p class="notice problem" role="alert">
-      {text}
+      {withLocalTimes(text)}
     </p>
   )
 }

@@ -2,6 +2,7 @@
 import type { FilterMistake, RecordPage } from '../../contract/contract.ts'
 import { Problem } from '../components/ui.tsx'
 import { whyNoCondition } from '../text/conditions.ts'
+import { withLocalTimes } from '../text/format.ts'
 
 type Notes = RecordPage['notes']
 
@@ -24,7 +25,7 @@ export function NoteList({ texts }: { texts: readonly string[] }) {
     <>
       {texts.map(text => (
         <p class="notice warning filter-notice" role="status">
-          {sentence(text)}
+          {sentence(withLocalTimes(text))}
         </p>
       ))}
     </>

@@ -50,6 +50,11 @@ export function time(ms: number | null | undefined, withMs = false): string {
   return `${day} ${clock}${withMs ? `.${pad(date.getMilliseconds(), 3)}` : ''}`
 }
 
+/** The messages of a broker have times in UTC. One in quotes is the user's own text, and stays. */
+export function withLocalTimes(message: string): string {
+  return message.replace(/(?<= )\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z(?![\w'"])/g, utc => time(Date.parse(utc)))
+}
+
 /** Converts a UTC time, as it appears in a URL, to the value of an <input type="datetime-local">. */
 export function localInput(iso: string): string {
   const date = new Date(iso)
