@@ -107,8 +107,6 @@ test('previews on one broker', async t => {
     const { id } = (await confirm()).data
     await until(async () => (await bench.do(`GET replays/${id}`)).state === 'done')
     t.equal(await bench.end('f2'), 10)
-    const { warnings } = await bench.do('POST replays', { ...request, dryRun: true })
-    shows(t, warnings, [/same offsets into f2 has been started before/])
     const again = await previewed(bench, 'POST replays', request)
     const topics = [{ name: 'f', partitions: [{ partitionIndex: 0, offset: 1 }] }]
     await bench.remote.any(deleteRecords, { topics, timeoutMs: 10_000 })

@@ -183,7 +183,6 @@ async function start(body: ReplayRequest, cluster: ClusterAccess, around: Surrou
       await refuseExpired(remote, ranges, { ...search, filter: filterOf(filters), expiry, into })
     }
     if (dryRun) {
-      if (plan.lastRun) warnings.push(`a replay from the same offsets into ${into} has been started before`)
       const range = { ...rangeOf(parts), ...(await counted(remote, ranges, search)), preview: keep(plan) }
       return { ...range, id: null, state: 'preview', error: null, done: 0, copied: 0, rest: [], warnings }
     }
