@@ -64,7 +64,7 @@ test('a topic in the list can have both cleanup policies, lists as values, and u
       text
     )
   }
-  t.throws(() => parse('a:retention.ms=7 days'), /x: topic a: retention\.ms/)
+  t.throws(() => parse('a:retention.ms=7 moons'), /x: topic a: retention\.ms/)
   t.throws(() => parse('a:retension.ms=7d'), /did you mean retention\.ms/)
   t.end()
 })

@@ -1,11 +1,14 @@
 // A leader of this version stores batches of kafkajs whose sequence numbers repeat. Followers that run another program
 // must replicate them.
 import assert from 'node:assert/strict'
+import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
+import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
+import { ConfigOperation } from '../../../replication/controller/configs/configs.ts'
 import { sendToFirst } from './cluster-requests.ts'
 import { until } from './suite.ts'
 
@@ -35,4 +38,8 @@ export async function expectReusedSequencesReplicated(leader: string, brokerIds:
     const { errorCode, baseOffset } = responses[0]!.partitionResponses[0]!
     assert.deepEqual([errorCode, baseOffset], [ErrorCode.NONE, offset])
   }
+  // `doctor` warns about a topic that needs all its replicas.
+  const removal = { name: 'min.insync.replicas', configOperation: ConfigOperation.DELETE, value: null }
+  const resources = [{ resourceType: ResourceType.TOPIC, resourceName: TOPIC, configs: [removal] }]
+  await sendToFirst(leader, incrementalAlterConfigs, 1, { resources })
 }

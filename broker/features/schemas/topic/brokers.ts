@@ -114,7 +114,7 @@ export class Brokers {
     this.live = own.brokers.map(each => each.nodeId)
     const replicas = partitionIn(own)?.replicaNodes ?? this.live
     const isUnknown = own.topics[0]?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    const needed = replicas.length >= 3 ? Math.floor(replicas.length / 2) + 1 : isUnknown ? 2 : 1
+    const needed = replicas.length < 3 ? (isUnknown ? 2 : 1) : Math.floor(replicas.length / 2) + 1
     const others = replicas.filter(each => each !== this.own)
     const isMajorityDown = replicas.filter(each => this.live.includes(each)).length < needed
     const views =
