@@ -5,6 +5,7 @@ import { GroupMember } from '../../../clients/remote/group-member.ts'
 import { topicsOf } from '../../../clients/remote/topics.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
+import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import { longOnly } from '../../form.ts'
 import { shows } from '../../harness/shows.ts'
 import { until } from '../../harness/waiting.ts'
@@ -163,12 +164,14 @@ test('previews on three brokers', longOnly, async t => {
     cluster.process(1).resume()
     // The next scene needs broker 1, which reports the end 100 until it has learnt what it has missed.
     await until(async () => (await bench.end('e')) === 120)
+    // A topic cannot be created on it while it is fenced.
+    for (const id of [2, 3]) await until(async () => (await remote.to(id, describeCluster, {})).brokers.length === 3)
   })
 
   await t.test('a seek names a partition without a leader, and changes nothing', async t => {
     const assignments = [2, 3, 1].map((id, partitionIndex) => ({ partitionIndex, brokerIds: [id] }))
     const topics = [{ name: 'd', numPartitions: -1, replicationFactor: -1, assignments }]
-    await remote.any(createTopics, { topics, timeoutMs: 30_000 })
+    shows(t, await remote.any(createTopics, { topics, timeoutMs: 30_000 }), { topics: [{ errorCode: 0 }] })
     await until(() => topicsOf(remote, ['d']).catch(() => null))
     for (const partition of [0, 1, 2]) await bench.write('d', 10, partition)
     await bench.commit('d', 10, 10, 10)
