@@ -1,12 +1,12 @@
 // Makes an action take effect once if it is sent twice: a run claims its action at one broker while it executes.
 // Apache Kafka and older releases grant every claim, so only the comparison with the preview protects there.
 import { hash, randomUUID } from 'node:crypto'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { ArgumentOf } from '../../protocol/calls/calls.ts'
 import { CLAIM_MS } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ignoreFailure, MoldauError } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
+import { pause } from '../pause.ts'
 import { unlessDenied } from '../remote/denied.ts'
 import { type Remote, ResponseError } from '../remote/remote.ts'
 
@@ -58,7 +58,7 @@ export class Claim {
       if (lastRun !== null && other !== lastRun) throw changedSincePreview(`another ${action.text} has begun or ended`)
       if (performance.now() > untilMs)
         throw new MoldauError('ERR_CONFLICT', `another ${action.text} is in progress; nothing was changed`)
-      await sleep(POLL_MS)
+      await pause(POLL_MS)
     }
     claim.#timer = setInterval(() => void claim.#hold(claim.#runId).catch(ignoreFailure), RENEW_MS).unref()
     return claim

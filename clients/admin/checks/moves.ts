@@ -1,6 +1,6 @@
 // Checks for a balance or drain that nothing carries on, because the command or the broker that ran it has stopped.
-import { setTimeout as pause } from 'node:timers/promises'
 import { ignoreFailure } from '../../../protocol/failure.ts'
+import { pause } from '../../pause.ts'
 import { reassignmentsOf } from '../../remote/reassignments.ts'
 import type { Remote } from '../../remote/remote.ts'
 import { runStateOf } from '../balance/run-state.ts'
