@@ -21,8 +21,8 @@ import { REGISTRY_DEFAULTS, serveRegistryOf } from './launch/in-process/registry
 import { type Faults, RequestFaults } from './launch/in-process/request-faults.ts'
 import { runRetention } from './launch/in-process/retention.ts'
 import { storageFor } from './launch/in-process/storage.ts'
+import { removeTemporaryDirectory } from './launch/temporary-directory.ts'
 import { announceClock } from './queue/broker-clocks.ts'
-import { removeTemporaryDirectory } from './temporary-directory.ts'
 
 // Without a name for what kafka() returns, TypeScript cannot write the declarations of a module that exports it.
 export type * from './kafkajs/types.ts'
@@ -33,10 +33,10 @@ export type { RecordToProduce } from './launch/in-process/given-records.ts'
 export type { DescribedSchema, GivenSchema, GivenSchemas } from './launch/in-process/given-schemas.ts'
 export type { Inspection } from './launch/in-process/records.ts'
 export type { FaultError, FaultOptions, Faults } from './launch/in-process/request-faults.ts'
+export type { TopicRecord } from './operations/records/topic-record.ts'
 export type { AddOptions, Job, NewJob, Queue, ReleaseOptions } from './queue/job.ts'
 export type { Backoff, QueueOptions } from './queue/options.ts'
 export { queue } from './queue/queue.ts'
-export type { TopicRecord } from './records/topic-record.ts'
 
 export interface StartBrokerOptions {
   /** If a directory is given here, stop() keeps it. By default, the broker uses a temporary directory, which stop()

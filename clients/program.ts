@@ -6,7 +6,7 @@ import { MoldauError } from '../protocol/failure.ts'
 import { similarSubcommand } from './commands/arguments/translate.ts'
 import { note } from './commands/base/print.ts'
 import { CommandWithUsage } from './commands/usage.ts'
-import { readInputFile } from './input-file.ts'
+import { readInputFile } from './operations/input-file.ts'
 
 function assignment(value: string, earlier: readonly string[]): readonly string[] {
   if (!/^[^=\s]+=/.test(value)) throw new InvalidArgumentError('It must be key=value.')

@@ -27,11 +27,11 @@ const ROOMS: Record<string, readonly string[]> = {
   preact: ['clients/console/page/'],
   level: ['storage/catalog/catalog.ts', 'storage/catalog/directory/snapshot-cache.ts'],
   'classic-level': ['storage/catalog/catalog.ts', 'storage/catalog/directory/snapshot-cache.ts'],
-  msgpackr: ['storage/', 'clients/records/message-pack.ts'],
+  msgpackr: ['storage/', 'clients/operations/records/message-pack.ts'],
   kafkajs: ['clients/'],
   'kafkajs/src': ['clients/kafkajs/hooks/'],
   aws4: ['storage/store/s3/'],
-  'csv-parse': ['clients/records/csv-document.ts'],
+  'csv-parse': ['clients/operations/records/csv-document.ts'],
   'node:fs': [
     'storage/files/direct-writes.ts',
     'storage/files/file-lock.ts',
@@ -166,7 +166,7 @@ const ORDERS: Record<string, readonly string[]> = {
     'main.tsx'
   ],
   // dev comes last, so that production code does not import it.
-  'clients/launch': ['local-apply.ts', 'processes', 'in-process', 'machine', 'dev']
+  'clients/launch': ['local-apply.ts', 'temporary-directory.ts', 'processes', 'in-process', 'machine', 'dev']
 }
 
 const orders: Rule = tree =>

@@ -1,4 +1,4 @@
-// Offsets before which consumers have to wait, until a tool has moved their groups past them (clients/admin/replace/).
+// Offsets before which consumers have to wait, until a tool has moved their groups past them (clients/operations/replace/).
 // Holds are only in memory and expire by themselves: without one, a group repeats records, but loses none.
 import type { PartitionRange } from '../../protocol/calls/replacement.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'

@@ -4,9 +4,9 @@ import { type Command, InvalidArgumentError } from 'commander'
 import { settingOf } from '../../broker/config/settings/table.ts'
 import { underlyingKey } from '../../broker/config/sources/sources.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import { checkResource } from '../admin/settings.ts'
-import { type Resource, settingsOf, titleOf } from '../remote/configs.ts'
-import { hintFor } from '../remote/topics.ts'
+import { type Resource, settingsOf, titleOf } from '../operations/requests/configs.ts'
+import { hintFor } from '../operations/requests/topics.ts'
+import { checkResource } from '../operations/settings.ts'
 import { type ConfirmFlags, yesOption } from './base/confirm.ts'
 import {
   type ConnectionFlags,

@@ -3,11 +3,11 @@
 import type { Command } from 'commander'
 import { ignoreFailure, isFailure, MoldauError } from '../../protocol/failure.ts'
 import type { Uuid } from '../../protocol/types.ts'
-import { deletedTopics, purgeTopic } from '../admin/deleted-topics.ts'
-import { ageText, bytesText, plural } from '../admin/quantities.ts'
-import { isExpiry } from '../admin/replace/effects.ts'
-import { forecastUndelete, type UndeleteForecast, undeleteOrReplace } from '../admin/replace/undelete.ts'
-import type { Remote } from '../remote/remote.ts'
+import { deletedTopics, purgeTopic } from '../operations/deleted-topics.ts'
+import { ageText, bytesText, plural } from '../operations/quantities.ts'
+import { isExpiry } from '../operations/replace/effects.ts'
+import { forecastUndelete, type UndeleteForecast, undeleteOrReplace } from '../operations/replace/undelete.ts'
+import type { Remote } from '../operations/requests/remote.ts'
 import { type ConfirmFlags, confirm, yesOption } from './base/confirm.ts'
 import {
   type ConnectionFlags,

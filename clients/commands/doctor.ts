@@ -1,7 +1,7 @@
 // moldau doctor: connects as a client does, and reports what is wrong and what to do.
 import type { Command } from 'commander'
-import { examine } from '../admin/checks/index.ts'
-import { NoBrokerError } from '../remote/remote.ts'
+import { examine } from '../operations/checks/index.ts'
+import { NoBrokerError } from '../operations/requests/remote.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput } from './base/connection-flags.ts'
 import { type PatienceFlags, printFinding, withImpatientRemote, withPatience } from './base/findings.ts'
 import { printJson } from './base/print.ts'

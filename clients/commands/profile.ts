@@ -3,10 +3,10 @@ import { resolve } from 'node:path'
 import { type Command, InvalidArgumentError } from 'commander'
 import { withProvidedValues } from '../../broker/config/sources/providers.ts'
 import { MoldauError } from '../../protocol/failure.ts'
-import { propertiesText } from '../admin/secure/properties-edit.ts'
-import { BOOTSTRAP_VARIABLE, DEFAULT_BOOTSTRAP, parseAddresses } from '../remote/addresses.ts'
-import { timeLimits } from '../remote/time-limits.ts'
-import { REGISTRY_URL, registryAt } from '../schemas/by-url.ts'
+import { BOOTSTRAP_VARIABLE, DEFAULT_BOOTSTRAP, parseAddresses } from '../operations/requests/addresses.ts'
+import { timeLimits } from '../operations/requests/time-limits.ts'
+import { REGISTRY_URL, registryAt } from '../operations/schemas/by-url.ts'
+import { propertiesText } from '../operations/secure/properties-edit.ts'
 import {
   type ClientProperties,
   type ConnectionFlags,

@@ -2,10 +2,10 @@
 import { type Command, InvalidArgumentError } from 'commander'
 import { MoldauError } from '../../protocol/failure.ts'
 import { listed } from '../../protocol/listing.ts'
-import { ageText } from '../admin/quantities.ts'
-import { blockedBy, HANGING, type OpenTransaction, openTransactions, ownerOf } from '../admin/transactions.ts'
-import type { Remote } from '../remote/remote.ts'
-import { abortRecords, fence } from '../remote/transactions.ts'
+import { ageText } from '../operations/quantities.ts'
+import type { Remote } from '../operations/requests/remote.ts'
+import { abortRecords, fence } from '../operations/requests/transactions.ts'
+import { blockedBy, HANGING, type OpenTransaction, openTransactions, ownerOf } from '../operations/transactions.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,

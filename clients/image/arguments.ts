@@ -5,7 +5,7 @@ import { parseArgs } from 'node:util'
 import { usualPaths } from '../../broker/config/images/mounted-files.ts'
 import { readSettingsFile, type SettingsFile } from '../../broker/config/sources/file-text.ts'
 import type { Arguments } from '../../broker/config/sources/sources.ts'
-import { readInputFile } from '../input-file.ts'
+import { readInputFile } from '../operations/input-file.ts'
 
 /** The other images write the variables to a file before Kafka's scripts read it. Here, that file does not exist, and
  *  naming it means the variables. */

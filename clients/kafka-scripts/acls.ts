@@ -9,8 +9,8 @@ import {
 } from '../../protocol/acls.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
 import { printLine } from '../commands/base/print.ts'
-import { type AclSelection, addAcls, listAcls, type NamedAcl, removeAcls, sorted } from '../remote/acls.ts'
-import type { Remote } from '../remote/remote.ts'
+import { type AclSelection, addAcls, listAcls, type NamedAcl, removeAcls, sorted } from '../operations/requests/acls.ts'
+import type { Remote } from '../operations/requests/remote.ts'
 import { CONNECTION_FLAGS, withCluster } from './cluster-access.ts'
 import { Flags, refuse } from './flags.ts'
 

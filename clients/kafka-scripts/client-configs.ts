@@ -2,9 +2,9 @@
 import { MoldauError } from '../../protocol/failure.ts'
 import { MIN_ITERATIONS, SCRAM_MECHANISMS, type ScramMechanism } from '../../protocol/scram.ts'
 import { printLine } from '../commands/base/print.ts'
-import { alterQuota, listQuotas, type QuotaEntity } from '../remote/quotas.ts'
-import type { Remote } from '../remote/remote.ts'
-import { deleteCredentials, listUsers, setCredential } from '../remote/users.ts'
+import { alterQuota, listQuotas, type QuotaEntity } from '../operations/requests/quotas.ts'
+import type { Remote } from '../operations/requests/remote.ts'
+import { deleteCredentials, listUsers, setCredential } from '../operations/requests/users.ts'
 import { refuse } from './flags.ts'
 
 export interface Entity {

@@ -1,11 +1,11 @@
 // kafka-console-producer: writes each line of standard input as a record.
 import { MoldauError } from '../../protocol/failure.ts'
 import { CODECS } from '../../protocol/records/batch.ts'
-import { createOnFirstUse } from '../admin/topics.ts'
 import { interrupts } from '../commands/base/interrupt.ts'
-import { linesOf } from '../records/lines.ts'
-import { checkWritable } from '../remote/topics.ts'
-import { type OutgoingRecord, RecordWriter } from '../remote/writer.ts'
+import { linesOf } from '../operations/records/lines.ts'
+import { checkWritable } from '../operations/requests/topics.ts'
+import { type OutgoingRecord, RecordWriter } from '../operations/requests/writer.ts'
+import { createOnFirstUse } from '../operations/topics.ts'
 import { CONNECTION_FLAGS, clientProperties, withCluster } from './cluster-access.ts'
 import { Flags, refuse } from './flags.ts'
 

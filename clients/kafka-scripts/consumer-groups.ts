@@ -1,10 +1,10 @@
 // kafka-consumer-groups: lists the consumer groups, and shows their offsets and lags.
 import { MoldauError } from '../../protocol/failure.ts'
 import { note, printLine, printTable } from '../commands/base/print.ts'
-import { committedOffsets, groupInfo, groupNames } from '../remote/groups.ts'
-import { boundsOf } from '../remote/places.ts'
-import type { Remote } from '../remote/remote.ts'
-import { keyOf } from '../remote/topics.ts'
+import { committedOffsets, groupInfo, groupNames } from '../operations/requests/groups.ts'
+import { boundsOf } from '../operations/requests/places.ts'
+import type { Remote } from '../operations/requests/remote.ts'
+import { keyOf } from '../operations/requests/topics.ts'
 import { CONNECTION_FLAGS, withCluster } from './cluster-access.ts'
 import { Flags } from './flags.ts'
 

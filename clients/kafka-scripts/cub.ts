@@ -1,7 +1,7 @@
 // cub, the program with which init steps of Confluent's images wait for Kafka and for the services around it.
 import { MoldauError } from '../../protocol/failure.ts'
-import { pause } from '../pause.ts'
-import type { Remote } from '../remote/remote.ts'
+import { pause } from '../cluster/pause.ts'
+import type { Remote } from '../operations/requests/remote.ts'
 import { CONNECTION_FLAGS, RETRY_MS, withCluster } from './cluster-access.ts'
 import { Flags, refuse } from './flags.ts'
 

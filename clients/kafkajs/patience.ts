@@ -1,8 +1,8 @@
 // How long to retry, by the option `retry`.
 import type { Logger, RetryOptions } from 'kafkajs'
 import { backoffEndsMs } from '../cluster/backoff.ts'
+import { pause } from '../cluster/pause.ts'
 import { pauseMsAfter } from '../cluster/waiting.ts'
-import { pause } from '../pause.ts'
 import type { Failure } from './errors.ts'
 import { isRetriable, kafkajsErrorOf } from './errors.ts'
 import { kafkajs } from './hooks/stock.ts'

@@ -3,7 +3,7 @@
 import { MoldauError } from '../../protocol/failure.ts'
 import { notBeforeOf } from '../../protocol/not-before.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
-import { plural } from '../admin/quantities.ts'
+import { plural } from '../operations/quantities.ts'
 import type { Delivery } from './lock.ts'
 
 /** Only for a group that has turned dead letters off. Called when the leader has confirmed the outcome. */

@@ -1,6 +1,6 @@
 // A job is one delivery of a record to one worker. The broker locks the record for that worker until the worker settles
 // the job by accepting, releasing or rejecting it.
-import type { TopicRecord } from '../records/topic-record.ts'
+import type { TopicRecord } from '../operations/records/topic-record.ts'
 
 export interface Job extends TopicRecord {
   readonly topic: string

@@ -7,7 +7,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { shareGroupHeartbeat } from '../../protocol/messages/share-group-heartbeat.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import { meaningOf } from '../cluster/errors.ts'
-import { type ClusterMetadata, type Remote, ResponseError } from '../remote/remote.ts'
+import { type ClusterMetadata, type Remote, ResponseError } from '../operations/requests/remote.ts'
 import { RETRY_MS } from './held-locks.ts'
 import type { SharePartition } from './lock.ts'
 

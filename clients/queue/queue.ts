@@ -1,7 +1,7 @@
 // queue(): the records of topics as jobs, for a loop or for a handler. The worker is loaded at the first use, so that
 // the entry of the package stays small.
 
-import type { OutgoingRecord } from '../remote/writer.ts'
+import type { OutgoingRecord } from '../operations/requests/writer.ts'
 import type { JobWriter } from './adding/job-writer.ts'
 import { recordOf, recordsOf } from './adding/new-job.ts'
 import { brokerNowMs } from './broker-clocks.ts'

@@ -2,8 +2,8 @@
 // Kafka and moldau up to 0.4, the worker derives it from the group's settings.
 import type { Clock } from '../../broker/runtime/clock.ts'
 import { DEAD_LETTER_TOPIC } from '../../protocol/dead-letters.ts'
-import { ofGroup, type RemoteSetting, settingsOf } from '../remote/configs.ts'
-import type { Remote } from '../remote/remote.ts'
+import { ofGroup, type RemoteSetting, settingsOf } from '../operations/requests/configs.ts'
+import type { Remote } from '../operations/requests/remote.ts'
 import { SETTING_OF_OPTION } from './policy.ts'
 
 export interface Rules {

@@ -2,7 +2,7 @@
 // loop, so that the acknowledgements of one turn share a request.
 import type { Timer } from '../../broker/runtime/clock.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
-import { addressText } from '../remote/addresses.ts'
+import { addressText } from '../operations/requests/addresses.ts'
 import { planFetches } from './fetch-plan.ts'
 import type { Routes } from './membership.ts'
 import { Session, type SessionOptions } from './session.ts'

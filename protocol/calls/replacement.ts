@@ -1,5 +1,5 @@
 // What tools and brokers tell each other while a recovered topic replaces the topic that has its name. The recovered topic
-// is first *staged* under a temporary name, where a tool appends the other topic's records (clients/admin/replace/).
+// is first *staged* under a temporary name, where a tool appends the other topic's records (clients/operations/replace/).
 import type { Offset, Uuid } from '../types.ts'
 
 const STAGED_SUFFIX = '.moldau-staged'

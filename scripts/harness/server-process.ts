@@ -2,7 +2,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync, statSync } from 'node:fs'
-import { pause } from '../../clients/pause.ts'
+import { pause } from '../../clients/cluster/pause.ts'
 import { end, type LaunchOptions, launch } from '../kafka/process.ts'
 
 const POLL_MS = 20

@@ -1,7 +1,8 @@
 // The checks of the exactly-once chain at the end of a soak. A consumer with read_committed must find each offset of the
 // input once and in order, in the same partition of each output. No transaction may stay open.
+
+import { pause } from '../../clients/cluster/pause.ts'
 import type { LocalCluster } from '../../clients/launch/processes/cluster.ts'
-import { pause } from '../../clients/pause.ts'
 import { committedBatchesOf } from '../../clients/simulate/models/committed-reader.ts'
 import { fetch } from '../../protocol/messages/fetch.ts'
 import { listTransactions } from '../../protocol/messages/list-transactions.ts'

@@ -1,8 +1,9 @@
 // Faults for real processes, chosen at random from a seed: kills, SIGSTOP, cut links, restarts of all nodes, full
 // disks. Each fault ends after a while. Several faults may overlap, but a node or a link never has two faults at the
 // same time.
+
+import { pause } from '../../clients/cluster/pause.ts'
 import type { LocalCluster } from '../../clients/launch/processes/cluster.ts'
-import { pause } from '../../clients/pause.ts'
 import type { Dice } from '../../clients/simulate/world/random.ts'
 import type { SmallDisk } from './disk.ts'
 import type { LinkProxy } from './link-proxy.ts'

@@ -2,9 +2,9 @@
 // some jobs for longer than a lock lasts, and restart. At the end the queue must be empty, and each job must be
 // accepted or in the dead-letter topic.
 import { systemClock } from '../../broker/runtime/clock.ts'
+import { pause } from '../../clients/cluster/pause.ts'
 import { type Job, queue } from '../../clients/index.ts'
 import type { NodeLayout } from '../../clients/launch/processes/layout.ts'
-import { pause } from '../../clients/pause.ts'
 import { Deliveries } from '../../clients/simulate/checkers/groups/deliveries.ts'
 import { demandSoon } from '../../clients/simulate/checkers/groups/settled.ts'
 import { createOwnTopic } from '../../clients/simulate/models/delivery.ts'

@@ -1,8 +1,8 @@
 // Record input as Windows programs save it, in chunks of every size.
 import { Readable } from 'node:stream'
 import { test } from 'tap'
-import { parseJsonLine } from '../../clients/records/json-line.ts'
-import { linesOf } from '../../clients/records/lines.ts'
+import { parseJsonLine } from '../../clients/operations/records/json-line.ts'
+import { linesOf } from '../../clients/operations/records/lines.ts'
 
 const TEXT = 'Müller:😀\r\n\ufeffKöln\r\n'
 

@@ -1,7 +1,7 @@
 // A transactional producer for tests. It sends single requests and returns the names of their error codes.
 
 import type { Connection } from '../../clients/connection.ts'
-import { type Call, type Protocol, RawProducer } from '../../clients/raw/producer.ts'
+import { type Call, type Protocol, RawProducer } from '../../clients/simulate/raw-producer.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
 import { describeTransactions } from '../../protocol/messages/describe-transactions.ts'
 import { findCoordinator } from '../../protocol/messages/find-coordinator.ts'

@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
 import { type Connection, connect } from '../../clients/connection.ts'
-import { type MemberIdentity, RawMember } from '../../clients/raw/member.ts'
+import { type MemberIdentity, RawMember } from '../../clients/operations/requests/raw-member.ts'
 import { heartbeat } from '../../protocol/messages/heartbeat.ts'
 import { coordinatorOf, Refused, untilAnswered } from './load.ts'
 

@@ -1,7 +1,7 @@
 // Bits flip in old records of whole brokers, which run in simulated time.
 import { test } from 'tap'
-import { damageFindings } from '../../clients/admin/checks/damage.ts'
 import { type Connection, connect } from '../../clients/connection.ts'
+import { damageFindings } from '../../clients/operations/checks/damage.ts'
 import { BROKER_PORT } from '../../clients/simulate/world/layout.ts'
 import { SimulatedCluster } from '../../clients/simulate/world/world.ts'
 import { ErrorCode } from '../../protocol/errors.ts'

@@ -1,9 +1,9 @@
 // The names that a shell offers for the word at the cursor: topics, groups, mirrors and subjects of the cluster that
 // the typed flags name, profiles, and the choices of a flag.
 import type { Command } from 'commander'
-import { askAny } from '../../admin/mirror/requests.ts'
-import { groupNames } from '../../remote/groups.ts'
-import { topicsOf } from '../../remote/topics.ts'
+import { askAny } from '../../operations/mirror/requests.ts'
+import { groupNames } from '../../operations/requests/groups.ts'
+import { topicsOf } from '../../operations/requests/topics.ts'
 import { type ConnectionFlags, withRemote } from '../base/connection-flags.ts'
 import { printable } from '../base/print.ts'
 import { Profiles } from '../base/profiles.ts'

@@ -7,11 +7,16 @@ import type { Network } from '../../../broker/net/network.ts'
 import { clientNetwork } from '../../../broker/security/client-network.ts'
 import { editDistance } from '../../../protocol/edit-distance.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import { readInputFile } from '../../input-file.ts'
-import { addressText, BOOTSTRAP_VARIABLE, DEFAULT_BOOTSTRAP, parseAddresses } from '../../remote/addresses.ts'
-import { localPeersOf } from '../../remote/local-peers.ts'
-import { NoBrokerError, Remote, type RemoteOptions } from '../../remote/remote.ts'
-import { timeLimits } from '../../remote/time-limits.ts'
+import { readInputFile } from '../../operations/input-file.ts'
+import {
+  addressText,
+  BOOTSTRAP_VARIABLE,
+  DEFAULT_BOOTSTRAP,
+  parseAddresses
+} from '../../operations/requests/addresses.ts'
+import { localPeersOf } from '../../operations/requests/local-peers.ts'
+import { NoBrokerError, Remote, type RemoteOptions } from '../../operations/requests/remote.ts'
+import { timeLimits } from '../../operations/requests/time-limits.ts'
 import { hint, note } from './print.ts'
 import { PROFILE_VARIABLE, Profiles } from './profiles.ts'
 

@@ -3,7 +3,7 @@
 import { relative, resolve } from 'node:path'
 import pc from 'picocolors'
 import { escapeControls, escapeControlsAsJson as printableJson } from '../../../protocol/control-characters.ts'
-import { shellWord } from '../../shell-command.ts'
+import { shellWord } from '../../operations/shell-command.ts'
 
 export { printableJson, shellWord }
 

@@ -2,9 +2,9 @@
 import { Option } from 'commander'
 import { parseAge } from '../../../broker/config/units.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import type { Place } from '../../ranges.ts'
-import { parsePlace } from '../../remote/places.ts'
-import type { RangeOptions } from '../../remote/spans.ts'
+import type { Place } from '../../operations/ranges.ts'
+import { parsePlace } from '../../operations/requests/places.ts'
+import type { RangeOptions } from '../../operations/requests/spans.ts'
 import { note } from './print.ts'
 
 /** Wraps `parse` as a parser for a commander option, so that its error messages name the flag. */

@@ -1,10 +1,10 @@
 // Which schema registry a command uses: the one that a URL names, or else that of the broker.
 import type { Command } from 'commander'
 import type { CallRegistry } from '../../../broker/features/schemas/registry/calls.ts'
-import type { Remote } from '../../remote/remote.ts'
-import { type OutsideRegistry, REGISTRY_URL, registryAt, TOKEN, USER_INFO } from '../../schemas/by-url.ts'
-import { RegistryClient } from '../../schemas/client.ts'
-import { registryOf } from '../../schemas/through-broker.ts'
+import type { Remote } from '../../operations/requests/remote.ts'
+import { type OutsideRegistry, REGISTRY_URL, registryAt, TOKEN, USER_INFO } from '../../operations/schemas/by-url.ts'
+import { RegistryClient } from '../../operations/schemas/client.ts'
+import { registryOf } from '../../operations/schemas/through-broker.ts'
 import {
   type ClientProperties,
   type ConnectionFlags,

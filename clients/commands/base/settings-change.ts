@@ -1,8 +1,9 @@
 // Changes settings for `topic alter` and `config`, after naming the records that this would delete.
-import { ignoredRetention, retentionLoss } from '../../admin/retention-change.ts'
-import { checkSettingNames } from '../../admin/settings.ts'
-import { alterSettings, type Resource } from '../../remote/configs.ts'
-import type { Remote } from '../../remote/remote.ts'
+
+import { alterSettings, type Resource } from '../../operations/requests/configs.ts'
+import type { Remote } from '../../operations/requests/remote.ts'
+import { ignoredRetention, retentionLoss } from '../../operations/retention-change.ts'
+import { checkSettingNames } from '../../operations/settings.ts'
 import { type ConfirmFlags, confirm } from './confirm.ts'
 import { type ConnectionFlags, clusterText } from './connection-flags.ts'
 import { noteWarnings } from './record-flags.ts'

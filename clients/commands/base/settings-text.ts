@@ -2,7 +2,7 @@
 
 import { InvalidArgumentError } from 'commander'
 import { plainBytes, plainValue } from '../../../broker/config/units.ts'
-import { bytesText, durationText } from '../../admin/quantities.ts'
+import { bytesText, durationText } from '../../operations/quantities.ts'
 
 export interface TypedSetting {
   readonly name: string

@@ -2,7 +2,7 @@
 import { Option } from 'commander'
 import { parseAge } from '../../../broker/config/units.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { pause } from '../../pause.ts'
+import { pause } from '../../cluster/pause.ts'
 import { note } from './print.ts'
 import { parsed } from './record-flags.ts'
 

@@ -1,7 +1,7 @@
 // moldau cluster can-roll-back: the check before the nodes go back to an earlier release.
 import { Argument, type Command } from 'commander'
 import { RELEASES, type Release } from '../../../broker/features/rollback/releases.ts'
-import { checkRollback, type RollbackReport } from '../../admin/rollback-check.ts'
+import { checkRollback, type RollbackReport } from '../../operations/rollback-check.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput } from '../base/connection-flags.ts'
 import { type PatienceFlags, withImpatientRemote, withPatience } from '../base/findings.ts'
 import { printable, printJson, printLine } from '../base/print.ts'

@@ -1,7 +1,7 @@
 // moldau cluster can-stop: the check before a node is restarted.
 import type { Command } from 'commander'
 import type { BrokerId } from '../../../protocol/types.ts'
-import { stopFactsOf, stopObstacle } from '../../admin/stop-check.ts'
+import { stopFactsOf, stopObstacle } from '../../operations/stop-check.ts'
 import { type ConnectionFlags, withConnection, withRemote } from '../base/connection-flags.ts'
 import { printLine } from '../base/print.ts'
 import { parsedList } from '../base/record-flags.ts'

@@ -1,12 +1,12 @@
 // moldau cluster: the brokers, the controller, and partitions that need attention.
 
 import type { Command } from 'commander'
-import { type ClusterState, clusterState } from '../../admin/checks/cluster-state.ts'
-import { type NamedFinding, ordered } from '../../admin/checks/finding.ts'
-import { type CheckName, diagnose, readerFor, runChecks } from '../../admin/checks/index.ts'
-import { bytesText, plural } from '../../admin/quantities.ts'
-import type { Remote } from '../../remote/remote.ts'
-import { afterWaiting } from '../../remote/what-answers.ts'
+import { type ClusterState, clusterState } from '../../operations/checks/cluster-state.ts'
+import { type NamedFinding, ordered } from '../../operations/checks/finding.ts'
+import { type CheckName, diagnose, readerFor, runChecks } from '../../operations/checks/index.ts'
+import { bytesText, plural } from '../../operations/quantities.ts'
+import type { Remote } from '../../operations/requests/remote.ts'
+import { afterWaiting } from '../../operations/requests/what-answers.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput } from '../base/connection-flags.ts'
 import { type PatienceFlags, printFinding, withImpatientRemote, withPatience } from '../base/findings.ts'
 import { printJson, printLine, printTable } from '../base/print.ts'

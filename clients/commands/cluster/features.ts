@@ -4,7 +4,7 @@ import { VERSION } from '../../../broker/version.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { updateFeatures } from '../../../protocol/messages/update-features.ts'
-import { type Remote, ResponseError } from '../../remote/remote.ts'
+import { type Remote, ResponseError } from '../../operations/requests/remote.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,

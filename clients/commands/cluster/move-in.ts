@@ -1,11 +1,11 @@
 // moldau move-in: guides the change of a running cluster from Apache Kafka to moldau, node by node, and back.
 import type { Command } from 'commander'
 import { MoldauError } from '../../../protocol/failure.ts'
-import type { Cluster, Node, Remark } from '../../move-in/cluster.ts'
-import type { Target } from '../../move-in/readiness.ts'
-import { survey } from '../../move-in/survey.ts'
-import { check, rolesOf, type Status, status } from '../../move-in/verdicts.ts'
-import { mayPass } from '../../remote/remote.ts'
+import type { Cluster, Node, Remark } from '../../operations/move-in/cluster.ts'
+import type { Target } from '../../operations/move-in/readiness.ts'
+import { survey } from '../../operations/move-in/survey.ts'
+import { check, rolesOf, type Status, status } from '../../operations/move-in/verdicts.ts'
+import { mayPass } from '../../operations/requests/remote.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,

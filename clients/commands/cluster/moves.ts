@@ -6,22 +6,28 @@ import { type Command, Option } from 'commander'
 import { keepingAlive, systemClock } from '../../../broker/runtime/clock.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
-import type { MoveProgress } from '../../admin/balance/execution.ts'
-import { bytesToCopy, type Goal, namesText } from '../../admin/balance/layout.ts'
-import { brokersFrom, checkNodes, type NodeStep, performStep, removalSteps } from '../../admin/balance/membership.ts'
-import { type Rebalanced, type RebalanceOptions, rebalance } from '../../admin/balance/run.ts'
-import { growingPartitions, stopRun } from '../../admin/balance/run-state.ts'
-import { raiseMinimumOfStateTopics } from '../../admin/balance/state-topics.ts'
-import { parseThrottle, THROTTLE } from '../../admin/balance/throttle.ts'
-import { planWarnings } from '../../admin/balance/warnings.ts'
-import { TOLERANT_VOTERS } from '../../admin/checks/redundancy.ts'
-import { parseTopicChoice, partitionsIn, type TopicChoice } from '../../admin/partitions/choice.ts'
-import { bytesText, plural } from '../../admin/quantities.ts'
-import { minimumsOf } from '../../admin/write-tolerance.ts'
-import { unlessDenied } from '../../remote/denied.ts'
-import { describeQuorum } from '../../remote/quorum.ts'
-import type { Remote } from '../../remote/remote.ts'
-import { topicsOf } from '../../remote/topics.ts'
+import type { MoveProgress } from '../../operations/balance/execution.ts'
+import { bytesToCopy, type Goal, namesText } from '../../operations/balance/layout.ts'
+import {
+  brokersFrom,
+  checkNodes,
+  type NodeStep,
+  performStep,
+  removalSteps
+} from '../../operations/balance/membership.ts'
+import { type Rebalanced, type RebalanceOptions, rebalance } from '../../operations/balance/run.ts'
+import { growingPartitions, stopRun } from '../../operations/balance/run-state.ts'
+import { raiseMinimumOfStateTopics } from '../../operations/balance/state-topics.ts'
+import { parseThrottle, THROTTLE } from '../../operations/balance/throttle.ts'
+import { planWarnings } from '../../operations/balance/warnings.ts'
+import { TOLERANT_VOTERS } from '../../operations/checks/redundancy.ts'
+import { parseTopicChoice, partitionsIn, type TopicChoice } from '../../operations/partitions/choice.ts'
+import { bytesText, plural } from '../../operations/quantities.ts'
+import { unlessDenied } from '../../operations/requests/denied.ts'
+import { describeQuorum } from '../../operations/requests/quorum.ts'
+import type { Remote } from '../../operations/requests/remote.ts'
+import { topicsOf } from '../../operations/requests/topics.ts'
+import { minimumsOf } from '../../operations/write-tolerance.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,

@@ -3,10 +3,10 @@
 import { andMore } from '../../../protocol/listing.ts'
 import { addedBy } from '../../../protocol/move-schedule.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
-import { busiestBytes, endlessMoves, partitionsAfter, shareOf } from '../../admin/balance/figures.ts'
-import { bytesToCopy, namesText, type PartitionFacts } from '../../admin/balance/layout.ts'
-import type { Plan } from '../../admin/balance/run.ts'
-import { ageText, bytesText, plural } from '../../admin/quantities.ts'
+import { busiestBytes, endlessMoves, partitionsAfter, shareOf } from '../../operations/balance/figures.ts'
+import { bytesToCopy, namesText, type PartitionFacts } from '../../operations/balance/layout.ts'
+import type { Plan } from '../../operations/balance/run.ts'
+import { ageText, bytesText, plural } from '../../operations/quantities.ts'
 import { note, printable, printLine, printTable } from '../base/print.ts'
 
 const MOVES_SHOWN = 20

@@ -17,9 +17,9 @@ import { openLevelStore } from '../../../storage/catalog/directory/snapshot-cach
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { withUnixRules } from '../../../storage/files/files-windows.ts'
 import { returnToOwner } from '../../../storage/files/private-directory.ts'
-import { readInputFile } from '../../input-file.ts'
-import { addressText } from '../../remote/addresses.ts'
-import { networkOfNode } from '../../remote/node-login.ts'
+import { readInputFile } from '../../operations/input-file.ts'
+import { addressText } from '../../operations/requests/addresses.ts'
+import { networkOfNode } from '../../operations/requests/node-login.ts'
 import { type ConfirmFlags, confirm } from '../base/confirm.ts'
 import { note, printLine, printTable } from '../base/print.ts'
 

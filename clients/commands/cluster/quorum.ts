@@ -2,9 +2,15 @@
 
 import { type Command, InvalidArgumentError } from 'commander'
 import { ZERO_UUID } from '../../../protocol/types.ts'
-import { addressText } from '../../remote/addresses.ts'
-import { addVoter, describeQuorum, type QuorumMember, removeVoter, upgradeQuorum } from '../../remote/quorum.ts'
-import type { Remote } from '../../remote/remote.ts'
+import { addressText } from '../../operations/requests/addresses.ts'
+import {
+  addVoter,
+  describeQuorum,
+  type QuorumMember,
+  removeVoter,
+  upgradeQuorum
+} from '../../operations/requests/quorum.ts'
+import type { Remote } from '../../operations/requests/remote.ts'
 import { yesOption } from '../base/confirm.ts'
 import {
   type ConnectionFlags,

@@ -1,8 +1,8 @@
 // moldau group configure: settings of one group, with short options for the settings of a queue.
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { DEAD_LETTER_TOPIC } from '../../admin/dead-letters.ts'
-import { configureGroup } from '../../admin/group-changes.ts'
-import { ORDER } from '../../admin/queue-settings.ts'
+import { DEAD_LETTER_TOPIC } from '../../operations/dead-letters.ts'
+import { configureGroup } from '../../operations/group-changes.ts'
+import { ORDER } from '../../operations/queue-settings.ts'
 import { type ConnectionFlags, withConnection, withRemote } from '../base/connection-flags.ts'
 import { printLine } from '../base/print.ts'
 import { collectSettings, type TypedSetting } from '../base/settings-text.ts'

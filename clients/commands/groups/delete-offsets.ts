@@ -1,12 +1,12 @@
 // moldau group delete-offsets: makes a group forget a topic that it has stopped reading.
 
 import type { Command } from 'commander'
-import { chosenPositions, deleteOffsets } from '../../admin/group-changes.ts'
-import { refuseInternalGroup } from '../../admin/internal.ts'
-import { parseTopicChoice, type TopicChoice } from '../../admin/partitions/choice.ts'
-import { plural } from '../../admin/quantities.ts'
-import { allJobsIn, discardWarnings } from '../../admin/unfinished-jobs.ts'
-import { knownGroup } from '../../remote/groups.ts'
+import { chosenPositions, deleteOffsets } from '../../operations/group-changes.ts'
+import { refuseInternalGroup } from '../../operations/internal.ts'
+import { parseTopicChoice, type TopicChoice } from '../../operations/partitions/choice.ts'
+import { plural } from '../../operations/quantities.ts'
+import { knownGroup } from '../../operations/requests/groups.ts'
+import { allJobsIn, discardWarnings } from '../../operations/unfinished-jobs.ts'
 import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
 import {
   type ConnectionFlags,

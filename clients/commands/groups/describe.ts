@@ -1,13 +1,13 @@
 // moldau group describe: the positions of a group, or the state of a queue, its troubles, and the causes of rebalances.
 import type { Command } from 'commander'
 import { andMore } from '../../../protocol/listing.ts'
-import { type DeadLetterStatus, isProgressGroup } from '../../admin/dead-letters.ts'
-import { type GroupReport, groupReport, type QueueReport } from '../../admin/group-report.ts'
-import { ageText, plural } from '../../admin/quantities.ts'
-import type { BlockedKey, QueueRange } from '../../admin/queue-status.ts'
-import type { GroupMember } from '../../remote/group-types.ts'
-import { keyOf } from '../../remote/topics.ts'
-import { commandText } from '../../shell-command.ts'
+import { type DeadLetterStatus, isProgressGroup } from '../../operations/dead-letters.ts'
+import { type GroupReport, groupReport, type QueueReport } from '../../operations/group-report.ts'
+import { ageText, plural } from '../../operations/quantities.ts'
+import type { BlockedKey, QueueRange } from '../../operations/queue-status.ts'
+import type { GroupMember } from '../../operations/requests/group-types.ts'
+import { keyOf } from '../../operations/requests/topics.ts'
+import { commandText } from '../../operations/shell-command.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,

@@ -1,16 +1,16 @@
 // moldau group: list and delete. The other subcommands have files of their own.
 
 import { type Command, Option } from 'commander'
-import { isProgressGroup } from '../../admin/dead-letters.ts'
-import { deleteGroup } from '../../admin/group-changes.ts'
-import { endsOf } from '../../admin/group-positions.ts'
-import { examinedGroups } from '../../admin/group-troubles/verdicts.ts'
-import { kindsOf } from '../../admin/group-troubles/wording.ts'
-import { refuseInternalGroup } from '../../admin/internal.ts'
-import { ALL_JOBS, discardWarnings } from '../../admin/unfinished-jobs.ts'
-import { GROUP_TYPES, type GroupInfo, type GroupType } from '../../remote/group-types.ts'
-import { knownGroup, lagOf } from '../../remote/groups.ts'
-import { keyOf } from '../../remote/topics.ts'
+import { isProgressGroup } from '../../operations/dead-letters.ts'
+import { deleteGroup } from '../../operations/group-changes.ts'
+import { endsOf } from '../../operations/group-positions.ts'
+import { examinedGroups } from '../../operations/group-troubles/verdicts.ts'
+import { kindsOf } from '../../operations/group-troubles/wording.ts'
+import { refuseInternalGroup } from '../../operations/internal.ts'
+import { GROUP_TYPES, type GroupInfo, type GroupType } from '../../operations/requests/group-types.ts'
+import { knownGroup, lagOf } from '../../operations/requests/groups.ts'
+import { keyOf } from '../../operations/requests/topics.ts'
+import { ALL_JOBS, discardWarnings } from '../../operations/unfinished-jobs.ts'
 import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
 import {
   type ConnectionFlags,

@@ -1,6 +1,6 @@
 // moldau group pause and resume: stop and continue the delivery of a queue while its workers keep running.
 import type { Command } from 'commander'
-import { setPaused } from '../../admin/queue-settings.ts'
+import { setPaused } from '../../operations/queue-settings.ts'
 import { type ConnectionFlags, withConnection, withRemote } from '../base/connection-flags.ts'
 import { printable, printLine } from '../base/print.ts'
 

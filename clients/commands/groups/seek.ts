@@ -2,12 +2,19 @@
 // a duration.
 import type { Command } from 'commander'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import { executeSeek, type Move, parseShift, previewSeek, reportedMove, type Shift } from '../../admin/group-seek.ts'
-import { parseTopicChoice, type TopicChoice } from '../../admin/partitions/choice.ts'
-import type { Place } from '../../ranges.ts'
-import type { GroupInfo } from '../../remote/group-types.ts'
-import { groupInfo, knownGroup } from '../../remote/groups.ts'
-import type { Remote } from '../../remote/remote.ts'
+import {
+  executeSeek,
+  type Move,
+  parseShift,
+  previewSeek,
+  reportedMove,
+  type Shift
+} from '../../operations/group-seek.ts'
+import { parseTopicChoice, type TopicChoice } from '../../operations/partitions/choice.ts'
+import type { Place } from '../../operations/ranges.ts'
+import type { GroupInfo } from '../../operations/requests/group-types.ts'
+import { groupInfo, knownGroup } from '../../operations/requests/groups.ts'
+import type { Remote } from '../../operations/requests/remote.ts'
 import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
 import {
   type ConnectionFlags,

@@ -13,7 +13,7 @@ import { jaasText, parseJaasModules } from '../../../broker/security/sasl/jaas.t
 import { MECHANISMS } from '../../../broker/security/sasl/mechanism.ts'
 import type { SourceProperties } from '../../../protocol/calls/mirror.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import { readInputFile } from '../../input-file.ts'
+import { readInputFile } from '../../operations/input-file.ts'
 import { SERVERS } from '../base/connection-flags.ts'
 
 export interface SourceFile {

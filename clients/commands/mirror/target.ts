@@ -3,10 +3,10 @@
 import type { Command } from 'commander'
 import { matcherOfList, patternsIn } from '../../../broker/features/mirror/patterns.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { mirrorCluster, surveyMirrors } from '../../admin/mirror/requests.ts'
-import { type MirrorStatus, statusesOf } from '../../admin/mirror/status.ts'
-import type { Remote } from '../../remote/remote.ts'
-import { hintFor } from '../../remote/topics.ts'
+import { mirrorCluster, surveyMirrors } from '../../operations/mirror/requests.ts'
+import { type MirrorStatus, statusesOf } from '../../operations/mirror/status.ts'
+import type { Remote } from '../../operations/requests/remote.ts'
+import { hintFor } from '../../operations/requests/topics.ts'
 import {
   type ClientProperties,
   type ConnectionFlags,

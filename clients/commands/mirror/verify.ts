@@ -1,8 +1,8 @@
 // moldau mirror verify.
 
 import type { Command } from 'commander'
-import { differenceText, verifyMirror } from '../../admin/mirror/verify.ts'
-import { plural } from '../../admin/quantities.ts'
+import { differenceText, verifyMirror } from '../../operations/mirror/verify.ts'
+import { plural } from '../../operations/quantities.ts'
 import { printable, printJson, printLine } from '../base/print.ts'
 import { watched } from '../store/watch.ts'
 import { chosenTopics, type TargetFlags, withTarget, withTargetRemote, withTopics } from './target.ts'

@@ -3,8 +3,9 @@ import type { Command } from 'commander'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
-import { nameOf, namesText } from '../../admin/balance/layout.ts'
-import { parseTopicChoice, partitionsIn, type TopicChoice } from '../../admin/partitions/choice.ts'
+import { pause } from '../../cluster/pause.ts'
+import { nameOf, namesText } from '../../operations/balance/layout.ts'
+import { parseTopicChoice, partitionsIn, type TopicChoice } from '../../operations/partitions/choice.ts'
 import {
   beginDirectoryMoves,
   type Directory,
@@ -14,11 +15,10 @@ import {
   type MoveState,
   planDirectoryMoves,
   stateOfMoves
-} from '../../admin/partitions/directories.ts'
-import { bytesText, plural } from '../../admin/quantities.ts'
-import { pause } from '../../pause.ts'
-import { mayPass, type Remote } from '../../remote/remote.ts'
-import { keyOf } from '../../remote/topics.ts'
+} from '../../operations/partitions/directories.ts'
+import { bytesText, plural } from '../../operations/quantities.ts'
+import { mayPass, type Remote } from '../../operations/requests/remote.ts'
+import { keyOf } from '../../operations/requests/topics.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,

@@ -2,16 +2,16 @@
 import type { Command } from 'commander'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { andMore } from '../../../protocol/listing.ts'
-import { nameOf, namesText } from '../../admin/balance/layout.ts'
+import { nameOf, namesText } from '../../operations/balance/layout.ts'
 import {
   type ChosenPartition,
   parseTopicChoice,
   partitionsIn,
   type TopicChoice
-} from '../../admin/partitions/choice.ts'
-import { completeReplicas, elect, needsElection } from '../../admin/partitions/elections.ts'
-import { plural } from '../../admin/quantities.ts'
-import type { Remote } from '../../remote/remote.ts'
+} from '../../operations/partitions/choice.ts'
+import { completeReplicas, elect, needsElection } from '../../operations/partitions/elections.ts'
+import { plural } from '../../operations/quantities.ts'
+import type { Remote } from '../../operations/requests/remote.ts'
 import { type ConfirmFlags, confirm, type Question, yesOption } from '../base/confirm.ts'
 import {
   type ConnectionFlags,

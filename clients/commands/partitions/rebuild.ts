@@ -1,9 +1,9 @@
 // moldau topic rebuild: replaces the replicas on one broker by new copies.
 import type { Command } from 'commander'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { nameOf, namesText } from '../../admin/balance/layout.ts'
-import { parseTopicChoice, partitionsIn, type TopicChoice } from '../../admin/partitions/choice.ts'
-import { rebuildReplica } from '../../admin/replicas/rebuild.ts'
+import { nameOf, namesText } from '../../operations/balance/layout.ts'
+import { parseTopicChoice, partitionsIn, type TopicChoice } from '../../operations/partitions/choice.ts'
+import { rebuildReplica } from '../../operations/replicas/rebuild.ts'
 import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
 import { type ConnectionFlags, clusterText, withConnection, withRemote } from '../base/connection-flags.ts'
 import { printLine } from '../base/print.ts'

@@ -1,11 +1,11 @@
 // moldau topic trim: deletes the records before an offset or a time.
 
 import type { Command } from 'commander'
-import { parseTopicChoice, type TopicChoice } from '../../admin/partitions/choice.ts'
-import { applyTrim, planTrim, type Trim, unreadBy } from '../../admin/partitions/trim.ts'
-import { discardedEndOf, discardWarnings } from '../../admin/unfinished-jobs.ts'
-import type { Place } from '../../ranges.ts'
-import type { Remote } from '../../remote/remote.ts'
+import { parseTopicChoice, type TopicChoice } from '../../operations/partitions/choice.ts'
+import { applyTrim, planTrim, type Trim, unreadBy } from '../../operations/partitions/trim.ts'
+import type { Place } from '../../operations/ranges.ts'
+import type { Remote } from '../../operations/requests/remote.ts'
+import { discardedEndOf, discardWarnings } from '../../operations/unfinished-jobs.ts'
 import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
 import {
   type ConnectionFlags,

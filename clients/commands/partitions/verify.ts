@@ -1,11 +1,11 @@
 // moldau topic verify: compares the replicas of partitions.
 import { type Command, Option } from 'commander'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
-import { nameOf } from '../../admin/balance/layout.ts'
-import { parseTopicChoice, partitionsIn, type TopicChoice } from '../../admin/partitions/choice.ts'
-import { plural } from '../../admin/quantities.ts'
-import { type ReplicaVerification, verifyReplicas } from '../../admin/replicas/verify.ts'
-import { commandText } from '../../shell-command.ts'
+import { nameOf } from '../../operations/balance/layout.ts'
+import { parseTopicChoice, partitionsIn, type TopicChoice } from '../../operations/partitions/choice.ts'
+import { plural } from '../../operations/quantities.ts'
+import { type ReplicaVerification, verifyReplicas } from '../../operations/replicas/verify.ts'
+import { commandText } from '../../operations/shell-command.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,

@@ -3,12 +3,12 @@
 // what it has printed as it goes.
 import { ignoreFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TopicPartition } from '../../../protocol/types.ts'
-import type { DeletedRange } from '../../ranges.ts'
-import type { GroupMember, TopicPartitionOffset } from '../../remote/group-member.ts'
-import { boundsOf } from '../../remote/places.ts'
-import { type ReadRecords, readSpans, type Span } from '../../remote/reader.ts'
-import type { Remote } from '../../remote/remote.ts'
-import { type Isolation, keyOf } from '../../remote/topics.ts'
+import type { DeletedRange } from '../../operations/ranges.ts'
+import type { GroupMember, TopicPartitionOffset } from '../../operations/requests/group-member.ts'
+import { boundsOf } from '../../operations/requests/places.ts'
+import { type ReadRecords, readSpans, type Span } from '../../operations/requests/reader.ts'
+import type { Remote } from '../../operations/requests/remote.ts'
+import { type Isolation, keyOf } from '../../operations/requests/topics.ts'
 import type { Delivery } from './delivery.ts'
 import { PrintedPositions } from './printed-positions.ts'
 

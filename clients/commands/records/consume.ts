@@ -4,9 +4,8 @@ import { type Command, Option } from 'commander'
 import pc from 'picocolors'
 import type { LogRecord } from '../../../protocol/records/records.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import type { Search } from '../../admin/replay-plan.ts'
-import { FILTERS_HELP, Filter } from '../../records/filter/filter.ts'
-import { FORMS, type Forms, inForms, sidesWithoutForm } from '../../records/forms.ts'
+import { FILTERS_HELP, Filter } from '../../operations/records/filter/filter.ts'
+import { FORMS, type Forms, inForms, sidesWithoutForm } from '../../operations/records/forms.ts'
 import {
   jsonFormat,
   PLACEHOLDERS,
@@ -14,14 +13,21 @@ import {
   type RecordFormat,
   terminalFormat,
   valueFormat
-} from '../../records/record-format.ts'
-import { GroupMember } from '../../remote/group-member.ts'
-import { parsePartitions } from '../../remote/places.ts'
-import { type ReadRecords, readSpans } from '../../remote/reader.ts'
-import type { Remote } from '../../remote/remote.ts'
-import { type RangeOptions, type Spans, spansOf } from '../../remote/spans.ts'
-import { clusterIdOf, type Isolation, partitionOf, topicsOf } from '../../remote/topics.ts'
-import { DECODE_NOTHING, type Decodings, type Labels, outageError, RecordDecoder } from '../../schemas/decoder.ts'
+} from '../../operations/records/record-format.ts'
+import type { Search } from '../../operations/replay-plan.ts'
+import { GroupMember } from '../../operations/requests/group-member.ts'
+import { parsePartitions } from '../../operations/requests/places.ts'
+import { type ReadRecords, readSpans } from '../../operations/requests/reader.ts'
+import type { Remote } from '../../operations/requests/remote.ts'
+import { type RangeOptions, type Spans, spansOf } from '../../operations/requests/spans.ts'
+import { clusterIdOf, type Isolation, partitionOf, topicsOf } from '../../operations/requests/topics.ts'
+import {
+  DECODE_NOTHING,
+  type Decodings,
+  type Labels,
+  outageError,
+  RecordDecoder
+} from '../../operations/schemas/decoder.ts'
 import { withConnection, withRemote } from '../base/connection-flags.ts'
 import type { Output } from '../base/output.ts'
 import { hint, note, printableJson } from '../base/print.ts'

@@ -1,8 +1,8 @@
 // Decides whether a run of `consume` or `kafka-console-consumer` has delivered all that was asked for. That decides its
 // exit code, and whether a run with a stop condition may commit.
 import { MoldauError } from '../../../protocol/failure.ts'
-import type { DeletedRange, OffsetRange } from '../../ranges.ts'
-import { deletionWarnings } from '../../remote/spans.ts'
+import type { DeletedRange, OffsetRange } from '../../operations/ranges.ts'
+import { deletionWarnings } from '../../operations/requests/spans.ts'
 import { interrupts } from '../base/interrupt.ts'
 import { Output } from '../base/output.ts'
 import { noteWarnings } from '../base/record-flags.ts'

@@ -1,7 +1,7 @@
 // --filter of `consume` and `replay`: how a wrong filter, and the notes about a search, appear in the terminal.
 import { MoldauError } from '../../../protocol/failure.ts'
-import { Filter } from '../../records/filter/filter.ts'
-import { FilterRefusal } from '../../records/filter/syntax.ts'
+import { Filter } from '../../operations/records/filter/filter.ts'
+import { FilterRefusal } from '../../operations/records/filter/syntax.ts'
 import { note } from '../base/print.ts'
 
 /** The parser for commander. It keeps the texts, after it has refused those with a mistake. */

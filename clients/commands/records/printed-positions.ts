@@ -1,7 +1,7 @@
 // How far the records of each partition were printed, and how far a reader of the output has certainly taken them.
 import type { Offset, TopicPartition } from '../../../protocol/types.ts'
-import type { TopicPartitionOffset } from '../../remote/group-member.ts'
-import { keyOf } from '../../remote/topics.ts'
+import type { TopicPartitionOffset } from '../../operations/requests/group-member.ts'
+import { keyOf } from '../../operations/requests/topics.ts'
 
 interface Step {
   readonly before: TopicPartitionOffset

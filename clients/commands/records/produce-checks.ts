@@ -1,12 +1,12 @@
 // What `produce` refuses although the broker would accept it: records that retention would delete at once, and bytes
 // that would decode with another schema.
 import { type Command, Option } from 'commander'
-import { ExpiryCheck, retentionSettings } from '../../admin/expiry-check.ts'
-import type { TypedRecord } from '../../records/json-line.ts'
-import type { Remote } from '../../remote/remote.ts'
-import { clusterIdOf } from '../../remote/topics.ts'
-import { SIDES } from '../../schemas/decoder.ts'
-import { IdCheck } from '../../schemas/imported-ids.ts'
+import { ExpiryCheck, retentionSettings } from '../../operations/expiry-check.ts'
+import type { TypedRecord } from '../../operations/records/json-line.ts'
+import type { Remote } from '../../operations/requests/remote.ts'
+import { clusterIdOf } from '../../operations/requests/topics.ts'
+import { SIDES } from '../../operations/schemas/decoder.ts'
+import { IdCheck } from '../../operations/schemas/imported-ids.ts'
 import { allowExpiredOption, noteWarnings } from '../base/record-flags.ts'
 import { registryFor } from '../base/registry-flags.ts'
 import type { InputFlags } from './produce-input.ts'

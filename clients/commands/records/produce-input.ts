@@ -5,14 +5,14 @@ import { addAbortSignal, type Readable } from 'node:stream'
 import { promisify } from 'node:util'
 import { type Command, Option } from 'commander'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { unreadableFile } from '../../input-file.ts'
-import type { CsvOptions } from '../../records/csv-document.ts'
-import { type Document, textIn } from '../../records/document.ts'
-import { beginsDocument, type JsonOptions, jsonDocument } from '../../records/json-document.ts'
-import { linesOf, MAX_LINE_BYTES } from '../../records/lines.ts'
-import { PipedLines } from '../../records/piped-lines.ts'
-import { type RepeatableInput, repeatableFile, spooled } from '../../records/repeatable-input.ts'
-import { withoutByteOrderMark } from '../../records/text-input.ts'
+import { unreadableFile } from '../../operations/input-file.ts'
+import type { CsvOptions } from '../../operations/records/csv-document.ts'
+import { type Document, textIn } from '../../operations/records/document.ts'
+import { beginsDocument, type JsonOptions, jsonDocument } from '../../operations/records/json-document.ts'
+import { linesOf, MAX_LINE_BYTES } from '../../operations/records/lines.ts'
+import { PipedLines } from '../../operations/records/piped-lines.ts'
+import { type RepeatableInput, repeatableFile, spooled } from '../../operations/records/repeatable-input.ts'
+import { withoutByteOrderMark } from '../../operations/records/text-input.ts'
 import { note } from '../base/print.ts'
 import { parsed } from '../base/record-flags.ts'
 import { encodedSides, type SchemaFlags } from './produce-schemas.ts'
@@ -133,7 +133,7 @@ async function documentIn(input: RepeatableInput, flags: InputFlags, signal: Abo
   try {
     const text = await textIn(input, signal)
     const document = flags.csv
-      ? await (await import('../../records/csv-document.ts')).csvDocument(text, flags)
+      ? await (await import('../../operations/records/csv-document.ts')).csvDocument(text, flags)
       : await jsonDocument(text, flags, encodedSides(flags))
     for (const line of document.notes ?? []) note(line)
     return { ...document, close: input.close }

@@ -1,8 +1,8 @@
 // The flags and arguments that the subcommands of `moldau schema` share.
 import { Argument, type Command, InvalidArgumentError, Option } from 'commander'
 import { SCHEMA_TYPES, type SchemaType } from '../../../protocol/schema-formats/base/format.ts'
-import { type Registered, readSchemaFile, type SchemaFile } from '../../schemas/files.ts'
-import { versionIn } from '../../schemas/names.ts'
+import { type Registered, readSchemaFile, type SchemaFile } from '../../operations/schemas/files.ts'
+import { versionIn } from '../../operations/schemas/names.ts'
 import { type OutputFlags, withConnection, withOutput } from '../base/connection-flags.ts'
 import { type RegistryFlags, withRegistryFlag } from '../base/registry-flags.ts'
 

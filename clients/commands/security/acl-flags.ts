@@ -4,9 +4,9 @@ import { type Command, InvalidArgumentError } from 'commander'
 import { AclOperation, CLUSTER_NAME, OPERATIONS_OF, type ResourceKind, WILDCARD } from '../../../protocol/acls.ts'
 import { rangeOf } from '../../../protocol/address-ranges.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { ROLES } from '../../admin/acl-roles.ts'
-import { checkAclNames } from '../../admin/typed-names.ts'
-import { type NamedAcl, principalOf, resourceText } from '../../remote/acls.ts'
+import { ROLES } from '../../operations/acl-roles.ts'
+import { type NamedAcl, principalOf, resourceText } from '../../operations/requests/acls.ts'
+import { checkAclNames } from '../../operations/typed-names.ts'
 
 type Operation = NamedAcl['operation']
 export type Resource = Pick<NamedAcl, 'resourceType' | 'patternType' | 'resourceName'>

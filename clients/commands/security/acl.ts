@@ -3,8 +3,8 @@
 import { type Command, Option } from 'commander'
 import { EVERY_USER, OPERATIONS_OF } from '../../../protocol/acls.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { type AccessQuestion, checkAccess } from '../../admin/access-check.ts'
-import { checkAdministratorRemains } from '../../admin/last-administrator.ts'
+import { type AccessQuestion, checkAccess } from '../../operations/access-check.ts'
+import { checkAdministratorRemains } from '../../operations/last-administrator.ts'
 import {
   type AclSelection,
   aclText,
@@ -14,8 +14,8 @@ import {
   type NamedAcl,
   removeAcls,
   sorted
-} from '../../remote/acls.ts'
-import type { Remote } from '../../remote/remote.ts'
+} from '../../operations/requests/acls.ts'
+import type { Remote } from '../../operations/requests/remote.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,

@@ -4,9 +4,9 @@ import { isDeepStrictEqual } from 'node:util'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { plainBytes } from '../../../broker/config/units.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { bytesText } from '../../admin/quantities.ts'
-import { checkUnpadded } from '../../admin/typed-names.ts'
-import { alterQuota, entityText, listQuotas, type QuotaEntity } from '../../remote/quotas.ts'
+import { bytesText } from '../../operations/quantities.ts'
+import { alterQuota, entityText, listQuotas, type QuotaEntity } from '../../operations/requests/quotas.ts'
+import { checkUnpadded } from '../../operations/typed-names.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,

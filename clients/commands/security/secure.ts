@@ -2,11 +2,11 @@
 // because the output of an installation often ends up in a log.
 import { isIP } from 'node:net'
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { AUTHORITY_DAYS, CERTIFICATE_DAYS } from '../../admin/secure/authority.ts'
-import { javaSettings, kafkajsCode, type Login, librdkafkaSettings } from '../../admin/secure/client-settings.ts'
-import { endpointText, storeSettings } from '../../admin/secure/node-settings.ts'
-import { propertiesText } from '../../admin/secure/properties-edit.ts'
-import { type Administrator, NODE_SUBJECT } from '../../admin/secure/secrets.ts'
+import { AUTHORITY_DAYS, CERTIFICATE_DAYS } from '../../operations/secure/authority.ts'
+import { javaSettings, kafkajsCode, type Login, librdkafkaSettings } from '../../operations/secure/client-settings.ts'
+import { endpointText, storeSettings } from '../../operations/secure/node-settings.ts'
+import { propertiesText } from '../../operations/secure/properties-edit.ts'
+import { type Administrator, NODE_SUBJECT } from '../../operations/secure/secrets.ts'
 import {
   type Certified,
   DEFAULT_DIRECTORY,
@@ -16,7 +16,7 @@ import {
   type Secured,
   type SecureOptions,
   secure
-} from '../../admin/secure/secure.ts'
+} from '../../operations/secure/secure.ts'
 import { note, pathText, printLine } from '../base/print.ts'
 import { numberBetween } from '../base/settings-text.ts'
 

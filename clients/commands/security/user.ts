@@ -10,17 +10,17 @@ import {
   SCRAM_MECHANISMS,
   type ScramMechanism
 } from '../../../protocol/scram.ts'
-import { checkAdministratorRemains } from '../../admin/last-administrator.ts'
-import { plural } from '../../admin/quantities.ts'
-import { MECHANISM, scramJaas } from '../../admin/secure/client-settings.ts'
-import { createFile } from '../../admin/secure/private-files.ts'
-import { propertiesText } from '../../admin/secure/properties-edit.ts'
-import { checkUnpadded } from '../../admin/typed-names.ts'
-import { listAcls } from '../../remote/acls.ts'
-import { addressText } from '../../remote/addresses.ts'
-import { type Remote, ResponseError } from '../../remote/remote.ts'
-import { deleteUser, generatePassword, listUsers, setPassword } from '../../remote/users.ts'
-import { commandText } from '../../shell-command.ts'
+import { checkAdministratorRemains } from '../../operations/last-administrator.ts'
+import { plural } from '../../operations/quantities.ts'
+import { listAcls } from '../../operations/requests/acls.ts'
+import { addressText } from '../../operations/requests/addresses.ts'
+import { type Remote, ResponseError } from '../../operations/requests/remote.ts'
+import { deleteUser, generatePassword, listUsers, setPassword } from '../../operations/requests/users.ts'
+import { MECHANISM, scramJaas } from '../../operations/secure/client-settings.ts'
+import { createFile } from '../../operations/secure/private-files.ts'
+import { propertiesText } from '../../operations/secure/properties-edit.ts'
+import { commandText } from '../../operations/shell-command.ts'
+import { checkUnpadded } from '../../operations/typed-names.ts'
 import {
   type ClientProperties,
   type ConnectionFlags,

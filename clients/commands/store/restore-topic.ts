@@ -2,22 +2,22 @@
 
 import type { TopicRestoreOptions, TopicRestoreReport } from '../../../protocol/calls/store.ts'
 import { listed } from '../../../protocol/listing.ts'
-import { ageText, plural } from '../../admin/quantities.ts'
-import type { Effect } from '../../admin/replace/effects.ts'
-import { forecast, unfinishedNote } from '../../admin/replace/forecast.ts'
-import { Requests } from '../../admin/replace/requests.ts'
+import { ageText, plural } from '../../operations/quantities.ts'
+import { timeText } from '../../operations/records/record-format.ts'
+import type { Effect } from '../../operations/replace/effects.ts'
+import { forecast, unfinishedNote } from '../../operations/replace/forecast.ts'
+import { Requests } from '../../operations/replace/requests.ts'
 import {
   previewReplacement,
   type ReplacingOptions,
   recoveredIn,
   restoreInPlace,
   stagingOf
-} from '../../admin/replace/restore.ts'
-import { judgeRestore, withVerdict } from '../../admin/store/disk-demand.ts'
-import { storeJob } from '../../admin/store/jobs.ts'
-import { restoreTopic } from '../../admin/store/restore.ts'
-import { timeText } from '../../records/record-format.ts'
-import type { Remote } from '../../remote/remote.ts'
+} from '../../operations/replace/restore.ts'
+import type { Remote } from '../../operations/requests/remote.ts'
+import { judgeRestore, withVerdict } from '../../operations/store/disk-demand.ts'
+import { storeJob } from '../../operations/store/jobs.ts'
+import { restoreTopic } from '../../operations/store/restore.ts'
 import { type ConfirmFlags, confirm } from '../base/confirm.ts'
 import { type ConnectionFlags, clusterText, type OutputFlags } from '../base/connection-flags.ts'
 import { note, printable, printJson, printLine } from '../base/print.ts'

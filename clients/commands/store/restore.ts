@@ -11,12 +11,12 @@ import type {
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { parseStoreUrl } from '../../../storage/store/address.ts'
-import { ageText, plural } from '../../admin/quantities.ts'
-import { judgeRestore, withVerdict } from '../../admin/store/disk-demand.ts'
-import { previewRestore, restore } from '../../admin/store/restore.ts'
-import { timeText } from '../../records/record-format.ts'
-import { parsePlace } from '../../remote/places.ts'
-import type { Remote } from '../../remote/remote.ts'
+import { ageText, plural } from '../../operations/quantities.ts'
+import { timeText } from '../../operations/records/record-format.ts'
+import { parsePlace } from '../../operations/requests/places.ts'
+import type { Remote } from '../../operations/requests/remote.ts'
+import { judgeRestore, withVerdict } from '../../operations/store/disk-demand.ts'
+import { previewRestore, restore } from '../../operations/store/restore.ts'
 import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
 import {
   type ConnectionFlags,

@@ -1,12 +1,12 @@
 // moldau store: checks the object store against the cluster, takes a snapshot, and claims the store again.
 import type { Command } from 'commander'
 import type { VerifyReport } from '../../../protocol/calls/store.ts'
-import { ageText, bytesText, plural } from '../../admin/quantities.ts'
-import { takeSnapshot } from '../../admin/store/backup.ts'
-import { storeJob } from '../../admin/store/jobs.ts'
-import { uncoveredLines } from '../../admin/store/uncovered.ts'
-import { verify } from '../../admin/store/verify.ts'
-import { timeText } from '../../records/record-format.ts'
+import { ageText, bytesText, plural } from '../../operations/quantities.ts'
+import { timeText } from '../../operations/records/record-format.ts'
+import { takeSnapshot } from '../../operations/store/backup.ts'
+import { storeJob } from '../../operations/store/jobs.ts'
+import { uncoveredLines } from '../../operations/store/uncovered.ts'
+import { verify } from '../../operations/store/verify.ts'
 import { type ConfirmFlags, confirm, yesOption } from '../base/confirm.ts'
 import {
   type ConnectionFlags,

@@ -1,6 +1,6 @@
 // What the commands for the object store share: the progress line of a broker's work.
 
-import type { Watch } from '../../admin/store/jobs.ts'
+import type { Watch } from '../../operations/store/jobs.ts'
 import { interrupts } from '../base/interrupt.ts'
 import { note, printable } from '../base/print.ts'
 import { Progress } from '../base/progress.ts'

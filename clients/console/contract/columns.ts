@@ -1,6 +1,6 @@
 // The fields of records that are shown as columns. They are written as in filters, with commas between them.
-import { Scanner } from '../../records/filter/scanner.ts'
-import type { Field } from '../../records/filter/syntax.ts'
+import { Scanner } from '../../operations/records/filter/scanner.ts'
+import type { Field } from '../../operations/records/filter/syntax.ts'
 
 export const COLUMNS_MAX = 12
 

@@ -2,7 +2,7 @@
 import type { AclFilter, DeleteAclResponse, DescribeAclResponse } from 'kafkajs'
 import { isLost } from '../../cluster/errors.ts'
 import type { Requests } from '../../cluster/requests.ts'
-import { deleteMatchingAcls, findAcls, storeAcls } from '../../remote/acl-requests.ts'
+import { deleteMatchingAcls, findAcls, storeAcls } from '../../operations/requests/acl-requests.ts'
 import type { OptionsOf } from './arguments.ts'
 
 export async function describeAcls(requests: Requests, filter: AclFilter) {

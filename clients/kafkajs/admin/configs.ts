@@ -6,7 +6,12 @@ import { describeConfigs as describeApi } from '../../../protocol/messages/descr
 import { incrementalAlterConfigs as incrementalApi } from '../../../protocol/messages/incremental-alter-configs.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { Requests } from '../../cluster/requests.ts'
-import { askAboutResources, CONFIG_OPERATIONS, type CodedResource, receiverOf } from '../../remote/configs.ts'
+import {
+  askAboutResources,
+  CONFIG_OPERATIONS,
+  type CodedResource,
+  receiverOf
+} from '../../operations/requests/configs.ts'
 import type { ConfigChange } from '../types.ts'
 import { invalid, type OptionsOf } from './arguments.ts'
 import { newError, type Outcome, settle, succeeded } from './failures.ts'

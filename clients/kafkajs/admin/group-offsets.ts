@@ -6,8 +6,13 @@ import type { SeekEntry } from 'kafkajs'
 import { INITIAL_COMMIT } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { Requests } from '../../cluster/requests.ts'
-import { removeOffsets, type StoredOffset, storedOffsets, storeOffsets } from '../../remote/group-offsets.ts'
-import { END, keyOf, offsetsAt, START } from '../../remote/topics.ts'
+import {
+  removeOffsets,
+  type StoredOffset,
+  storedOffsets,
+  storeOffsets
+} from '../../operations/requests/group-offsets.ts'
+import { END, keyOf, offsetsAt, START } from '../../operations/requests/topics.ts'
 import { byTopic } from '../by-topic.ts'
 import { errorOf, type Failure, means } from '../errors.ts'
 import { kafkajs } from '../hooks/stock.ts'

@@ -2,10 +2,10 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { askForMetadata } from '../../cluster/cluster.ts'
 import { decisiveCode, isTransient } from '../../cluster/errors.ts'
+import { pause } from '../../cluster/pause.ts'
 import type { Requests } from '../../cluster/requests.ts'
 import type { TopicMetadata } from '../../cluster/topics.ts'
 import { pauseMsAfter, within } from '../../cluster/waiting.ts'
-import { pause } from '../../pause.ts'
 import { errorOf } from '../errors.ts'
 import { newError } from './failures.ts'
 

@@ -1,8 +1,8 @@
 // The sends that wait for the metadata of their topics. They continue in the order of their calls, and hold up only later
 // sends to the same topics.
 
+import { pause } from '../../cluster/pause.ts'
 import { pauseMsAfter } from '../../cluster/waiting.ts'
-import { pause } from '../../pause.ts'
 import { kafkajsErrorOf } from '../errors.ts'
 import type { Failures } from '../patience.ts'
 import { logRetry } from '../quiet-logger.ts'

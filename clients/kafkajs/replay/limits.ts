@@ -1,6 +1,6 @@
 // Parses the options `from` and `to` of a replay.
 import { types } from 'node:util'
-import { type Place as Limit, parseIsoTime } from '../../ranges.ts'
+import { type Place as Limit, parseIsoTime } from '../../operations/ranges.ts'
 import { keyOf, type Place } from '../by-topic.ts'
 import { invalidOption } from '../option-checks.ts'
 import { parseOffset } from './position.ts'

@@ -2,7 +2,7 @@
 import type { Logger } from 'kafkajs'
 import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
 import { isFailure } from '../../../protocol/failure.ts'
-import { type Bounds, highestEnd, type Resolved, resolveRanges } from '../../ranges.ts'
+import { type Bounds, highestEnd, type Resolved, resolveRanges } from '../../operations/ranges.ts'
 import { keyOf, type Place } from '../by-topic.ts'
 import type { Cluster } from '../cluster.ts'
 import { kafkajs } from '../hooks/stock.ts'

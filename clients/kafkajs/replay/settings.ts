@@ -1,5 +1,5 @@
 // Validates the options of a replay, and applies their defaults.
-import { isReversed, type Place as Limit, type RangeRequest, timesOf } from '../../ranges.ts'
+import { isReversed, type Place as Limit, type RangeRequest, timesOf } from '../../operations/ranges.ts'
 import type { Place } from '../by-topic.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import { checkPositive, invalidOption } from '../option-checks.ts'

@@ -7,7 +7,7 @@ import { openLocalConsole, USUAL_PORT } from '../../../broker/net/local-console.
 import { onEndSignals } from '../../../broker/runtime/signals.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { printable } from '../../commands/base/print.ts'
-import { Remote } from '../../remote/remote.ts'
+import { Remote } from '../../operations/requests/remote.ts'
 import type { LocalApply } from '../local-apply.ts'
 import { LocalCluster } from '../processes/cluster.ts'
 import { layOut, type NodeLayout } from '../processes/layout.ts'

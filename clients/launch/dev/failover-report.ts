@@ -2,7 +2,7 @@
 // partitions have a new leader, and when all replicas are in sync again. The remaining nodes are asked over separate
 // connections. No command waits for these reports, because some of these events may never happen.
 
-import { pause } from '../../pause.ts'
+import { pause } from '../../cluster/pause.ts'
 import type { LocalCluster } from '../processes/cluster.ts'
 import type { NodeProcess } from '../processes/node-process.ts'
 import type { ClusterView, Watch } from '../processes/watch.ts'

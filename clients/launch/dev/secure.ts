@@ -2,12 +2,12 @@
 import { loadConfig } from '../../../broker/config/config.ts'
 import type { Network } from '../../../broker/net/network.ts'
 import { clientNetwork } from '../../../broker/security/client-network.ts'
-import type { Login } from '../../admin/secure/client-settings.ts'
-import { BROKER_STEP, HEADING, securedSettings, storeSettings } from '../../admin/secure/node-settings.ts'
-import { replaceFile } from '../../admin/secure/private-files.ts'
-import { editProperties } from '../../admin/secure/properties-edit.ts'
-import { type Administrator, Secrets } from '../../admin/secure/secrets.ts'
-import { addressText } from '../../remote/addresses.ts'
+import { addressText } from '../../operations/requests/addresses.ts'
+import type { Login } from '../../operations/secure/client-settings.ts'
+import { BROKER_STEP, HEADING, securedSettings, storeSettings } from '../../operations/secure/node-settings.ts'
+import { replaceFile } from '../../operations/secure/private-files.ts'
+import { editProperties } from '../../operations/secure/properties-edit.ts'
+import { type Administrator, Secrets } from '../../operations/secure/secrets.ts'
 import { keyOf, type NodeLayout } from '../processes/layout.ts'
 
 export interface SecuredCluster {

@@ -8,9 +8,9 @@ import type {
 } from '../../../broker/features/schemas/registry/calls.ts'
 import { Thread } from '../../../broker/runtime/thread.ts'
 import { isArray, isObject, type Json, JsonNumber, parseJson } from '../../../protocol/schema-formats/base/json-tree.ts'
-import type { TopicRecord } from '../../records/topic-record.ts'
-import { type Decoding, frameOf, SIDES } from '../../schemas/decoder.ts'
-import type { SchemaName } from '../../schemas/record-schemas.ts'
+import type { TopicRecord } from '../../operations/records/topic-record.ts'
+import { type Decoding, frameOf, SIDES } from '../../operations/schemas/decoder.ts'
+import type { SchemaName } from '../../operations/schemas/record-schemas.ts'
 
 /** The further fields are there only if the key or value names a schema. */
 export interface DecodedRecord extends TopicRecord {

@@ -1,8 +1,8 @@
 // The program that runs in the thread of decoding-thread.ts. It decodes the records that it was started with.
 import { parentPort, workerData } from 'node:worker_threads'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { RegistryClient } from '../../schemas/client.ts'
-import { RecordDecoder, SIDES } from '../../schemas/decoder.ts'
+import { RegistryClient } from '../../operations/schemas/client.ts'
+import { RecordDecoder, SIDES } from '../../operations/schemas/decoder.ts'
 import type { FromThread, Task, ToThread } from './decoding-thread.ts'
 
 const port = parentPort

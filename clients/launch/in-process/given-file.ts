@@ -1,7 +1,7 @@
 // The option `apply` of the test kit.
 import { fileURLToPath } from 'node:url'
 import type { Broker } from '../../../broker/broker.ts'
-import { pause } from '../../pause.ts'
+import { pause } from '../../cluster/pause.ts'
 import { checkValue, START_RULES } from './arguments.ts'
 import { accessTo, withRemote } from './records.ts'
 

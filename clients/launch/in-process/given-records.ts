@@ -1,6 +1,6 @@
 // The records that a test passes to `produce()`.
 import { types } from 'node:util'
-import type { OutgoingRecord } from '../../remote/writer.ts'
+import type { OutgoingRecord } from '../../operations/requests/writer.ts'
 import { COUNT, checkOptions, checkValue, isObject, type Rule, refuse } from './arguments.ts'
 
 /** A text is written as UTF-8, and bytes as they are. A number, a boolean, an array or an object is written as JSON. */

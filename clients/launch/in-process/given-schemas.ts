@@ -1,8 +1,8 @@
 // The option `schemas` of startBroker() and startCluster(): reads the schemas, and registers them in the given order.
 import { fileURLToPath } from 'node:url'
 import { SCHEMA_TYPES, type SchemaType } from '../../../protocol/schema-formats/base/format.ts'
-import type { RegistryClient } from '../../schemas/client.ts'
-import { declaredNames } from '../../schemas/declarations.ts'
+import type { RegistryClient } from '../../operations/schemas/client.ts'
+import { declaredNames } from '../../operations/schemas/declarations.ts'
 import {
   type FileOptions,
   isFile,
@@ -10,8 +10,8 @@ import {
   readSchemaFile,
   type SchemaFile,
   schemaOfText
-} from '../../schemas/files.ts'
-import { registerAll } from '../../schemas/registration.ts'
+} from '../../operations/schemas/files.ts'
+import { registerAll } from '../../operations/schemas/registration.ts'
 import { checkOptions, checkValue, isObject, refuse } from './arguments.ts'
 
 /** A file as a path or URL, the text of a schema, an Avro or JSON Schema as an object, or a `DescribedSchema`. */

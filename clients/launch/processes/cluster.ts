@@ -2,7 +2,7 @@
 // through this file. The code here prints nothing.
 
 import type { Network } from '../../../broker/net/network.ts'
-import { pause } from '../../pause.ts'
+import { pause } from '../../cluster/pause.ts'
 import { becomesInSync } from './in-sync.ts'
 import type { NodeLayout } from './layout.ts'
 import { NodeProcess } from './node-process.ts'

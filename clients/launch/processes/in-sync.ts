@@ -2,7 +2,7 @@
 // Until then a partition may be below min.insync.replicas, and refuses writes. If that hits a SyncGroup request, kafkajs
 // joins again as a new member, and the group waits a whole session timeout for the old one. So a cluster that is started
 // as a whole counts as ready only when its replicas are in sync.
-import { pause } from '../../pause.ts'
+import { pause } from '../../cluster/pause.ts'
 
 export interface Replicas {
   readonly replicas: readonly number[]

@@ -7,8 +7,8 @@ import { loadConfig } from '../../../broker/config/config.ts'
 import { USUAL_PORT } from '../../../broker/net/local-console.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { META_PROPERTIES } from '../../../storage/catalog/directory/checkpoints.ts'
-import { BROKER_STEP } from '../../admin/secure/node-settings.ts'
-import { propertiesText } from '../../admin/secure/properties-edit.ts'
+import { BROKER_STEP } from '../../operations/secure/node-settings.ts'
+import { propertiesText } from '../../operations/secure/properties-edit.ts'
 import { isFree, reservePorts } from './free-ports.ts'
 
 export interface NodeLayout {

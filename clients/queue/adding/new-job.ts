@@ -1,7 +1,7 @@
 // Checks the arguments of add() and addAll(), and converts them to records.
 import { types } from 'node:util'
 import { NOT_BEFORE_HEADER } from '../../../protocol/not-before.ts'
-import type { OutgoingRecord } from '../../remote/writer.ts'
+import type { OutgoingRecord } from '../../operations/requests/writer.ts'
 import type { AddOptions, NewJob } from '../job.ts'
 import { checkOptions, DURATION, isObject, type Rule, usageError } from '../options.ts'
 import { withTraceHeaders } from './trace-headers.ts'

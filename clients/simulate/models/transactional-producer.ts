@@ -5,7 +5,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import type { Api } from '../../../protocol/schema.ts'
 import { pause } from '../../../storage/files/pause.ts'
-import { type Call, firstError, type Protocol, RawProducer, type Target } from '../../raw/producer.ts'
+import { type Call, firstError, type Protocol, RawProducer, type Target } from '../raw-producer.ts'
 import type { Courier } from '../world/courier.ts'
 import { demand } from '../world/violation.ts'
 

@@ -2,12 +2,12 @@
 // records and topics, moves replicas, and turns tiering off and on.
 
 import { pause } from '../../../storage/files/pause.ts'
-import type { Protocol } from '../../raw/producer.ts'
 import { ARCHIVE_PREFIX, type Tiers } from '../checkers/tiers/tiers.ts'
 import type { Archive } from '../models/archives/archive.ts'
 import { ArchiveAdmin, type Settings } from '../models/archives/archive-admin.ts'
 import { writePlainly, writeTransactions } from '../models/archives/archive-writers.ts'
 import { Replayer } from '../models/archives/replayer.ts'
+import type { Protocol } from '../raw-producer.ts'
 import type { Courier } from '../world/courier.ts'
 import type { Dice } from '../world/random.ts'
 

@@ -1,7 +1,6 @@
 // The transactional clients of one run: a processor for each partition of the input, and a consumer with read_committed
 // for each output. At the end all outputs are read from the beginning and compared with the input.
 import { pause } from '../../../storage/files/pause.ts'
-import type { Protocol } from '../../raw/producer.ts'
 import type { Ledger } from '../checkers/replicas/ledger.ts'
 import { shown } from '../checkers/replicas/rows.ts'
 import { checkEffects, Transactions } from '../checkers/transactions.ts'
@@ -9,6 +8,7 @@ import type { Watch } from '../checkers/watch.ts'
 import { CommittedReader, type Delivered } from '../models/committed-reader.ts'
 import { createOwnTopic, downgradeTransactions } from '../models/delivery.ts'
 import { OUTPUTS, Processor, STATE_TOPIC, stateKeyOf } from '../models/processor.ts'
+import type { Protocol } from '../raw-producer.ts'
 import type { Courier } from '../world/courier.ts'
 import type { Dice } from '../world/random.ts'
 import { demand } from '../world/violation.ts'

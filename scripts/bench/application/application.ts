@@ -6,10 +6,10 @@
 //   quiet PARTITION    one record goes to this partition of the quiet topic
 //   new PARTITION      a service starts, sends to this partition of the quiet topic, and ends
 import { type ChildProcess, spawn } from 'node:child_process'
-import { pause } from '../../../clients/pause.ts'
-import { readSpans } from '../../../clients/remote/reader.ts'
-import { Remote } from '../../../clients/remote/remote.ts'
-import { END, keyOf, offsetsAt, topicsOf } from '../../../clients/remote/topics.ts'
+import { pause } from '../../../clients/cluster/pause.ts'
+import { readSpans } from '../../../clients/operations/requests/reader.ts'
+import { Remote } from '../../../clients/operations/requests/remote.ts'
+import { END, keyOf, offsetsAt, topicsOf } from '../../../clients/operations/requests/topics.ts'
 import { onLines } from '../../kafka/process.ts'
 import { coordinatorOf, dropTopic, makeTopic } from '../client/gap.ts'
 import { untilDone } from '../client/preparation.ts'

@@ -2,10 +2,10 @@
 // planned event that changes it back, which is measured too.
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
+import { pause } from '../../../clients/cluster/pause.ts'
 import type { PartitionView } from '../../../clients/launch/processes/watch.ts'
-import { pause } from '../../../clients/pause.ts'
-import { reassign } from '../../../clients/remote/reassignments.ts'
-import { Remote } from '../../../clients/remote/remote.ts'
+import { reassign } from '../../../clients/operations/requests/reassignments.ts'
+import { Remote } from '../../../clients/operations/requests/remote.ts'
 import { untilDone, untilInSync } from '../client/preparation.ts'
 import { programIn } from '../subjects/cluster.ts'
 import type { Nodes } from '../workload.ts'

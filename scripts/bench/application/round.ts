@@ -1,7 +1,7 @@
 // A round: new applications start on a cluster, go through a few events together, and end. Rounds are short, because each
 // event uses up partitions without a commit, and many idle partitions would slow kafkajs down.
 
-import { pause } from '../../../clients/pause.ts'
+import { pause } from '../../../clients/cluster/pause.ts'
 import { untilDone, untilInSync } from '../client/preparation.ts'
 import type { Nodes } from '../workload.ts'
 import { Application } from './application.ts'

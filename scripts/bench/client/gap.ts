@@ -2,10 +2,11 @@
 // sends one record after another with acks=all. The client asks for Metadata every 10 ms, and the lanes continue at the
 // new leaders. To measure a consumer group, a single lane sends commits instead of records. The result is the longest
 // time between two responses after the fault.
+
+import { pause } from '../../../clients/cluster/pause.ts'
 import type { Connection } from '../../../clients/connection.ts'
 import { connect } from '../../../clients/connection.ts'
 import type { Place } from '../../../clients/launch/processes/watch.ts'
-import { pause } from '../../../clients/pause.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'

@@ -1,6 +1,6 @@
 // Members of classic consumer groups, which send JoinGroup, SyncGroup and Heartbeat on raw connections. A client
 // library would use more CPU time than the broker that is measured.
-import { RawMember, type Sender } from '../../../clients/raw/member.ts'
+import { RawMember, type Sender } from '../../../clients/operations/requests/raw-member.ts'
 import { heartbeat } from '../../../protocol/messages/heartbeat.ts'
 import type { Pipe } from './pipe.ts'
 import { ask, untilDone } from './preparation.ts'

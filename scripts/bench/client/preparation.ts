@@ -1,7 +1,7 @@
 // The requests that prepare a benchmark row: they find leaders and coordinators, and create and delete topics. They
 // work with any cluster, because each request goes to the broker that Metadata names.
 
-import { pause } from '../../../clients/pause.ts'
+import { pause } from '../../../clients/cluster/pause.ts'
 import { decodeResponse, encodeRequest } from '../../../protocol/frame.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'

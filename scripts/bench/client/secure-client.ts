@@ -2,7 +2,7 @@
 // it for each login would cost the load process more than the whole login costs the broker.
 import { randomUUID } from 'node:crypto'
 import { createSecureContext, type SecureContext } from 'node:tls'
-import { pause } from '../../../clients/pause.ts'
+import { pause } from '../../../clients/cluster/pause.ts'
 import { alterUserScramCredentials } from '../../../protocol/messages/alter-user-scram-credentials.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { describeUserScramCredentials } from '../../../protocol/messages/describe-user-scram-credentials.ts'

@@ -1,7 +1,7 @@
 // A transactional producer for the benchmark, on one broker. It sends the requests of the Java client with transaction
 // version 2, one at a time.
 
-import { type Call, firstError, RawProducer } from '../../../clients/raw/producer.ts'
+import { type Call, firstError, RawProducer } from '../../../clients/simulate/raw-producer.ts'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { type BatchFrame, RecordsWriter, sealBatch } from '../../../protocol/records/builder.ts'

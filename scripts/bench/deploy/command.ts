@@ -1,6 +1,7 @@
 // `npm run bench -- deploy`: how long a rolling deploy of consumers pauses their partitions.
+
+import { pause } from '../../../clients/cluster/pause.ts'
 import { Kafka, logLevel } from '../../../clients/kafkajs/index.ts'
-import { pause } from '../../../clients/pause.ts'
 import { OWN, STOCK } from '../client/names.ts'
 import { announce, command } from '../command.ts'
 import { clientOf, entryOf } from '../node-clients/command.ts'

@@ -1,7 +1,7 @@
 // One deploy: a fourth member joins three, and then each of the four is replaced.
 import { type ChildProcess, fork } from 'node:child_process'
 import { join } from 'node:path'
-import { pause } from '../../../clients/pause.ts'
+import { pause } from '../../../clients/cluster/pause.ts'
 import { ended } from '../subjects/launch.ts'
 import { PARTITIONS } from './consumers.ts'
 import { type Call, type Figures, figuresOf } from './figures.ts'

@@ -1,6 +1,6 @@
 // The process of one member. It reports each call of its handler to its parent.
 import { createRequire } from 'node:module'
-import { pause } from '../../../clients/pause.ts'
+import { pause } from '../../../clients/cluster/pause.ts'
 import { CONSUMERS, type Membership } from './consumers.ts'
 import type { Call } from './figures.ts'
 

@@ -1,9 +1,9 @@
 // Brokers with two listeners: a near one for the preparation and the replication, and a far one behind a delaying proxy.
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createAuthority, issue } from '../../../clients/admin/secure/authority.ts'
 import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
 import { Watch } from '../../../clients/launch/processes/watch.ts'
+import { createAuthority, issue } from '../../../clients/operations/secure/authority.ts'
 import { TcpProxy } from '../../harness/proxy.ts'
 import { untilInSync } from '../client/preparation.ts'
 import { freshDirectory, SAME_FOR_BOTH } from '../subjects/launch.ts'

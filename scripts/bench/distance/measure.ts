@@ -1,8 +1,8 @@
 // Measures one client in one row: prepares a topic, and runs a process with a time limit.
 import { dirname, join } from 'node:path'
-import { parseAddresses } from '../../../clients/remote/addresses.ts'
-import { Remote } from '../../../clients/remote/remote.ts'
-import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { parseAddresses } from '../../../clients/operations/requests/addresses.ts'
+import { Remote } from '../../../clients/operations/requests/remote.ts'
+import { RecordWriter } from '../../../clients/operations/requests/writer.ts'
 import { Program } from '../../program.ts'
 import { ClusterAdmin } from '../client/preparation.ts'
 import type { Client } from '../node-clients/library.ts'

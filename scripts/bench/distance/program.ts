@@ -1,8 +1,8 @@
 // The process of one library in one row. It prints the row's time in milliseconds, and exits.
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
+import { pause } from '../../../clients/cluster/pause.ts'
 import type { Kafka } from '../../../clients/kafkajs/types.ts'
-import { pause } from '../../../clients/pause.ts'
 import type { Queue, queue } from '../../../clients/queue/index.ts'
 import { withKafkajs } from '../node-clients/kafkajs.ts'
 import type { Client, Library, Place, Send } from '../node-clients/library.ts'

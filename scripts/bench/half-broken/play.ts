@@ -1,8 +1,8 @@
 // Plays one scene on a new cluster, and measures what its clients see.
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { pause } from '../../../clients/cluster/pause.ts'
 import { type Place, Watch } from '../../../clients/launch/processes/watch.ts'
-import { pause } from '../../../clients/pause.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { run } from '../../kafka/process.ts'

@@ -1,6 +1,6 @@
 // The faults of `npm run bench -- half-broken`. Each node leads a third of the partitions.
 import { spawn } from 'node:child_process'
-import { pause } from '../../../clients/pause.ts'
+import { pause } from '../../../clients/cluster/pause.ts'
 import { atWorst } from '../subjects/launch.ts'
 import { BROKER_PORT, type Brokers, CONTROLLER_PORT } from './brokers.ts'
 import { type Disks, SLOW_SYNC_MS } from './disks.ts'

@@ -1,6 +1,6 @@
 // Runs the workloads with node-rdkafka. It is no dependency, so the types of what is used are declared here.
 import { type EventEmitter, once } from 'node:events'
-import { pause } from '../../../clients/pause.ts'
+import { pause } from '../../../clients/cluster/pause.ts'
 import type { Library, Member, Place, Send, SendSettings, Subscription } from './library.ts'
 
 type OnDelivery = (error: Error | null) => void

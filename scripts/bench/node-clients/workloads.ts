@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { subscribe } from 'node:diagnostics_channel'
 import type { Socket } from 'node:net'
-import { pause } from '../../../clients/pause.ts'
+import { pause } from '../../../clients/cluster/pause.ts'
 import { untilDone } from '../client/preparation.ts'
 import type { Incoming, Library } from './library.ts'
 import type { Meter } from './meter.ts'

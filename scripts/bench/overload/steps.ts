@@ -1,5 +1,5 @@
 // The steps of a run: the capacity, offered loads, the recovery, and a failover.
-import { pause } from '../../../clients/pause.ts'
+import { pause } from '../../../clients/cluster/pause.ts'
 import { Histogram } from '../histogram.ts'
 import { type Cluster, PARTITIONS } from './cluster.ts'
 import { PRODUCERS, type Producers } from './producers.ts'

@@ -1,9 +1,9 @@
 // The topic and the group of one row. A round writes a backlog, and measures a new worker from its first job to its last.
 import { readFileSync } from 'node:fs'
 import stock, { type Message } from 'kafkajs'
+import { pause } from '../../../clients/cluster/pause.ts'
 import { Latch } from '../../../clients/cluster/waiting.ts'
 import { Kafka } from '../../../clients/kafkajs/index.ts'
-import { pause } from '../../../clients/pause.ts'
 import { queue } from '../../../clients/queue/index.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { Meter } from '../node-clients/meter.ts'

@@ -1,6 +1,6 @@
 // Warms a row up on one cluster, and measures it with each disk and each subject that this cluster plays, in turn.
 import type Kafkajs from 'kafkajs'
-import { pause } from '../../../clients/pause.ts'
+import { pause } from '../../../clients/cluster/pause.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { ask } from '../client/preparation.ts'
 import { inRounds, progress } from '../command.ts'

@@ -1,7 +1,7 @@
 // Benchmark rows with three brokers, three replicas and acks=all: throughput, latency, and how long partitions accept no
 // records or a group accepts no commits after a fault.
 
-import { pause } from '../../../clients/pause.ts'
+import { pause } from '../../../clients/cluster/pause.ts'
 import { cpuSecondsOf } from '../accounts.ts'
 import { coordinatorOf, dropTopic, gapsOf, makeTopic } from '../client/gap.ts'
 import { ensureManyPartitions } from '../client/many-partitions.ts'

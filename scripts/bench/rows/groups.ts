@@ -1,7 +1,7 @@
 // Measures how long 100 consumers take to form one group. The time begins with the first JoinGroup request. It ends
 // when all consumers are members of the same generation.
 
-import { pause } from '../../../clients/pause.ts'
+import { pause } from '../../../clients/cluster/pause.ts'
 import { isStable, type Joined, join } from '../client/member.ts'
 import { Pipe } from '../client/pipe.ts'
 import { ClusterAdmin } from '../client/preparation.ts'

@@ -1,7 +1,7 @@
 // Benchmark rows with the load of a typical application: a kafkajs producer with acks=all, and a consumer group that
 // reads what it sends. Both run in the load process. A record counts when the group has read it.
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
-import { pause } from '../../../clients/pause.ts'
+import { pause } from '../../../clients/cluster/pause.ts'
 import { ClusterAdmin, tearDown, untilDone } from '../client/preparation.ts'
 import { Histogram } from '../histogram.ts'
 import type { Outcome, Row, Scene, Stage } from '../workload.ts'

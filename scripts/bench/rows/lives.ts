@@ -2,7 +2,7 @@
 // crash with a large log. The measured time begins when the process is started, and ends when the broker has accepted
 // the first record. Each measurement uses a new directory.
 import { rmSync, statfsSync } from 'node:fs'
-import { pause } from '../../../clients/pause.ts'
+import { pause } from '../../../clients/cluster/pause.ts'
 import { encodeRequest } from '../../../protocol/frame.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { accountsOf } from '../accounts.ts'

@@ -2,7 +2,7 @@
 // every consumer has received it. The rows differ in who reads: many consumers, one for each partition, or one
 // that also waits for many idle partitions.
 
-import { pause } from '../../../clients/pause.ts'
+import { pause } from '../../../clients/cluster/pause.ts'
 import { decodeResponse } from '../../../protocol/frame.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { baseOffset, lastOffset, sizeInBytes } from '../../../protocol/records/batch.ts'

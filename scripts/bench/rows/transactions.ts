@@ -1,6 +1,6 @@
 // Benchmark rows with transactions. One transaction counts as one request.
 
-import { pause } from '../../../clients/pause.ts'
+import { pause } from '../../../clients/cluster/pause.ts'
 import { READ_COMMITTED } from '../../../protocol/constants.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { produce } from '../../../protocol/messages/produce.ts'

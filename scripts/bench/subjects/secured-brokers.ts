@@ -2,8 +2,8 @@
 // for every security protocol; the PLAINTEXT listener is used to set up a row.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createAuthority, issue } from '../../../clients/admin/secure/authority.ts'
 import { freePorts } from '../../../clients/launch/processes/free-ports.ts'
+import { createAuthority, issue } from '../../../clients/operations/secure/authority.ts'
 import { CIPHER, MECHANISM } from '../client/secure-client.ts'
 import type { SecuredBroker, SecuredKind } from '../workload.ts'
 import { freshDirectory, KafkaHome, type Launch, startMoldau } from './launch.ts'

@@ -1,8 +1,8 @@
 // `npm run bench -- turns`: the longest turn of the event loop during requests that take much work.
 
+import { pause } from '../../../clients/cluster/pause.ts'
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere } from '../../../clients/launch/processes/layout.ts'
-import { pause } from '../../../clients/pause.ts'
 import { replicatedIn } from '../../harness/replicated.ts'
 import { ClusterAdmin } from '../client/preparation.ts'
 import { command, progress } from '../command.ts'

@@ -1,7 +1,7 @@
 // A cluster logs each change once, with the client that has asked for it.
 import { test } from 'tap'
 import { envelopeOf } from '../../../broker/net/envelopes.ts'
-import { askAny } from '../../../clients/admin/mirror/requests.ts'
+import { askAny } from '../../../clients/operations/mirror/requests.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { encodeRequest } from '../../../protocol/frame.ts'
 import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'

@@ -1,6 +1,7 @@
 // Short ways to use the features that the tests of this folder combine.
+
+import { ResponseError } from '../../../clients/operations/requests/remote.ts'
 import { queue } from '../../../clients/queue/queue.ts'
-import { ResponseError } from '../../../clients/remote/remote.ts'
 import { alterClientQuotas } from '../../../protocol/messages/alter-client-quotas.ts'
 import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
 import { until } from '../../harness/waiting.ts'

@@ -1,8 +1,8 @@
 // A mirror beside queues, tiering, undeletes and restores.
 import { test } from 'tap'
-import { undeleteTopic } from '../../../clients/admin/deleted-topics.ts'
-import { askAny } from '../../../clients/admin/mirror/requests.ts'
-import { parseAddresses } from '../../../clients/remote/addresses.ts'
+import { undeleteTopic } from '../../../clients/operations/deleted-topics.ts'
+import { askAny } from '../../../clients/operations/mirror/requests.ts'
+import { parseAddresses } from '../../../clients/operations/requests/addresses.ts'
 import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
 import { until } from '../../harness/waiting.ts'
 import { Bucket, COMPACTED, IN_PACKS, Site, TIERED } from '../features/backup/fixture.ts'

@@ -1,6 +1,6 @@
 // Reassignments beside queues, schemas, undeletes, restores and quotas.
 import { test } from 'tap'
-import { undeleteTopic } from '../../../clients/admin/deleted-topics.ts'
+import { undeleteTopic } from '../../../clients/operations/deleted-topics.ts'
 import { until } from '../../harness/waiting.ts'
 import { Bucket, IN_PACKS, Site } from '../features/backup/fixture.ts'
 import { deleteTopic } from '../features/mirror/fixture.ts'

@@ -1,6 +1,6 @@
 // The registry and the checks of records beside the other features.
 import { test } from 'tap'
-import { undeleteTopic } from '../../../clients/admin/deleted-topics.ts'
+import { undeleteTopic } from '../../../clients/operations/deleted-topics.ts'
 import { until } from '../../harness/waiting.ts'
 import { Bucket, COMPACTED, IN_PACKS, Site, TIERED } from '../features/backup/fixture.ts'
 import { deleteTopic, leaderOf, Pair } from '../features/mirror/fixture.ts'

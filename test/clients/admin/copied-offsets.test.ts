@@ -1,6 +1,6 @@
 // The offset at which a group continues in a staged topic, compared with a list of all copies.
 import { test } from 'tap'
-import { CopiedOffsets } from '../../../clients/admin/replace/copied-offsets.ts'
+import { CopiedOffsets } from '../../../clients/operations/replace/copied-offsets.ts'
 import { seededRandom } from '../../harness/random.ts'
 
 test('no unread record is passed, and none is repeated if one partition is copied and all its offsets are kept', async t => {

@@ -1,6 +1,6 @@
 // Whether restored records fit on the disks.
 import { test } from 'tap'
-import { type Disk, judgeSpace } from '../../../clients/admin/store/disk-demand.ts'
+import { type Disk, judgeSpace } from '../../../clients/operations/store/disk-demand.ts'
 import { shows } from '../../harness/shows.ts'
 
 const disks = (spare: number[], more: Partial<Disk> = {}): Disk[] =>

@@ -1,8 +1,8 @@
 // When nodes can be stopped, and the commands that go before a stop: `cluster can-stop` and `cluster shrink`.
 import { test } from 'tap'
-import { runningVoters, type StopFacts, stopFactsOf, stopObstacle } from '../../../clients/admin/stop-check.ts'
-import { describeQuorum } from '../../../clients/remote/quorum.ts'
-import { Remote } from '../../../clients/remote/remote.ts'
+import { describeQuorum } from '../../../clients/operations/requests/quorum.ts'
+import { Remote } from '../../../clients/operations/requests/remote.ts'
+import { runningVoters, type StopFacts, stopFactsOf, stopObstacle } from '../../../clients/operations/stop-check.ts'
 import { longOnly } from '../../form.ts'
 import { startCluster } from '../../harness/brokers.ts'
 import { shows } from '../../harness/shows.ts'

@@ -1,13 +1,13 @@
 // The meaning of the flags of `moldau acl`, and the answers of `moldau acl check`.
 import { test } from 'tap'
-import { type AccessRules, answerFrom } from '../../../clients/admin/access-check.ts'
 import {
   checkNoPattern,
   collectHosts,
   parsePrincipal,
   permissionsOf
 } from '../../../clients/commands/security/acl-flags.ts'
-import { javaHost, type NamedAcl } from '../../../clients/remote/acls.ts'
+import { type AccessRules, answerFrom } from '../../../clients/operations/access-check.ts'
+import { javaHost, type NamedAcl } from '../../../clients/operations/requests/acls.ts'
 import { shows } from '../../harness/shows.ts'
 
 const QUESTION = {

@@ -1,9 +1,9 @@
 // moldau cluster can-roll-back on one broker. The suite `upgrade` has queues, stopped nodes and mixed versions.
 import { pathToFileURL } from 'node:url'
 import { test } from 'tap'
-import { checkRollback } from '../../../clients/admin/rollback-check.ts'
-import { addAcls } from '../../../clients/remote/acls.ts'
-import { alterSettings, ofTopic } from '../../../clients/remote/configs.ts'
+import { addAcls } from '../../../clients/operations/requests/acls.ts'
+import { alterSettings, ofTopic } from '../../../clients/operations/requests/configs.ts'
+import { checkRollback } from '../../../clients/operations/rollback-check.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'
 import { brokerWith, run } from './command-process.ts'

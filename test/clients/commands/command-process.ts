@@ -2,8 +2,8 @@
 
 import type { Test } from 'tap'
 import type { RunningBroker, StartBrokerOptions } from '../../../clients/index.ts'
-import { parseAddresses } from '../../../clients/remote/addresses.ts'
-import { Remote } from '../../../clients/remote/remote.ts'
+import { parseAddresses } from '../../../clients/operations/requests/addresses.ts'
+import { Remote } from '../../../clients/operations/requests/remote.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import type { Ended } from '../../../scripts/program.ts'
 import { startBroker } from '../../harness/brokers.ts'

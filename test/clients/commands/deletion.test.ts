@@ -1,7 +1,7 @@
 // On a terminal, topics and groups are deleted only after a yes.
 import { test } from 'tap'
-import { groupNames } from '../../../clients/remote/groups.ts'
-import { topicsOf } from '../../../clients/remote/topics.ts'
+import { groupNames } from '../../../clients/operations/requests/groups.ts'
+import { topicsOf } from '../../../clients/operations/requests/topics.ts'
 import { longOnly } from '../../form.ts'
 import { shows } from '../../harness/shows.ts'
 import { brokerWith, type Result, run } from './command-process.ts'

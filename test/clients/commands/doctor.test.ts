@@ -1,9 +1,9 @@
 // Tests what `moldau doctor` reports, for given states and for real brokers. administration.test.ts has the report about
 // a cluster in which one broker is down.
 import { test } from 'tap'
-import { daysUntilFull } from '../../../clients/admin/checks/disks.ts'
-import { type Generation, groupFindings } from '../../../clients/admin/checks/groups.ts'
-import { GroupMember } from '../../../clients/remote/group-member.ts'
+import { daysUntilFull } from '../../../clients/operations/checks/disks.ts'
+import { type Generation, groupFindings } from '../../../clients/operations/checks/groups.ts'
+import { GroupMember } from '../../../clients/operations/requests/group-member.ts'
 import { freePorts } from '../../harness/ports.ts'
 import { shows } from '../../harness/shows.ts'
 import { brokerWith, run } from './command-process.ts'

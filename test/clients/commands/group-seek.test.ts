@@ -2,8 +2,8 @@
 // each seek, they must continue at the new offsets.
 import { Kafka, logLevel } from 'kafkajs'
 import { test } from 'tap'
-import { committedOffsets } from '../../../clients/remote/groups.ts'
-import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { committedOffsets } from '../../../clients/operations/requests/groups.ts'
+import { RecordWriter } from '../../../clients/operations/requests/writer.ts'
 import { brokerWith, run } from './command-process.ts'
 
 const PARTITIONS = 4

@@ -1,13 +1,13 @@
 // `moldau group` in a process of its own: lists groups with their lag, moves their offsets, and prints a message for
 // wrong arguments.
 import { type Test, test } from 'tap'
-import { parseShift } from '../../../clients/admin/group-seek.ts'
-import { parseTopicChoice } from '../../../clients/admin/partitions/choice.ts'
-import { ageText } from '../../../clients/admin/quantities.ts'
-import { GroupMember } from '../../../clients/remote/group-member.ts'
-import { committedOffsets } from '../../../clients/remote/groups.ts'
-import type { Remote } from '../../../clients/remote/remote.ts'
-import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { parseShift } from '../../../clients/operations/group-seek.ts'
+import { parseTopicChoice } from '../../../clients/operations/partitions/choice.ts'
+import { ageText } from '../../../clients/operations/quantities.ts'
+import { GroupMember } from '../../../clients/operations/requests/group-member.ts'
+import { committedOffsets } from '../../../clients/operations/requests/groups.ts'
+import type { Remote } from '../../../clients/operations/requests/remote.ts'
+import { RecordWriter } from '../../../clients/operations/requests/writer.ts'
 import { shows } from '../../harness/shows.ts'
 import { brokerWith, run } from './command-process.ts'
 

@@ -3,7 +3,7 @@ import { closeSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { test } from 'tap'
-import { PipedLines } from '../../../clients/records/piped-lines.ts'
+import { PipedLines } from '../../../clients/operations/records/piped-lines.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { CLI, startMoldau, TestProgram, UNHOOKED } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'

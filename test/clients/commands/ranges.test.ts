@@ -1,9 +1,9 @@
 // The same ranges in every reader: the commands, the HTTP API and `kafka.replay()`.
 import { type Test, test } from 'tap'
 import { Kafka, logLevel } from '../../../clients/kafkajs/index.ts'
-import { findLateRecord } from '../../../clients/remote/late-records.ts'
-import type { Remote } from '../../../clients/remote/remote.ts'
-import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { findLateRecord } from '../../../clients/operations/requests/late-records.ts'
+import type { Remote } from '../../../clients/operations/requests/remote.ts'
+import { RecordWriter } from '../../../clients/operations/requests/writer.ts'
 import { shows } from '../../harness/shows.ts'
 import { type ConsoleProcess, startConsole } from '../console/console-process.ts'
 import { send } from '../console/secured-console.ts'

@@ -1,9 +1,9 @@
 // moldau transaction, and what moldau doctor and moldau group report about transactions.
 import { test } from 'tap'
-import { transactionFindings } from '../../../clients/admin/checks/transactions.ts'
-import { openTransactions } from '../../../clients/admin/transactions.ts'
 import { connect } from '../../../clients/connection.ts'
-import { committedOffsets } from '../../../clients/remote/groups.ts'
+import { transactionFindings } from '../../../clients/operations/checks/transactions.ts'
+import { committedOffsets } from '../../../clients/operations/requests/groups.ts'
+import { openTransactions } from '../../../clients/operations/transactions.ts'
 import { producerOn } from '../../broker/transactions/fixture.ts'
 import { shows } from '../../harness/shows.ts'
 import { brokerWith, run } from './command-process.ts'

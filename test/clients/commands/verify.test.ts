@@ -1,9 +1,9 @@
 // moldau topic verify and topic rebuild, on three brokers whose replicas the test makes different.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { test } from 'tap'
-import { rebuildReplica } from '../../../clients/admin/replicas/rebuild.ts'
-import { verifyReplicas } from '../../../clients/admin/replicas/verify.ts'
-import { ofTopic } from '../../../clients/remote/configs.ts'
+import { rebuildReplica } from '../../../clients/operations/replicas/rebuild.ts'
+import { verifyReplicas } from '../../../clients/operations/replicas/verify.ts'
+import { ofTopic } from '../../../clients/operations/requests/configs.ts'
 import { buildMarker } from '../../../protocol/cluster/marker.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { baseOffset, partitionLeaderEpoch } from '../../../protocol/records/batch.ts'

@@ -2,7 +2,7 @@
 // tests that set them up.
 import type { Page } from 'playwright-core'
 import { type Test, test } from 'tap'
-import { GroupMember } from '../../../clients/remote/group-member.ts'
+import { GroupMember } from '../../../clients/operations/requests/group-member.ts'
 import { field, record } from '../../protocol/schema-formats/avro/schemas.ts'
 import { hasAccessibleDialog, isAccessible } from './accessibility.ts'
 import { LONG_IN_CHROMIUM, openPage } from './chromium.ts'

@@ -2,9 +2,9 @@
 
 import { createServer } from 'node:http'
 import { test } from 'tap'
-import { createEach } from '../../../clients/admin/topics.ts'
-import { GroupMember } from '../../../clients/remote/group-member.ts'
-import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { GroupMember } from '../../../clients/operations/requests/group-member.ts'
+import { RecordWriter } from '../../../clients/operations/requests/writer.ts'
+import { createEach } from '../../../clients/operations/topics.ts'
 import { listen } from '../../harness/ports.ts'
 import { shows } from '../../harness/shows.ts'
 import { isAccessible } from './accessibility.ts'

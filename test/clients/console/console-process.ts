@@ -2,8 +2,8 @@
 
 import type { ChildProcess } from 'node:child_process'
 import type { Test } from 'tap'
-import { parseAddresses } from '../../../clients/remote/addresses.ts'
-import { Remote } from '../../../clients/remote/remote.ts'
+import { parseAddresses } from '../../../clients/operations/requests/addresses.ts'
+import { Remote } from '../../../clients/operations/requests/remote.ts'
 import { setFlags } from '../../../scripts/program.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { startMoldau } from '../../harness/processes.ts'

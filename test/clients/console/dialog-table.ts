@@ -1,7 +1,7 @@
 // Every dialog of the console that changes something, for dialogs.test.ts. Each scene of a row gets a new `name`.
 import type { Page } from 'playwright-core'
-import { beginRun, runStateOf } from '../../../clients/admin/balance/run-state.ts'
-import { GroupMember } from '../../../clients/remote/group-member.ts'
+import { beginRun, runStateOf } from '../../../clients/operations/balance/run-state.ts'
+import { GroupMember } from '../../../clients/operations/requests/group-member.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { until } from '../../harness/waiting.ts'
 import { allow, send } from './secured-console.ts'

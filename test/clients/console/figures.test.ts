@@ -1,6 +1,5 @@
 // What the console computes from counters, positions and settings.
 import { test } from 'tap'
-import { rebalancesOf } from '../../../clients/admin/rebalances.ts'
 import { deletionOf } from '../../../clients/console/api/cluster/deletion.ts'
 import { groupFindings } from '../../../clients/console/api/cluster/group-findings.ts'
 import { Lags } from '../../../clients/console/api/cluster/lags.ts'
@@ -14,7 +13,8 @@ import { duration, localInput, shortIds, utcOf, withLocalTimes } from '../../../
 import { hexDump } from '../../../clients/console/page/text/hex.ts'
 import { amountText } from '../../../clients/console/page/text/setting-value.ts'
 import { commandLine } from '../../../clients/console/page/text/terminal.ts'
-import { keyOf } from '../../../clients/remote/topics.ts'
+import { rebalancesOf } from '../../../clients/operations/rebalances.ts'
+import { keyOf } from '../../../clients/operations/requests/topics.ts'
 import { shows } from '../../harness/shows.ts'
 
 const DAY_MS = 86_400_000

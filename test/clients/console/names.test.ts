@@ -1,10 +1,10 @@
 // Names that are long or that have a meaning in URLs, and what the console says about topics and settings.
 import { test } from 'tap'
-import { createEach } from '../../../clients/admin/topics.ts'
 import type { Topic, TopicList, TopicRow } from '../../../clients/console/contract/contract.ts'
 import { pathOf } from '../../../clients/console/contract/paths.ts'
-import { GroupMember } from '../../../clients/remote/group-member.ts'
-import type { Remote } from '../../../clients/remote/remote.ts'
+import { GroupMember } from '../../../clients/operations/requests/group-member.ts'
+import type { Remote } from '../../../clients/operations/requests/remote.ts'
+import { createEach } from '../../../clients/operations/topics.ts'
 import { longOnly } from '../../form.ts'
 import { shows } from '../../harness/shows.ts'
 import { eventually } from '../../harness/waiting.ts'

@@ -1,9 +1,10 @@
 // Records that do not survive a way through text fields, and a topic to hold them.
-import { createEach } from '../../../clients/admin/topics.ts'
-import { boundsOf } from '../../../clients/remote/places.ts'
-import { readSpans } from '../../../clients/remote/reader.ts'
-import type { Remote } from '../../../clients/remote/remote.ts'
-import { RecordWriter } from '../../../clients/remote/writer.ts'
+
+import { boundsOf } from '../../../clients/operations/requests/places.ts'
+import { readSpans } from '../../../clients/operations/requests/reader.ts'
+import type { Remote } from '../../../clients/operations/requests/remote.ts'
+import { RecordWriter } from '../../../clients/operations/requests/writer.ts'
+import { createEach } from '../../../clients/operations/topics.ts'
 import type { LogRecord } from '../../../protocol/records/records.ts'
 
 type Content = Pick<LogRecord, 'key' | 'value' | 'headers'>

@@ -1,7 +1,7 @@
 // The dialogs of a group and its list of dead letters in Chromium. dialogs.test.ts has what all dialogs have in common.
 import type { Page } from 'playwright-core'
 import { test } from 'tap'
-import { GroupMember } from '../../../clients/remote/group-member.ts'
+import { GroupMember } from '../../../clients/operations/requests/group-member.ts'
 import { Stage } from '../queue/stage.ts'
 import { LONG_IN_CHROMIUM, openPage } from './chromium.ts'
 import { HeldRequests } from './held-requests.ts'

@@ -1,8 +1,8 @@
 // A seek, a redrive, a dismissal and a replay do what their preview has shown, once, over HTTP and as commands.
 import { test } from 'tap'
-import { redrive } from '../../../clients/admin/redrive.ts'
-import { GroupMember } from '../../../clients/remote/group-member.ts'
-import { topicsOf } from '../../../clients/remote/topics.ts'
+import { redrive } from '../../../clients/operations/redrive.ts'
+import { GroupMember } from '../../../clients/operations/requests/group-member.ts'
+import { topicsOf } from '../../../clients/operations/requests/topics.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'

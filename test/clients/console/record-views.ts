@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { Value } from 'typebox/value'
 import { RecordPage } from '../../../clients/console/contract/contract.ts'
-import type { Remote } from '../../../clients/remote/remote.ts'
-import { type OutgoingRecord, RecordWriter } from '../../../clients/remote/writer.ts'
+import type { Remote } from '../../../clients/operations/requests/remote.ts'
+import { type OutgoingRecord, RecordWriter } from '../../../clients/operations/requests/writer.ts'
 
 export const numbers = (from: number, to: number): string[] =>
   Array.from({ length: to - from }, (_, at) => `${from + at}`)

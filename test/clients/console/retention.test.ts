@@ -1,10 +1,10 @@
 // A change of retention names the records that it deletes: in the page, the API and the commands.
 import { join } from 'node:path'
 import { test } from 'tap'
-import { createEach } from '../../../clients/admin/topics.ts'
 import { editableDuration, readAmount } from '../../../clients/console/page/text/typed-amount.ts'
-import { ofTopic, settingsOf } from '../../../clients/remote/configs.ts'
-import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { ofTopic, settingsOf } from '../../../clients/operations/requests/configs.ts'
+import { RecordWriter } from '../../../clients/operations/requests/writer.ts'
+import { createEach } from '../../../clients/operations/topics.ts'
 import { longOnly } from '../../form.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'

@@ -1,7 +1,7 @@
 // The console with a very large record, and on a narrow screen.
 import { test } from 'tap'
-import { createEach } from '../../../clients/admin/topics.ts'
-import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { RecordWriter } from '../../../clients/operations/requests/writer.ts'
+import { createEach } from '../../../clients/operations/topics.ts'
 import { LONG_IN_CHROMIUM, openPage } from './chromium.ts'
 import { startConsole } from './console-process.ts'
 

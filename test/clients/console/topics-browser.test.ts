@@ -1,9 +1,9 @@
 // Internal and deleted topics, internal groups, and the search fields of the lists, on one broker.
 import { test } from 'tap'
-import { createEach, deleteEach } from '../../../clients/admin/topics.ts'
 import { short } from '../../../clients/console/page/text/format.ts'
-import { setShareOffsets } from '../../../clients/remote/share-offsets.ts'
-import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { setShareOffsets } from '../../../clients/operations/requests/share-offsets.ts'
+import { RecordWriter } from '../../../clients/operations/requests/writer.ts'
+import { createEach, deleteEach } from '../../../clients/operations/topics.ts'
 import { longOnly } from '../../form.ts'
 import { shows } from '../../harness/shows.ts'
 import { run } from '../commands/command-process.ts'

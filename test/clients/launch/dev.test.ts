@@ -16,7 +16,7 @@ import {
   reserveRange
 } from '../../../clients/launch/processes/layout.ts'
 import { Watch } from '../../../clients/launch/processes/watch.ts'
-import { localPeersOf } from '../../../clients/remote/local-peers.ts'
+import { localPeersOf } from '../../../clients/operations/requests/local-peers.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { longOnly } from '../../form.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'

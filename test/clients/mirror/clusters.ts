@@ -1,9 +1,9 @@
 // A source and a target in this process, and the command `moldau` for the target.
 import type { Test } from 'tap'
-import { mirrorCluster, surveyMirrors } from '../../../clients/admin/mirror/requests.ts'
-import { type MirrorStatus, statusOf } from '../../../clients/admin/mirror/status.ts'
-import { applyTrim } from '../../../clients/admin/partitions/trim.ts'
-import type { Remote } from '../../../clients/remote/remote.ts'
+import { mirrorCluster, surveyMirrors } from '../../../clients/operations/mirror/requests.ts'
+import { type MirrorStatus, statusOf } from '../../../clients/operations/mirror/status.ts'
+import { applyTrim } from '../../../clients/operations/partitions/trim.ts'
+import type { Remote } from '../../../clients/operations/requests/remote.ts'
 import { eventually } from '../../harness/waiting.ts'
 import { brokerWith, type Result, run } from '../commands/command-process.ts'
 

@@ -2,8 +2,8 @@
 
 import { test } from 'tap'
 import { Value } from 'typebox/value'
-import { askAny } from '../../../clients/admin/mirror/requests.ts'
 import { MirrorList } from '../../../clients/console/contract/mirrors.ts'
+import { askAny } from '../../../clients/operations/mirror/requests.ts'
 import { DEFAULT_MIRROR_SETTINGS } from '../../../protocol/calls/mirror-description.ts'
 import { brokerWith } from '../commands/command-process.ts'
 import { isAccessible } from '../console/accessibility.ts'

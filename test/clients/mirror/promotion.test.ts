@@ -1,7 +1,7 @@
 // The promotion against scripted brokers with a simulated clock: what it waits for, and when it opens the topics.
 import { test } from 'tap'
-import { type PromotionOptions, promote } from '../../../clients/admin/mirror/promotion.ts'
-import type { MirrorCluster } from '../../../clients/admin/mirror/requests.ts'
+import { type PromotionOptions, promote } from '../../../clients/operations/mirror/promotion.ts'
+import type { MirrorCluster } from '../../../clients/operations/mirror/requests.ts'
 import type { BrokerMirrors, MirrorRequest } from '../../../protocol/calls/mirror.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { shows } from '../../harness/shows.ts'

@@ -1,6 +1,6 @@
 // Reports of brokers about a mirror `old`, as they are when everything has arrived.
 
-import type { Survey } from '../../../clients/admin/mirror/status.ts'
+import type { Survey } from '../../../clients/operations/mirror/status.ts'
 import type { GroupRound, MirrorReport, PartitionReport, Round } from '../../../protocol/calls/mirror.ts'
 import { DEFAULT_MIRROR_SETTINGS, type Mirror, type StopReason } from '../../../protocol/calls/mirror-description.ts'
 

@@ -1,9 +1,9 @@
 // The status of a mirror from the reports of its brokers, and what `moldau doctor` and the metrics make of them.
 import { test } from 'tap'
 import { mirrorPieces } from '../../../broker/metrics/mirrors.ts'
-import { mirrorFindings } from '../../../clients/admin/checks/mirrors.ts'
-import { type MirrorStatus, statusOf } from '../../../clients/admin/mirror/status.ts'
-import { troublesOf, troubleText } from '../../../clients/admin/mirror/troubles.ts'
+import { mirrorFindings } from '../../../clients/operations/checks/mirrors.ts'
+import { type MirrorStatus, statusOf } from '../../../clients/operations/mirror/status.ts'
+import { troublesOf, troubleText } from '../../../clients/operations/mirror/troubles.ts'
 import type { MirrorReport } from '../../../protocol/calls/mirror.ts'
 import { shows } from '../../harness/shows.ts'
 import { type Changes, GROUP_ROUND, MIRROR, PAUSED, ROUND, reportOf, stopped, surveyOf } from './reports.ts'

@@ -1,8 +1,8 @@
 // What `moldau move-in` concludes from given states of a cluster.
 import { test } from 'tap'
-import type { Cluster, Node, Topic } from '../../../clients/move-in/cluster.ts'
-import { check, status } from '../../../clients/move-in/verdicts.ts'
-import { oldestReleaseFor } from '../../../clients/move-in/versions.ts'
+import type { Cluster, Node, Topic } from '../../../clients/operations/move-in/cluster.ts'
+import { check, status } from '../../../clients/operations/move-in/verdicts.ts'
+import { oldestReleaseFor } from '../../../clients/operations/move-in/versions.ts'
 import { shows } from '../../harness/shows.ts'
 
 const DIRECTORIES = { count: 1, offline: [], isMoving: false, topics: [] }

@@ -1,14 +1,14 @@
 // The causes that are concluded from given surveys, also for clusters that say little: Apache Kafka, older releases, and
 // users without Describe on the cluster.
 import { test } from 'tap'
-import { causesOf } from '../../../clients/admin/checks/causes.ts'
-import { clockFindings } from '../../../clients/admin/checks/clocks.ts'
-import { nodesOf } from '../../../clients/admin/checks/conditions.ts'
-import { named, ordered, unchecked } from '../../../clients/admin/checks/finding.ts'
-import type { QuorumReading, Status, Survey, View, Visit } from '../../../clients/admin/checks/observations.ts'
-import { redundancyFindings } from '../../../clients/admin/checks/redundancy.ts'
-import { truncatedRecordFindings } from '../../../clients/admin/checks/truncated-records.ts'
-import { voterFindings } from '../../../clients/admin/checks/voters.ts'
+import { causesOf } from '../../../clients/operations/checks/causes.ts'
+import { clockFindings } from '../../../clients/operations/checks/clocks.ts'
+import { nodesOf } from '../../../clients/operations/checks/conditions.ts'
+import { named, ordered, unchecked } from '../../../clients/operations/checks/finding.ts'
+import type { QuorumReading, Status, Survey, View, Visit } from '../../../clients/operations/checks/observations.ts'
+import { redundancyFindings } from '../../../clients/operations/checks/redundancy.ts'
+import { truncatedRecordFindings } from '../../../clients/operations/checks/truncated-records.ts'
+import { voterFindings } from '../../../clients/operations/checks/voters.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 

@@ -1,6 +1,6 @@
 // The client of the commands, with a bootstrap broker that is cut off from the other nodes.
 import { test } from 'tap'
-import { Remote } from '../../../clients/remote/remote.ts'
+import { Remote } from '../../../clients/operations/requests/remote.ts'
 import { describeGroups } from '../../../protocol/messages/describe-groups.ts'
 import { startCluster } from '../../harness/brokers.ts'
 import { until } from '../../harness/waiting.ts'

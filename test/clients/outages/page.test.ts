@@ -1,8 +1,8 @@
 // What the page of the console shows in an outage, and when its own broker has gone.
 
 import { test } from 'tap'
-import { createEach, whenKnown } from '../../../clients/admin/topics.ts'
-import { GroupMember } from '../../../clients/remote/group-member.ts'
+import { GroupMember } from '../../../clients/operations/requests/group-member.ts'
+import { createEach, whenKnown } from '../../../clients/operations/topics.ts'
 import { needsUnix } from '../../systems.ts'
 import { isAccessible } from '../console/accessibility.ts'
 import { LONG_IN_CHROMIUM, openPage } from '../console/chromium.ts'

@@ -1,10 +1,16 @@
 // What queue() does without options: dead letters, the isolation level and the backoff, and what its defaults leave alone.
 import { setImmediate } from 'node:timers/promises'
 import { type Test, test } from 'tap'
-import { createEach } from '../../../clients/admin/topics.ts'
+import {
+  alterSettings,
+  ofGroup,
+  ofTopic,
+  type Resource,
+  settingsOf
+} from '../../../clients/operations/requests/configs.ts'
+import { END, listedOffsets, topicsOf } from '../../../clients/operations/requests/topics.ts'
+import { createEach } from '../../../clients/operations/topics.ts'
 import { queue } from '../../../clients/queue/index.ts'
-import { alterSettings, ofGroup, ofTopic, type Resource, settingsOf } from '../../../clients/remote/configs.ts'
-import { END, listedOffsets, topicsOf } from '../../../clients/remote/topics.ts'
 import { DEAD_LETTER_TOPIC, deadLetterTopicNames } from '../../../protocol/dead-letters.ts'
 import { startBroker } from '../../harness/brokers.ts'
 import { shows } from '../../harness/shows.ts'

@@ -1,10 +1,10 @@
 // Jobs that succeed are not repeated or misplaced because of other jobs or of the worker.
 import { type Test, test } from 'tap'
 import { type Clock, systemClock } from '../../../broker/runtime/clock.ts'
-import { leaderViews } from '../../../clients/admin/queue-status.ts'
-import { addPartitions } from '../../../clients/admin/topics.ts'
 import type { RunningBroker } from '../../../clients/index.ts'
 import { MovingClock } from '../../../clients/launch/in-process/moving-clock.ts'
+import { leaderViews } from '../../../clients/operations/queue-status.ts'
+import { addPartitions } from '../../../clients/operations/topics.ts'
 import { Worker } from '../../../clients/queue/worker.ts'
 import { startBroker, startCluster } from '../../harness/brokers.ts'
 import { shows } from '../../harness/shows.ts'

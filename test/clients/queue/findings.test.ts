@@ -1,9 +1,9 @@
 // Which states of a queue are reported, and how keys are shown.
 import { test } from 'tap'
-import { ignoredSettings, queueFindings } from '../../../clients/admin/checks/queue-findings.ts'
-import { ORDER, PAUSED } from '../../../clients/admin/queue-settings.ts'
-import { type BlockedKey, keyText, type QueuePartition } from '../../../clients/admin/queue-status.ts'
-import type { RemoteSetting } from '../../../clients/remote/configs.ts'
+import { ignoredSettings, queueFindings } from '../../../clients/operations/checks/queue-findings.ts'
+import { ORDER, PAUSED } from '../../../clients/operations/queue-settings.ts'
+import { type BlockedKey, keyText, type QueuePartition } from '../../../clients/operations/queue-status.ts'
+import type { RemoteSetting } from '../../../clients/operations/requests/configs.ts'
 import { shows } from '../../harness/shows.ts'
 
 const HOUR_MS = 3_600_000

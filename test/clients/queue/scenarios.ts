@@ -2,7 +2,7 @@
 // interoperability suite on Apache Kafka.
 import assert from 'node:assert/strict'
 import kafkajs from 'kafkajs'
-import { shareOffsets } from '../../../clients/remote/share-offsets.ts'
+import { shareOffsets } from '../../../clients/operations/requests/share-offsets.ts'
 import { outputOf } from '../../harness/processes.ts'
 import { until } from '../../harness/waiting.ts'
 import { LIMIT_MS, numbers, type Stage, titleOf } from './stage.ts'

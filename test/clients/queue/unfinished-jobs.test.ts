@@ -1,10 +1,10 @@
 // Tests that seeks, trims and deletions keep or count the unfinished jobs of a queue.
 import { test } from 'tap'
-import { applySeek, planSeek, type SeekTarget } from '../../../clients/admin/group-seek.ts'
-import { applyTrim, planTrim } from '../../../clients/admin/partitions/trim.ts'
-import { allJobsIn, discardText, discardWarnings } from '../../../clients/admin/unfinished-jobs.ts'
-import { knownGroup } from '../../../clients/remote/groups.ts'
-import { RecordWriter } from '../../../clients/remote/writer.ts'
+import { applySeek, planSeek, type SeekTarget } from '../../../clients/operations/group-seek.ts'
+import { applyTrim, planTrim } from '../../../clients/operations/partitions/trim.ts'
+import { knownGroup } from '../../../clients/operations/requests/groups.ts'
+import { RecordWriter } from '../../../clients/operations/requests/writer.ts'
+import { allJobsIn, discardText, discardWarnings } from '../../../clients/operations/unfinished-jobs.ts'
 import { startBroker } from '../../harness/brokers.ts'
 import { QUEUE_SETTINGS, Stage } from './stage.ts'
 

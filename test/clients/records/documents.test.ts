@@ -3,8 +3,8 @@ import assert from 'node:assert/strict'
 import { Readable } from 'node:stream'
 import { test } from 'tap'
 import { type InputFlags, openInput } from '../../../clients/commands/records/produce-input.ts'
-import { csvDocument } from '../../../clients/records/csv-document.ts'
-import { parseJsonLine } from '../../../clients/records/json-line.ts'
+import { csvDocument } from '../../../clients/operations/records/csv-document.ts'
+import { parseJsonLine } from '../../../clients/operations/records/json-line.ts'
 import { shows } from '../../harness/shows.ts'
 
 /** Each record as `KEY VALUE`. */

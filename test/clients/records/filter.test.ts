@@ -3,9 +3,9 @@ import { test } from 'tap'
 import { refusalText } from '../../../clients/commands/records/filter-flags.ts'
 import { filterOf } from '../../../clients/console/api/records/filters.ts'
 import { filtersOf, whyNoCondition } from '../../../clients/console/page/text/conditions.ts'
-import { Filter } from '../../../clients/records/filter/filter.ts'
-import { FilterRefusal } from '../../../clients/records/filter/syntax.ts'
-import { splitZone } from '../../../clients/records/filter/zones.ts'
+import { Filter } from '../../../clients/operations/records/filter/filter.ts'
+import { FilterRefusal } from '../../../clients/operations/records/filter/syntax.ts'
+import { splitZone } from '../../../clients/operations/records/filter/zones.ts'
 
 const START_MS = Date.parse('2026-12-18T09:00Z')
 const HOUR_MS = 3_600_000

@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import { Packr, pack } from 'msgpackr'
 import { test } from 'tap'
-import { decoded, FORMS, type Form } from '../../../clients/records/forms.ts'
+import { decoded, FORMS, type Form } from '../../../clients/operations/records/forms.ts'
 
 const UUID = '123e4567-e89b-12d3-a456-426614174000'
 const hex = (text: string): Buffer => Buffer.from(text, 'hex')

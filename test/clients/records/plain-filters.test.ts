@@ -2,8 +2,8 @@
 import fc from 'fast-check'
 import { test } from 'tap'
 import { anywhere } from '../../../clients/console/page/text/conditions.ts'
-import { Filter } from '../../../clients/records/filter/filter.ts'
-import { FilterRefusal } from '../../../clients/records/filter/syntax.ts'
+import { Filter } from '../../../clients/operations/records/filter/filter.ts'
+import { FilterRefusal } from '../../../clients/operations/records/filter/syntax.ts'
 import type { LogRecord } from '../../../protocol/records/records.ts'
 
 const PIECES = ['a', 'b', ' ', ' and ', '|', '(', ')', '[', ']', '"', "'", ',', '*', '.', '\\d', '=', '~', '\n', 'é']

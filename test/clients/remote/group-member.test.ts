@@ -1,6 +1,6 @@
 // Tests the class GroupMember directly. The tests of commands use this class too.
 import { test } from 'tap'
-import { GroupMember } from '../../../clients/remote/group-member.ts'
+import { GroupMember } from '../../../clients/operations/requests/group-member.ts'
 import { brokerWith } from '../commands/command-process.ts'
 
 test('leaving a group waits for an offset commit that is still in flight', async t => {

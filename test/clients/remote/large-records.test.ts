@@ -1,7 +1,7 @@
 // The reader of the commands, with a record that is larger than its fetches.
 import { test } from 'tap'
-import { readSpans } from '../../../clients/remote/reader.ts'
-import { Remote } from '../../../clients/remote/remote.ts'
+import { readSpans } from '../../../clients/operations/requests/reader.ts'
+import { Remote } from '../../../clients/operations/requests/remote.ts'
 import { longOnly } from '../../form.ts'
 import { startBroker } from '../../harness/brokers.ts'
 

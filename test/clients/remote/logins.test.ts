@@ -1,7 +1,7 @@
 // Which failures end the search for a first broker.
 import { createServer } from 'node:net'
 import { test } from 'tap'
-import { Remote } from '../../../clients/remote/remote.ts'
+import { Remote } from '../../../clients/operations/requests/remote.ts'
 import type { TestBroker } from '../../broker/broker-fixture.ts'
 import { identityProvider, networkOf, type Settings, secureWorld } from '../../broker/security/login-fixture.ts'
 import { listen } from '../../harness/ports.ts'

@@ -2,8 +2,8 @@
 // chosen for a key.
 import { test } from 'tap'
 import { parseAge } from '../../../broker/config/units.ts'
-import { parseAddresses } from '../../../clients/remote/addresses.ts'
-import { parsePlace } from '../../../clients/remote/places.ts'
+import { parseAddresses } from '../../../clients/operations/requests/addresses.ts'
+import { parsePlace } from '../../../clients/operations/requests/places.ts'
 import { murmur2, partitionOfKey } from '../../../protocol/records/partitioner.ts'
 
 const NOW = Date.parse('2026-12-18T12:00Z')

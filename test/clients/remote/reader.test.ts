@@ -1,8 +1,8 @@
 // Tests reading a range of offsets from a fake cluster: compaction, damage, and the sizes of the fetches.
 import assert from 'node:assert/strict'
 import { type Test, test } from 'tap'
-import { hasRecords, readSpans } from '../../../clients/remote/reader.ts'
-import type { Remote } from '../../../clients/remote/remote.ts'
+import { hasRecords, readSpans } from '../../../clients/operations/requests/reader.ts'
+import type { Remote } from '../../../clients/operations/requests/remote.ts'
 import type { fetch } from '../../../protocol/messages/fetch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'

@@ -1,8 +1,8 @@
 // ListOffsets requests are kept small, because a broker handles each in one turn of its event loop.
 import { test } from 'tap'
 import { contentsOf } from '../../../clients/console/api/cluster/topic-contents.ts'
-import type { Remote } from '../../../clients/remote/remote.ts'
-import { type AskedTopics, END } from '../../../clients/remote/topics.ts'
+import type { Remote } from '../../../clients/operations/requests/remote.ts'
+import { type AskedTopics, END } from '../../../clients/operations/requests/topics.ts'
 
 test("the console's list of topics asks for the offsets of 250 partitions at a time", async t => {
   const sizes: number[] = []

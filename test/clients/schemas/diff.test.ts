@@ -1,9 +1,9 @@
 // The readable text of a schema, and the lines in which two versions differ.
 import fc from 'fast-check'
 import { test } from 'tap'
-import type { SchemaBody } from '../../../clients/schemas/client.ts'
-import { diffOf } from '../../../clients/schemas/diff.ts'
-import { readableText } from '../../../clients/schemas/readable.ts'
+import type { SchemaBody } from '../../../clients/operations/schemas/client.ts'
+import { diffOf } from '../../../clients/operations/schemas/diff.ts'
+import { readableText } from '../../../clients/operations/schemas/readable.ts'
 
 const avro = (schema: string): SchemaBody => ({ schemaType: 'AVRO', schema, references: [] })
 

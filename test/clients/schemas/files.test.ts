@@ -3,10 +3,15 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { test } from 'tap'
-import { checkAgainstFiles, checkAgainstSubject } from '../../../clients/schemas/check.ts'
-import { declaredNames, typeOf } from '../../../clients/schemas/declarations.ts'
-import { type FileOptions, inImportOrder, readSchemaFile, schemaOfText } from '../../../clients/schemas/files.ts'
-import { registerAll } from '../../../clients/schemas/registration.ts'
+import { checkAgainstFiles, checkAgainstSubject } from '../../../clients/operations/schemas/check.ts'
+import { declaredNames, typeOf } from '../../../clients/operations/schemas/declarations.ts'
+import {
+  type FileOptions,
+  inImportOrder,
+  readSchemaFile,
+  schemaOfText
+} from '../../../clients/operations/schemas/files.ts'
+import { registerAll } from '../../../clients/operations/schemas/registration.ts'
 import { longOnly } from '../../form.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { shows } from '../../harness/shows.ts'

@@ -1,17 +1,17 @@
 // Export and import: ids, versions, contexts, soft deletions, configs and modes arrive, and nothing else changes.
 import fc from 'fast-check'
 import { test } from 'tap'
-import { RegistryClient } from '../../../clients/schemas/client.ts'
+import { RegistryClient } from '../../../clients/operations/schemas/client.ts'
 import {
   type Contents,
   contentsOf,
   contentsText,
   parseContents,
   type StoredVersion
-} from '../../../clients/schemas/contents.ts'
-import { prepareImport, runImport } from '../../../clients/schemas/import.ts'
-import { missingReferences, planImport } from '../../../clients/schemas/import-plan.ts'
-import { registryOf } from '../../../clients/schemas/through-broker.ts'
+} from '../../../clients/operations/schemas/contents.ts'
+import { prepareImport, runImport } from '../../../clients/operations/schemas/import.ts'
+import { missingReferences, planImport } from '../../../clients/operations/schemas/import-plan.ts'
+import { registryOf } from '../../../clients/operations/schemas/through-broker.ts'
 import { longOnly } from '../../form.ts'
 import { shows } from '../../harness/shows.ts'
 import { avro, record, startRegistry } from './samples.ts'

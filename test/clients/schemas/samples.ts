@@ -1,8 +1,8 @@
 // Schemas of all three types for one record, and a broker with a client of its registry.
 import type { Test } from 'tap'
 import type { StartBrokerOptions } from '../../../clients/index.ts'
-import { RegistryClient, type SchemaBody } from '../../../clients/schemas/client.ts'
-import { registryOf } from '../../../clients/schemas/through-broker.ts'
+import { RegistryClient, type SchemaBody } from '../../../clients/operations/schemas/client.ts'
+import { registryOf } from '../../../clients/operations/schemas/through-broker.ts'
 import { brokerWith } from '../commands/command-process.ts'
 
 /** 2^53 + 1, which JSON.parse would round. */

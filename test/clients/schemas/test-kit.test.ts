@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { test } from 'tap'
-import { encoderFor } from '../../../clients/schemas/encoder.ts'
+import { encoderFor } from '../../../clients/operations/schemas/encoder.ts'
 import { longOnly } from '../../form.ts'
 import { startBroker, startCluster } from '../../harness/brokers.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'

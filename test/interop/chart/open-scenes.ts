@@ -1,6 +1,6 @@
 // Releases that begin without security: one broker that becomes three, separate controllers, and extra volumes.
 import assert from 'node:assert/strict'
-import type { QuorumDescription } from '../../../clients/remote/quorum.ts'
+import type { QuorumDescription } from '../../../clients/operations/requests/quorum.ts'
 import { until } from '../frame/suite.ts'
 import { succeeds } from './control-plane.ts'
 import { kafkaWith, Load, PARTITIONS } from './load.ts'

@@ -1,7 +1,7 @@
 // One release of the chart, named moldau, in a namespace of its own.
 import assert from 'node:assert/strict'
 import { fileURLToPath } from 'node:url'
-import type { QuorumDescription } from '../../../clients/remote/quorum.ts'
+import type { QuorumDescription } from '../../../clients/operations/requests/quorum.ts'
 import type { Outcome } from '../../../scripts/kafka/process.ts'
 import { type Checks, until } from '../frame/suite.ts'
 import { type ControlPlane, succeeds } from './control-plane.ts'

@@ -1,8 +1,8 @@
 // The life of a release with three brokers, TLS and logins, under load.
 import assert from 'node:assert/strict'
 import type { Kafka } from 'kafkajs'
-import type { NamedAcl } from '../../../clients/remote/acls.ts'
-import type { PartitionInfo } from '../../../clients/remote/topics.ts'
+import type { NamedAcl } from '../../../clients/operations/requests/acls.ts'
+import type { PartitionInfo } from '../../../clients/operations/requests/topics.ts'
 import { httpRequest, succeeds } from './control-plane.ts'
 import { ZONE } from './kubelet.ts'
 import { kafkaWith, Load, PARTITIONS } from './load.ts'

@@ -1,6 +1,6 @@
 // Compares moldau with Apache Kafka: the requests to the transaction coordinator, in each state of a transactional id.
 // No response is compared while markers are written, because Kafka then answers CONCURRENT_TRANSACTIONS and moldau waits.
-import type { ProducerIdentity, Protocol } from '../../../clients/raw/producer.ts'
+import type { ProducerIdentity, Protocol } from '../../../clients/simulate/raw-producer.ts'
 import { addOffsetsToTxn } from '../../../protocol/messages/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from '../../../protocol/messages/add-partitions-to-txn.ts'
 import { describeTransactions } from '../../../protocol/messages/describe-transactions.ts'

@@ -8,7 +8,7 @@ import {
   type ProducerIdentity,
   type Protocol,
   RawProducer
-} from '../../../clients/raw/producer.ts'
+} from '../../../clients/simulate/raw-producer.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { describeTransactions } from '../../../protocol/messages/describe-transactions.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { issue } from '../../../clients/admin/secure/authority.ts'
+import { issue } from '../../../clients/operations/secure/authority.ts'
 import { type NodeProgram, nodeCommand, ServerProcess } from '../../../scripts/harness/server-process.ts'
 import { run } from '../../../scripts/kafka/process.ts'
 import type { Tools } from '../../../scripts/kafka/tools.ts'

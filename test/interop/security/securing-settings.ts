@@ -1,9 +1,9 @@
 // The changes to a node's settings file in each of the three rolling restarts that secure a running cluster. They are
 // those of docs/running/secure-running-cluster.md.
 import { join } from 'node:path'
-import { storeSettings } from '../../../clients/admin/secure/node-settings.ts'
-import type { Changes } from '../../../clients/admin/secure/properties-edit.ts'
 import type { NodeLayout } from '../../../clients/launch/processes/layout.ts'
+import { storeSettings } from '../../../clients/operations/secure/node-settings.ts'
+import type { Changes } from '../../../clients/operations/secure/properties-edit.ts'
 
 /** A node with the ports of its secured listeners. */
 export interface SecuringNode extends NodeLayout {

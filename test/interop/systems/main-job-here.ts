@@ -3,7 +3,7 @@
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { removeTemporaryDirectory } from '../../../clients/temporary-directory.ts'
+import { removeTemporaryDirectory } from '../../../clients/launch/temporary-directory.ts'
 import { Checks } from '../frame/suite.ts'
 import { checkMainJob } from './main-job.ts'
 

@@ -1,6 +1,6 @@
 // A replica that has lost its first segment must not pass its log start on to the others.
 import { test } from 'tap'
-import { refusedLogFindings } from '../../../clients/admin/checks/damage.ts'
+import { refusedLogFindings } from '../../../clients/operations/checks/damage.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import { electLeaders } from '../../../protocol/messages/elect-leaders.ts'
 import { LIMIT_MS, payments, withDisk } from './fixture.ts'

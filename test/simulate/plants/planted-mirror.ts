@@ -56,7 +56,7 @@ const BUGS: readonly Plant[] = [
   {
     name: 'mirror: a promotion does not wait for the records',
     expected: ['mirror-whole'],
-    changes: one('clients/admin/mirror/promotion.js', 'isForced ? null : judge(', 'true ? null : judge('),
+    changes: one('clients/operations/mirror/promotion.js', 'isForced ? null : judge(', 'true ? null : judge('),
     kinds: ['cut']
   },
   {

@@ -1,6 +1,6 @@
 // Scenes in which a request of stock kafkajs is held up at a former leader while its application goes on elsewhere.
 import type * as KafkaJs from 'kafkajs'
-import { reassign, requestElections } from '../../../clients/remote/reassignments.ts'
+import { reassign, requestElections } from '../../../clients/operations/requests/reassignments.ts'
 import { requestsOf } from '../../../clients/simulate/models/admin/balancer.ts'
 import { committedBatchesOf, fetchCommitted } from '../../../clients/simulate/models/committed-reader.ts'
 import { createOwnTopic } from '../../../clients/simulate/models/delivery.ts'

@@ -1,7 +1,7 @@
 // On a broker without security, all pages share one client. Requests that change something get a client for their address
 // instead, so that the brokers can log that address.
 import { AsyncLocalStorage } from 'node:async_hooks'
-import type { Remote } from '../../../remote/remote.ts'
+import type { Remote } from '../../../operations/requests/remote.ts'
 
 const ADDRESSES_MAX = 32
 

@@ -1,6 +1,6 @@
 // Computes when the oldest records of a topic will be deleted, and which setting causes the deletion.
 import type { TimestampMs } from '../../../../protocol/types.ts'
-import { ageText, bytesText } from '../../../admin/quantities.ts'
+import { ageText, bytesText } from '../../../operations/quantities.ts'
 import type { Topic } from '../../contract/contract.ts'
 
 export interface Retention {

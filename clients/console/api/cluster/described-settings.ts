@@ -1,6 +1,6 @@
 // Settings with their descriptions and units, the changed ones first.
 import { settingOf } from '../../../../broker/config/settings/table.ts'
-import type { RemoteSetting, Resource } from '../../../remote/configs.ts'
+import type { RemoteSetting, Resource } from '../../../operations/requests/configs.ts'
 import type { Setting } from '../../contract/contract.ts'
 
 /** Kafka's settings have their unit in their name. The first pattern that matches decides. */

@@ -1,8 +1,8 @@
 // Finds groups that need attention because they have a trouble, or are far behind and not catching up.
-import { aboutGroup, type Finding } from '../../../admin/checks/finding.ts'
-import { troubleFindings } from '../../../admin/checks/stuck-groups.ts'
-import { isProgressGroup } from '../../../admin/dead-letters.ts'
-import { ageText } from '../../../admin/quantities.ts'
+import { aboutGroup, type Finding } from '../../../operations/checks/finding.ts'
+import { troubleFindings } from '../../../operations/checks/stuck-groups.ts'
+import { isProgressGroup } from '../../../operations/dead-letters.ts'
+import { ageText } from '../../../operations/quantities.ts'
 import type { GroupLag, Lags } from './lags.ts'
 
 /** A group is reported only if it lags by more than this time. */

@@ -6,7 +6,7 @@ import { groupedBy } from '../../../../protocol/grouped.ts'
 import { describeCluster } from '../../../../protocol/messages/describe-cluster.ts'
 import type { ResponseOf } from '../../../../protocol/schema.ts'
 import type { BrokerId } from '../../../../protocol/types.ts'
-import type { Remote } from '../../../remote/remote.ts'
+import type { Remote } from '../../../operations/requests/remote.ts'
 import { nullIfFailed, OF_ONE_BROKER } from './one-broker.ts'
 
 export interface TrafficPoint {

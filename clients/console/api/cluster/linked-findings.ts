@@ -1,6 +1,6 @@
 // Gives each finding the pages that it refers to, and the finding that explains it. Pure.
-import type { NodeState } from '../../../admin/checks/conditions.ts'
-import { type NamedFinding, ordered } from '../../../admin/checks/finding.ts'
+import type { NodeState } from '../../../operations/checks/conditions.ts'
+import { type NamedFinding, ordered } from '../../../operations/checks/finding.ts'
 import type { Finding } from '../../contract/contract.ts'
 import type { GroupLag } from './lags.ts'
 

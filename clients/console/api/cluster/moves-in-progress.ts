@@ -3,9 +3,9 @@
 import { groupedBy } from '../../../../protocol/grouped.ts'
 import { describeLogDirs } from '../../../../protocol/messages/describe-log-dirs.ts'
 import type { BrokerId, TopicPartition } from '../../../../protocol/types.ts'
-import { nameOf } from '../../../admin/balance/layout.ts'
-import { type Reassignment, reassignmentsOf } from '../../../remote/reassignments.ts'
-import type { Remote } from '../../../remote/remote.ts'
+import { nameOf } from '../../../operations/balance/layout.ts'
+import { type Reassignment, reassignmentsOf } from '../../../operations/requests/reassignments.ts'
+import type { Remote } from '../../../operations/requests/remote.ts'
 import type { Moves } from '../../contract/cluster.ts'
 import { nullIfFailed, OF_ONE_BROKER } from './one-broker.ts'
 

@@ -3,8 +3,8 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { MoldauError } from '../../../../protocol/failure.ts'
-import type { Nodes } from '../../../admin/checks/conditions.ts'
-import { type Remote, ResponseError } from '../../../remote/remote.ts'
+import type { Nodes } from '../../../operations/checks/conditions.ts'
+import { type Remote, ResponseError } from '../../../operations/requests/remote.ts'
 import type { ClusterAccess } from './cluster.ts'
 
 export const NO_CONTROLLER = 'the quorum has no leader: a majority of the voters is missing, or an election is running'

@@ -3,11 +3,11 @@
 
 import type { CallRegistry, RegistryRequest } from '../../../../broker/features/schemas/registry/calls.ts'
 import { Refusal } from '../../../../broker/http/access.ts'
-import type { Remote } from '../../../remote/remote.ts'
-import { type OutsideRegistry, registryAt } from '../../../schemas/by-url.ts'
-import { RegistryClient } from '../../../schemas/client.ts'
-import { RecordDecoder } from '../../../schemas/decoder.ts'
-import { registryOf } from '../../../schemas/through-broker.ts'
+import type { Remote } from '../../../operations/requests/remote.ts'
+import { type OutsideRegistry, registryAt } from '../../../operations/schemas/by-url.ts'
+import { RegistryClient } from '../../../operations/schemas/client.ts'
+import { RecordDecoder } from '../../../operations/schemas/decoder.ts'
+import { registryOf } from '../../../operations/schemas/through-broker.ts'
 
 interface Caller {
   remote(): Promise<Remote>

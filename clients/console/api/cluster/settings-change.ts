@@ -1,9 +1,9 @@
 // Changes the settings of a topic or a broker, unless that deletes more records than the request accepts.
 import { MoldauError } from '../../../../protocol/failure.ts'
-import { ignoredRetention, retentionLoss } from '../../../admin/retention-change.ts'
-import { type SettingChanges, splitChanges } from '../../../admin/settings.ts'
-import { alterSettings, type Resource } from '../../../remote/configs.ts'
-import type { Remote } from '../../../remote/remote.ts'
+import { alterSettings, type Resource } from '../../../operations/requests/configs.ts'
+import type { Remote } from '../../../operations/requests/remote.ts'
+import { ignoredRetention, retentionLoss } from '../../../operations/retention-change.ts'
+import { type SettingChanges, splitChanges } from '../../../operations/settings.ts'
 import type { SettingsResult } from '../../contract/contract.ts'
 
 interface Request {

@@ -1,7 +1,7 @@
 // The latest survey of the nodes, and a client that knows from it which brokers not to wait for.
 import { setTimeout as pause } from 'node:timers/promises'
-import { type Diagnosis, diagnose, isOutage, readerFor, unusable } from '../../../admin/checks/index.ts'
-import type { Remote } from '../../../remote/remote.ts'
+import { type Diagnosis, diagnose, isOutage, readerFor, unusable } from '../../../operations/checks/index.ts'
+import type { Remote } from '../../../operations/requests/remote.ts'
 import { Cached } from './cached.ts'
 
 const KEEP_MS = 2000

@@ -1,6 +1,6 @@
 // Tells a topic from a later one with the same name.
 import { MoldauError } from '../../../../protocol/failure.ts'
-import type { Remote } from '../../../remote/remote.ts'
+import type { Remote } from '../../../operations/requests/remote.ts'
 
 export async function topicIdOf(remote: Remote, name: string): Promise<string> {
   const { topics } = await remote.persist(() => remote.metadata([name]))

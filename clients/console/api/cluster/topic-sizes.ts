@@ -3,8 +3,8 @@ import { isFailure } from '../../../../protocol/failure.ts'
 import { describeLogDirs } from '../../../../protocol/messages/describe-log-dirs.ts'
 import type { ResponseOf } from '../../../../protocol/schema.ts'
 import type { BrokerId } from '../../../../protocol/types.ts'
-import type { Remote } from '../../../remote/remote.ts'
-import { keyOf } from '../../../remote/topics.ts'
+import type { Remote } from '../../../operations/requests/remote.ts'
+import { keyOf } from '../../../operations/requests/topics.ts'
 
 export interface Sizes {
   /** Bytes of all replicas. */

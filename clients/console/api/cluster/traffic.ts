@@ -6,7 +6,7 @@ import { isFailure } from '../../../../protocol/failure.ts'
 import { describeCluster } from '../../../../protocol/messages/describe-cluster.ts'
 import type { ResponseOf } from '../../../../protocol/schema.ts'
 import type { BrokerId } from '../../../../protocol/types.ts'
-import type { Remote } from '../../../remote/remote.ts'
+import type { Remote } from '../../../operations/requests/remote.ts'
 import type { Series } from '../../contract/contract.ts'
 import { joined, type TrafficPoint } from './history.ts'
 

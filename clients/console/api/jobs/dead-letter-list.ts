@@ -1,7 +1,7 @@
 // Lists the waiting dead letters of a group with a dry run, so that the list shows exactly what a redrive would send.
-import { deadLetterTopicOf } from '../../../admin/dead-letters.ts'
-import { type RunOptions, visitDeadLetters } from '../../../admin/redrive.ts'
-import { knownGroup } from '../../../remote/groups.ts'
+import { deadLetterTopicOf } from '../../../operations/dead-letters.ts'
+import { type RunOptions, visitDeadLetters } from '../../../operations/redrive.ts'
+import { knownGroup } from '../../../operations/requests/groups.ts'
 import type { DeadLetter, DeadLetterList } from '../../contract/jobs.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
 import { filterOf } from '../records/filters.ts'

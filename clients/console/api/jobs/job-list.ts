@@ -1,5 +1,5 @@
 // Chooses the jobs to show from the ranges of offsets that the leaders of a queue report. Pure.
-import type { LeaderView } from '../../../admin/queue-status.ts'
+import type { LeaderView } from '../../../operations/queue-status.ts'
 import type { Job, JobList } from '../../contract/jobs.ts'
 
 type Reported = LeaderView['ranges'][number]

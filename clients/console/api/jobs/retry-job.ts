@@ -2,8 +2,8 @@
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { describeCluster } from '../../../../protocol/messages/describe-cluster.ts'
-import { type Remote, ResponseError } from '../../../remote/remote.ts'
-import { byLeader } from '../../../remote/topics.ts'
+import { type Remote, ResponseError } from '../../../operations/requests/remote.ts'
+import { byLeader } from '../../../operations/requests/topics.ts'
 import type { JobPlace, RetryResult } from '../../contract/jobs.ts'
 
 export function retryJob(remote: Remote, group: string, job: JobPlace): Promise<RetryResult> {

@@ -2,8 +2,8 @@
 // change all the time.
 
 import { addedBy } from '../../../../protocol/move-schedule.ts'
-import { type Goal, type Layout, leavingOf, type Move, moveOf, nameOf } from '../../../admin/balance/layout.ts'
-import { changedSincePreview } from '../../../admin/claims.ts'
+import { type Goal, type Layout, leavingOf, type Move, moveOf, nameOf } from '../../../operations/balance/layout.ts'
+import { changedSincePreview } from '../../../operations/claims.ts'
 
 /** Returns the previewed moves that are not finished and whose topics still exist. Throws if one of them no
  *  longer fits the cluster, or if they no longer empty the drained brokers. */

@@ -10,7 +10,7 @@ import {
   printJson
 } from '../../../../protocol/schema-formats/base/json-tree.ts'
 import type { Side } from '../../../../protocol/schema-formats/base/wire.ts'
-import type { Decodings } from '../../../schemas/decoder.ts'
+import type { Decodings } from '../../../operations/schemas/decoder.ts'
 import type { FieldColumn } from '../../contract/columns.ts'
 
 /** The tree of a longer text could fill the heap of the console's thread. */

@@ -3,8 +3,8 @@ import { MoldauError } from '../../../../protocol/failure.ts'
 import type { LogRecord } from '../../../../protocol/records/records.ts'
 import { ID_HEADERS } from '../../../../protocol/schema-formats/base/wire.ts'
 import type { TopicPartition } from '../../../../protocol/types.ts'
-import type { OutgoingRecord } from '../../../remote/writer.ts'
-import { SIDES } from '../../../schemas/decoder.ts'
+import type { OutgoingRecord } from '../../../operations/requests/writer.ts'
+import { SIDES } from '../../../operations/schemas/decoder.ts'
 import type { CopyChanges } from '../../contract/contract.ts'
 
 const bytesOf = (text: string | null): Buffer | null => (text === null ? null : Buffer.from(text))

@@ -1,7 +1,7 @@
 // Records as lines of CSV (RFC 4180), for spreadsheets.
 import type { LogRecord } from '../../../../protocol/records/records.ts'
-import { timeText } from '../../../records/record-format.ts'
-import type { Decodings } from '../../../schemas/decoder.ts'
+import { timeText } from '../../../operations/records/record-format.ts'
+import type { Decodings } from '../../../operations/schemas/decoder.ts'
 import { type FieldColumn, parseColumns } from '../../contract/columns.ts'
 import { cellsOf, cellText } from './cells.ts'
 

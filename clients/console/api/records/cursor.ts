@@ -4,7 +4,7 @@
 // each partition, and the topic id: `live:1797000000000:1798000000000:0@20e4,3~1797000000000:ID`.
 import { MoldauError } from '../../../../protocol/failure.ts'
 import type { LeaderEpoch, TimestampMs } from '../../../../protocol/types.ts'
-import type { Place } from '../../../ranges.ts'
+import type { Place } from '../../../operations/ranges.ts'
 import type { Order, Range } from './search.ts'
 
 export interface Position {

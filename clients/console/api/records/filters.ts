@@ -2,7 +2,7 @@
 // RE2, whose matching time grows only linearly with the size of a record.
 import { RE2JS } from 're2js'
 import { MoldauError } from '../../../../protocol/failure.ts'
-import { Filter } from '../../../records/filter/filter.ts'
+import { Filter } from '../../../operations/records/filter/filter.ts'
 
 const LENGTH_MAX = 1000
 /** Each condition costs time for every record. */

@@ -2,8 +2,8 @@
 
 import { isUtf8 } from 'node:buffer'
 import type { LogRecord } from '../../../../protocol/records/records.ts'
-import { decoded, type Form, type Forms, inForms } from '../../../records/forms.ts'
-import type { Decoding, Decodings } from '../../../schemas/decoder.ts'
+import { decoded, type Form, type Forms, inForms } from '../../../operations/records/forms.ts'
+import type { Decoding, Decodings } from '../../../operations/schemas/decoder.ts'
 import type { FieldColumn } from '../../contract/columns.ts'
 import type { Bytes, RecordView } from '../../contract/contract.ts'
 import { cellsOf } from './cells.ts'

@@ -4,22 +4,22 @@ import { MoldauError } from '../../../../protocol/failure.ts'
 import { listed } from '../../../../protocol/listing.ts'
 import type { LogRecord } from '../../../../protocol/records/records.ts'
 import { type Offset, type TimestampMs, type TopicPartition, ZERO_UUID } from '../../../../protocol/types.ts'
-import type { Search } from '../../../admin/replay-plan.ts'
 import {
   type Bounds,
   type DeletedRange,
   type OffsetRange,
   type OpenTransactions,
   timeFactsOf
-} from '../../../ranges.ts'
-import type { Filter } from '../../../records/filter/filter.ts'
-import { type Forms, inForms, sidesWithoutForm } from '../../../records/forms.ts'
-import { boundsOf, lookupsOf, parsePlace } from '../../../remote/places.ts'
-import { readSpans, type Span } from '../../../remote/reader.ts'
-import type { Remote } from '../../../remote/remote.ts'
-import { deletionWarnings, spansOf } from '../../../remote/spans.ts'
-import { type Isolation, partitionOf, type TopicInfo, topicsOf } from '../../../remote/topics.ts'
-import type { RecordDecoder } from '../../../schemas/decoder.ts'
+} from '../../../operations/ranges.ts'
+import type { Filter } from '../../../operations/records/filter/filter.ts'
+import { type Forms, inForms, sidesWithoutForm } from '../../../operations/records/forms.ts'
+import type { Search } from '../../../operations/replay-plan.ts'
+import { boundsOf, lookupsOf, parsePlace } from '../../../operations/requests/places.ts'
+import { readSpans, type Span } from '../../../operations/requests/reader.ts'
+import type { Remote } from '../../../operations/requests/remote.ts'
+import { deletionWarnings, spansOf } from '../../../operations/requests/spans.ts'
+import { type Isolation, partitionOf, type TopicInfo, topicsOf } from '../../../operations/requests/topics.ts'
+import type { RecordDecoder } from '../../../operations/schemas/decoder.ts'
 import { type FieldColumn, parseColumns } from '../../contract/columns.ts'
 import type { RecordPage, RecordView } from '../../contract/contract.ts'
 import { cursorText, parseCursor } from './cursor.ts'

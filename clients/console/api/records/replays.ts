@@ -1,8 +1,8 @@
 // Replays that the page has started. They run in this process, and the page asks for their progress.
 import { randomUUID } from 'node:crypto'
 import { isFailure } from '../../../../protocol/failure.ts'
-import type { Copy } from '../../../admin/replay-copy.ts'
-import { type Part, timeFilters } from '../../../admin/replay-plan.ts'
+import type { Copy } from '../../../operations/replay-copy.ts'
+import { type Part, timeFilters } from '../../../operations/replay-plan.ts'
 import type { Replay } from '../../contract/contract.ts'
 
 export interface RunningReplay {

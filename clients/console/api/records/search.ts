@@ -2,7 +2,7 @@
 // its record limit or time limit, and can be continued from the positions that it returns. So each request stays short
 // even with millions of records, and the caller can show the progress.
 import type { Offset, TimestampMs } from '../../../../protocol/types.ts'
-import type { Times } from '../../../ranges.ts'
+import type { Times } from '../../../operations/ranges.ts'
 
 export type Order = 'newest' | 'oldest'
 

@@ -1,12 +1,12 @@
 // GET /api/overview and /api/nodes. Both answer in an outage, from what can be reached.
 
 import { isFailure } from '../../../../protocol/failure.ts'
-import { type BrokerState, brokerOf } from '../../../admin/checks/cluster-state.ts'
-import type { DiskForecast } from '../../../admin/checks/disks.ts'
-import { hasExpired, RENEWAL_ADVICE } from '../../../admin/checks/expiry.ts'
-import { type Finding, named, unchecked } from '../../../admin/checks/finding.ts'
-import type { Diagnosis } from '../../../admin/checks/index.ts'
-import { isProgressGroup } from '../../../admin/dead-letters.ts'
+import { type BrokerState, brokerOf } from '../../../operations/checks/cluster-state.ts'
+import type { DiskForecast } from '../../../operations/checks/disks.ts'
+import { hasExpired, RENEWAL_ADVICE } from '../../../operations/checks/expiry.ts'
+import { type Finding, named, unchecked } from '../../../operations/checks/finding.ts'
+import type { Diagnosis } from '../../../operations/checks/index.ts'
+import { isProgressGroup } from '../../../operations/dead-letters.ts'
 import { type Broker, Overview } from '../../contract/contract.ts'
 import { NodeList } from '../../contract/nodes.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'

@@ -2,8 +2,8 @@
 
 import { Type } from 'typebox'
 import { isFailure } from '../../../../protocol/failure.ts'
-import { deletedTopics } from '../../../admin/deleted-topics.ts'
-import { forecastUndelete, undeleteOrReplace } from '../../../admin/replace/undelete.ts'
+import { deletedTopics } from '../../../operations/deleted-topics.ts'
+import { forecastUndelete, undeleteOrReplace } from '../../../operations/replace/undelete.ts'
 import { DeletedTopicList, Undeleted, Undeletion } from '../../contract/deleted-topics.ts'
 import { type Route, route } from './route.ts'
 

@@ -1,7 +1,7 @@
 // The route /api/mirrors. It only reads: a mirror is changed with `moldau mirror`, which can read the source's files.
-import type { MirrorStatus, TopicStatus } from '../../../admin/mirror/status.ts'
-import { troublesOf, troubleText } from '../../../admin/mirror/troubles.ts'
-import { addressText } from '../../../remote/addresses.ts'
+import type { MirrorStatus, TopicStatus } from '../../../operations/mirror/status.ts'
+import { troublesOf, troubleText } from '../../../operations/mirror/troubles.ts'
+import { addressText } from '../../../operations/requests/addresses.ts'
 import { MirrorList, type MirrorRow } from '../../contract/mirrors.ts'
 import { type Route, route } from './route.ts'
 

@@ -2,8 +2,8 @@
 
 import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
-import { FORMS, sidesWithoutForm } from '../../../records/forms.ts'
-import { type OutgoingRecord, RecordWriter } from '../../../remote/writer.ts'
+import { FORMS, sidesWithoutForm } from '../../../operations/records/forms.ts'
+import { type OutgoingRecord, RecordWriter } from '../../../operations/requests/writer.ts'
 import { CopyChanges, Exact, ExportPart, RecordDraft, RecordPage, RecordView } from '../../contract/contract.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
 import { copyOf } from '../records/copy.ts'

@@ -1,9 +1,11 @@
 // /api/replays: copies a range of a topic, with a preview and progress.
 import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
-import { Claim, changedSincePreview, lastRunOf } from '../../../admin/claims.ts'
-import { ExpiryCheck, targetSettings } from '../../../admin/expiry-check.ts'
-import { Copy } from '../../../admin/replay-copy.ts'
+import { Claim, changedSincePreview, lastRunOf } from '../../../operations/claims.ts'
+import { ExpiryCheck, targetSettings } from '../../../operations/expiry-check.ts'
+import type { DeletedRange } from '../../../operations/ranges.ts'
+import { parseRate } from '../../../operations/records/rate.ts'
+import { Copy } from '../../../operations/replay-copy.ts'
 import {
   countMatches,
   preview,
@@ -11,14 +13,12 @@ import {
   refuseExpired,
   replayAction,
   type Search
-} from '../../../admin/replay-plan.ts'
-import { createLike, whenKnown } from '../../../admin/topics.ts'
-import type { DeletedRange } from '../../../ranges.ts'
-import { parseRate } from '../../../records/rate.ts'
-import { boundsOf, parsePlace } from '../../../remote/places.ts'
-import type { Remote } from '../../../remote/remote.ts'
-import { type BoundedSpan, deletionWarnings, refuseDeleted } from '../../../remote/spans.ts'
-import { type TopicInfo, topicsOf } from '../../../remote/topics.ts'
+} from '../../../operations/replay-plan.ts'
+import { boundsOf, parsePlace } from '../../../operations/requests/places.ts'
+import type { Remote } from '../../../operations/requests/remote.ts'
+import { type BoundedSpan, deletionWarnings, refuseDeleted } from '../../../operations/requests/spans.ts'
+import { type TopicInfo, topicsOf } from '../../../operations/requests/topics.ts'
+import { createLike, whenKnown } from '../../../operations/topics.ts'
 import { Replay, ReplayRequest, RunningReplays } from '../../contract/contract.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
 import { requireSameTopic, topicIdOf } from '../cluster/topic-id.ts'

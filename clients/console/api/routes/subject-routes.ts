@@ -1,9 +1,9 @@
 // The routes under /api/subjects: the subjects of the schema registry, their versions, and the topics that use them.
 
 import { Type } from 'typebox'
-import { topicsOf } from '../../../remote/topics.ts'
-import { diffOf } from '../../../schemas/diff.ts'
-import { parseVersion, versionNamed, versionsNamed } from '../../../schemas/names.ts'
+import { topicsOf } from '../../../operations/requests/topics.ts'
+import { diffOf } from '../../../operations/schemas/diff.ts'
+import { parseVersion, versionNamed, versionsNamed } from '../../../operations/schemas/names.ts'
 import {
   Registered,
   SchemaDiff,

@@ -1,10 +1,10 @@
 // Checks and registers a schema that a user has typed, as `moldau schema check` and `moldau schema register` do for a file.
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
-import { checkAgainstSubject } from '../../../schemas/check.ts'
-import { type RegistryClient, type SchemaBody, unlessMissing } from '../../../schemas/client.ts'
-import { diffOf } from '../../../schemas/diff.ts'
-import { type SchemaFile, schemaOfText } from '../../../schemas/files.ts'
-import { bodyOfFile, parseFile, registerNew } from '../../../schemas/registration.ts'
+import { checkAgainstSubject } from '../../../operations/schemas/check.ts'
+import { type RegistryClient, type SchemaBody, unlessMissing } from '../../../operations/schemas/client.ts'
+import { diffOf } from '../../../operations/schemas/diff.ts'
+import { type SchemaFile, schemaOfText } from '../../../operations/schemas/files.ts'
+import { bodyOfFile, parseFile, registerNew } from '../../../operations/schemas/registration.ts'
 import type { Registered, SchemaDraft, SchemaVerdict } from '../../contract/schemas.ts'
 
 export async function checkDraft(client: RegistryClient, subject: string, draft: SchemaDraft): Promise<SchemaVerdict> {

@@ -1,9 +1,9 @@
 // Encodes the JSON of a record's key and value with the subjects that a request names.
 import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
-import type { OutgoingRecord } from '../../../remote/writer.ts'
-import type { RegistryClient } from '../../../schemas/client.ts'
-import { encoded, encoderFor } from '../../../schemas/encoder.ts'
-import { versionNamed } from '../../../schemas/names.ts'
+import type { OutgoingRecord } from '../../../operations/requests/writer.ts'
+import type { RegistryClient } from '../../../operations/schemas/client.ts'
+import { encoded, encoderFor } from '../../../operations/schemas/encoder.ts'
+import { versionNamed } from '../../../operations/schemas/names.ts'
 import type { RecordDraft } from '../../contract/contract.ts'
 
 export async function withSchemas(

@@ -7,9 +7,14 @@ import {
   topicOf
 } from '../../../../broker/features/schemas/registry/subjects.ts'
 import { isFailure } from '../../../../protocol/failure.ts'
-import { type RegistryClient, RegistryError, type SubjectVersion, type Version } from '../../../schemas/client.ts'
-import { readEach } from '../../../schemas/contents.ts'
-import { readableText } from '../../../schemas/readable.ts'
+import {
+  type RegistryClient,
+  RegistryError,
+  type SubjectVersion,
+  type Version
+} from '../../../operations/schemas/client.ts'
+import { readEach } from '../../../operations/schemas/contents.ts'
+import { readableText } from '../../../operations/schemas/readable.ts'
 import type { Compatibility, SchemaVersion, SubjectRow } from '../../contract/schemas.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
 

@@ -1,8 +1,8 @@
 // Which topics use which subjects. A registry does not know that: it follows from the names of subjects, from their
 // references, and from the schemas that records name.
 import { isFailure } from '../../../../protocol/failure.ts'
-import { readEach } from '../../../schemas/contents.ts'
-import { versionsNamed } from '../../../schemas/names.ts'
+import { readEach } from '../../../operations/schemas/contents.ts'
+import { versionsNamed } from '../../../operations/schemas/names.ts'
 import type { SubjectsOfTopic, TopicsOfSubject } from '../../contract/schemas.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
 import { findRecords } from '../records/records.ts'

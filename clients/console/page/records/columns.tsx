@@ -1,7 +1,7 @@
 // The choice of the fields that a list of records shows as columns.
 import { useState } from 'preact/hooks'
 import { isArray, isObject, type Json } from '../../../../protocol/schema-formats/base/json-tree.ts'
-import { FilterRefusal, quoted } from '../../../records/filter/syntax.ts'
+import { FilterRefusal, quoted } from '../../../operations/records/filter/syntax.ts'
 import { COLUMNS_MAX, parseColumns } from '../../contract/columns.ts'
 import type { RecordView } from '../../contract/contract.ts'
 import { ActionDialog, TextField } from '../components/forms.tsx'

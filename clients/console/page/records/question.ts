@@ -1,7 +1,7 @@
 // The query that selects which records a view of a topic shows. It can be converted to the view's URL, to a query for
 // /api, and to the equivalent `moldau consume` command.
 
-import { quoted } from '../../../records/filter/syntax.ts'
+import { quoted } from '../../../operations/records/filter/syntax.ts'
 import { linkTo, type Place } from '../state/router.ts'
 import { filtersOf } from '../text/conditions.ts'
 import { commandLine, flag } from '../text/terminal.ts'

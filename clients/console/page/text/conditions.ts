@@ -1,7 +1,7 @@
 // The search field: a text that occurs anywhere in a record, or conditions such as `key=customer-7 and value.total>12`.
-import { parseExpression } from '../../../records/filter/parser.ts'
-import { FilterRefusal, quoted } from '../../../records/filter/syntax.ts'
-import { withoutZone } from '../../../records/filter/zones.ts'
+import { parseExpression } from '../../../operations/records/filter/parser.ts'
+import { FilterRefusal, quoted } from '../../../operations/records/filter/syntax.ts'
+import { withoutZone } from '../../../operations/records/filter/zones.ts'
 
 /** Such a text is certainly meant as a condition, so a mistake in it is reported. */
 const BEGINS_AS_CONDITION = /^(any|key|value|(key|value)\.[^=~\s]+|header:[^=~]+)[=~]/

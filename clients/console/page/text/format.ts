@@ -1,5 +1,5 @@
 // Numbers, sizes and times as the page shows them. No function here uses the browser's document.
-import { ageText } from '../../../admin/quantities.ts'
+import { ageText } from '../../../operations/quantities.ts'
 
 const UNITS = ['B', 'KB', 'MB', 'GB', 'TB', 'PB']
 export const NONE = '–'

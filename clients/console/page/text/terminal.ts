@@ -1,5 +1,5 @@
 // Builds the `moldau` commands that are equivalent to the actions of the page.
-import { commandText, shellWord } from '../../../shell-command.ts'
+import { commandText, shellWord } from '../../../operations/shell-command.ts'
 
 const DEFAULT_BOOTSTRAP = 'localhost:9092'
 

@@ -2,8 +2,8 @@
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { metadata } from '../../../../protocol/messages/metadata.ts'
 import { pause } from '../../../../storage/files/pause.ts'
-import { rebalance } from '../../../admin/balance/run.ts'
-import type { Requests } from '../../../remote/remote.ts'
+import { rebalance } from '../../../operations/balance/run.ts'
+import type { Requests } from '../../../operations/requests/remote.ts'
 import type { Courier } from '../../world/courier.ts'
 
 const RESPONSE_TIMEOUT_MS = 10_000

@@ -1,7 +1,7 @@
 // The producers of an archive: one without a producer id, and one whose transactions are long enough to span segments.
 import { buildBatch } from '../../../../protocol/records/builder.ts'
 import { pause } from '../../../../storage/files/pause.ts'
-import type { Protocol } from '../../../raw/producer.ts'
+import type { Protocol } from '../../raw-producer.ts'
 import type { Courier } from '../../world/courier.ts'
 import { deliver } from '../delivery.ts'
 import { TransactionalProducer } from '../transactional-producer.ts'

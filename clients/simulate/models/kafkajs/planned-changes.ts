@@ -3,7 +3,7 @@
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { BrokerId, TopicPartition } from '../../../../protocol/types.ts'
 import { pause } from '../../../../storage/files/pause.ts'
-import { reassign, requestElections } from '../../../remote/reassignments.ts'
+import { reassign, requestElections } from '../../../operations/requests/reassignments.ts'
 import { type ApplicationHistory, REBALANCE_MS } from '../../checkers/application.ts'
 import type { Courier } from '../../world/courier.ts'
 import { EPOCH_MS } from '../../world/process.ts'

@@ -1,8 +1,8 @@
 // Three nodes lose all their disks under transactional load.
 import { test } from 'tap'
-import { verify } from '../../../../clients/admin/store/verify.ts'
-import { ofTopic } from '../../../../clients/remote/configs.ts'
-import { topicsOf } from '../../../../clients/remote/topics.ts'
+import { ofTopic } from '../../../../clients/operations/requests/configs.ts'
+import { topicsOf } from '../../../../clients/operations/requests/topics.ts'
+import { verify } from '../../../../clients/operations/store/verify.ts'
 import { longOnly } from '../../../form.ts'
 import { stockKafka } from '../../../harness/stock-kafkajs.ts'
 import { until } from '../../../harness/waiting.ts'

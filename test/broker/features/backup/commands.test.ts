@@ -1,7 +1,7 @@
 // moldau restore and moldau store verify, as people run them, and the permissions that they need.
 import { rmSync } from 'node:fs'
 import { test } from 'tap'
-import { addAcls } from '../../../../clients/remote/acls.ts'
+import { addAcls } from '../../../../clients/operations/requests/acls.ts'
 import { run } from '../../../clients/commands/command-process.ts'
 import { longOnly } from '../../../form.ts'
 import { Bucket, Site, TIERED } from './fixture.ts'

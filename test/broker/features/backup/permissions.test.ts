@@ -3,9 +3,9 @@
 import { test } from 'tap'
 import { loadConfig } from '../../../../broker/config/config.ts'
 import { openingRefusal } from '../../../../broker/features/backup/restore/restore.ts'
-import { askAny } from '../../../../clients/admin/mirror/requests.ts'
-import { verify } from '../../../../clients/admin/store/verify.ts'
-import { addAcls } from '../../../../clients/remote/acls.ts'
+import { askAny } from '../../../../clients/operations/mirror/requests.ts'
+import { addAcls } from '../../../../clients/operations/requests/acls.ts'
+import { verify } from '../../../../clients/operations/store/verify.ts'
 import { Bucket, Site } from './fixture.ts'
 
 const AUTHORIZER = {

@@ -1,7 +1,7 @@
 // What a restore brings back after compaction, and after a take-over that was undone.
 import { test } from 'tap'
-import { storeJob } from '../../../../clients/admin/store/jobs.ts'
-import { offsetsAt, START } from '../../../../clients/remote/topics.ts'
+import { offsetsAt, START } from '../../../../clients/operations/requests/topics.ts'
+import { storeJob } from '../../../../clients/operations/store/jobs.ts'
 import { until } from '../../../harness/waiting.ts'
 import { Bucket, COMPACTED, IN_PACKS, Site } from './fixture.ts'
 

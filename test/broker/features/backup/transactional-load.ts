@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Kafka } from 'kafkajs'
-import type { Remote } from '../../../../clients/remote/remote.ts'
+import type { Remote } from '../../../../clients/operations/requests/remote.ts'
 import type { RestoreReport } from '../../../../protocol/calls/store.ts'
 import { eventually } from '../../../harness/waiting.ts'
 import { committedRecords } from './fixture.ts'

@@ -1,9 +1,9 @@
 // Two clusters in this process, and a mirror named `m` from one to the other, with rounds every few milliseconds.
 import type { Test } from 'tap'
-import { promote } from '../../../../clients/admin/mirror/promotion.ts'
-import { askAny, mirrorCluster } from '../../../../clients/admin/mirror/requests.ts'
-import { differenceText, verifyMirror } from '../../../../clients/admin/mirror/verify.ts'
-import { parseAddresses } from '../../../../clients/remote/addresses.ts'
+import { promote } from '../../../../clients/operations/mirror/promotion.ts'
+import { askAny, mirrorCluster } from '../../../../clients/operations/mirror/requests.ts'
+import { differenceText, verifyMirror } from '../../../../clients/operations/mirror/verify.ts'
+import { parseAddresses } from '../../../../clients/operations/requests/addresses.ts'
 import type { MirrorReport, PartitionReport } from '../../../../protocol/calls/mirror.ts'
 import { DEFAULT_MIRROR_SETTINGS, type MirrorSettings } from '../../../../protocol/calls/mirror-description.ts'
 import { deleteRecords } from '../../../../protocol/messages/delete-records.ts'

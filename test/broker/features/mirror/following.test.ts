@@ -1,9 +1,9 @@
 // What a mirror copies beside records, and what it stores about itself.
 
 import { test } from 'tap'
-import { askAny } from '../../../../clients/admin/mirror/requests.ts'
-import { parseAddresses } from '../../../../clients/remote/addresses.ts'
-import { setShareOffsets, shareOffsets } from '../../../../clients/remote/share-offsets.ts'
+import { askAny } from '../../../../clients/operations/mirror/requests.ts'
+import { parseAddresses } from '../../../../clients/operations/requests/addresses.ts'
+import { setShareOffsets, shareOffsets } from '../../../../clients/operations/requests/share-offsets.ts'
 import { AclOperation, AclPattern, AclPermission, AclResource, CLUSTER_NAME } from '../../../../protocol/acls.ts'
 import { ResourceType } from '../../../../protocol/constants.ts'
 import { createAcls } from '../../../../protocol/messages/create-acls.ts'

@@ -2,9 +2,9 @@
 
 import { test } from 'tap'
 import { change } from '../../../../broker/features/mirror/steps.ts'
-import { askAny } from '../../../../clients/admin/mirror/requests.ts'
-import { verifyMirror } from '../../../../clients/admin/mirror/verify.ts'
-import { parseAddresses } from '../../../../clients/remote/addresses.ts'
+import { askAny } from '../../../../clients/operations/mirror/requests.ts'
+import { verifyMirror } from '../../../../clients/operations/mirror/verify.ts'
+import { parseAddresses } from '../../../../clients/operations/requests/addresses.ts'
 import { AclOperation, AclPattern, AclPermission, AclResource } from '../../../../protocol/acls.ts'
 import { createAcls } from '../../../../protocol/messages/create-acls.ts'
 import { deleteAcls } from '../../../../protocol/messages/delete-acls.ts'

@@ -1,6 +1,6 @@
 // What a mirror does with records: offsets, gaps, transactions, refused writes, and sources that have lost something.
 import { test } from 'tap'
-import { askAny } from '../../../../clients/admin/mirror/requests.ts'
+import { askAny } from '../../../../clients/operations/mirror/requests.ts'
 import { MIRRORED_PRODUCER_IDS } from '../../../../protocol/calls/mirror-description.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { createPartitions } from '../../../../protocol/messages/create-partitions.ts'

@@ -1,7 +1,7 @@
 // An id in a mirrored record never means another schema in the target.
 import { type Test, test } from 'tap'
-import { promote } from '../../../../clients/admin/mirror/promotion.ts'
-import { askAny, mirrorCluster } from '../../../../clients/admin/mirror/requests.ts'
+import { promote } from '../../../../clients/operations/mirror/promotion.ts'
+import { askAny, mirrorCluster } from '../../../../clients/operations/mirror/requests.ts'
 import type { MirrorSettings } from '../../../../protocol/calls/mirror-description.ts'
 import { leaderOf, Pair } from './fixture.ts'
 

@@ -1,6 +1,6 @@
 // `verify` while the clusters change.
 import { test } from 'tap'
-import { verifyMirror } from '../../../../clients/admin/mirror/verify.ts'
+import { verifyMirror } from '../../../../clients/operations/mirror/verify.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
 import { leaderOf, Pair } from './fixture.ts'
 

@@ -1,8 +1,8 @@
 // A producer and groups on one topic, with a ledger of what was acknowledged and handled. A record's value is its number.
 import stock from 'kafkajs'
 import { Kafka as FixedKafka } from '../../../../clients/kafkajs/index.ts'
+import { positionsOf } from '../../../../clients/operations/requests/groups.ts'
 import { queue } from '../../../../clients/queue/queue.ts'
-import { positionsOf } from '../../../../clients/remote/groups.ts'
 import { until } from '../../../harness/waiting.ts'
 import type { Site } from '../backup/fixture.ts'
 

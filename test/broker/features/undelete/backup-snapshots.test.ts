@@ -1,8 +1,8 @@
 // An undelete while the back-up takes a snapshot.
 import { test } from 'tap'
 import { Participant } from '../../../../broker/features/backup/snapshots/participant.ts'
-import { undeleteTopic } from '../../../../clients/admin/deleted-topics.ts'
-import { deleteEach } from '../../../../clients/admin/topics.ts'
+import { undeleteTopic } from '../../../../clients/operations/deleted-topics.ts'
+import { deleteEach } from '../../../../clients/operations/topics.ts'
 import { WORKERS, work } from '../../together/fixture.ts'
 import { Bucket, IN_PACKS, Site } from '../backup/fixture.ts'
 

@@ -1,7 +1,7 @@
 // The copies that are deleted with their mirror.
 import { test } from 'tap'
-import { undeleteTopic } from '../../../../clients/admin/deleted-topics.ts'
-import { askAny } from '../../../../clients/admin/mirror/requests.ts'
+import { undeleteTopic } from '../../../../clients/operations/deleted-topics.ts'
+import { askAny } from '../../../../clients/operations/mirror/requests.ts'
 import { Pair } from '../mirror/fixture.ts'
 
 test('they are kept, and come back as ordinary topics', async t => {

@@ -1,10 +1,10 @@
 // Random mistakes and their runbooks (docs/running/undo.md), beside a producer and groups with a ledger. Each record is
 // back, in its key's partition, and reaches each group once, or the dry run has named it. SEEDS=5,6 chooses the seeds.
 import { type Test, test } from 'tap'
-import type { Effect } from '../../../../clients/admin/replace/effects.ts'
-import { boundsOfAll } from '../../../../clients/admin/replace/replace.ts'
-import { deleteEach } from '../../../../clients/admin/topics.ts'
-import { pause } from '../../../../clients/pause.ts'
+import { pause } from '../../../../clients/cluster/pause.ts'
+import type { Effect } from '../../../../clients/operations/replace/effects.ts'
+import { boundsOfAll } from '../../../../clients/operations/replace/replace.ts'
+import { deleteEach } from '../../../../clients/operations/topics.ts'
 import { partitionOfKey } from '../../../../protocol/records/partitioner.ts'
 import { run } from '../../../clients/commands/command-process.ts'
 import { type SeededRandom, seededRandom } from '../../../harness/random.ts'

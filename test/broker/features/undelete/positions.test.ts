@@ -1,7 +1,7 @@
 // What groups, queues and transactions see of an undeleted topic, on the broker of the test kit.
 import { test } from 'tap'
-import { deletedTopics, undeleteTopic } from '../../../../clients/admin/deleted-topics.ts'
-import { deleteEach } from '../../../../clients/admin/topics.ts'
+import { deletedTopics, undeleteTopic } from '../../../../clients/operations/deleted-topics.ts'
+import { deleteEach } from '../../../../clients/operations/topics.ts'
 import { queue } from '../../../../clients/queue/queue.ts'
 import { brokerWith } from '../../../clients/commands/command-process.ts'
 import { shows } from '../../../harness/shows.ts'

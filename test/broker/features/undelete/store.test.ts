@@ -1,9 +1,9 @@
 // Undeletes and purges of topics that have records in the object store.
 import { readFileSync, truncateSync } from 'node:fs'
 import { test } from 'tap'
-import { deletedTopics, purgeTopic, undeleteTopic } from '../../../../clients/admin/deleted-topics.ts'
-import { verify } from '../../../../clients/admin/store/verify.ts'
-import { deleteEach } from '../../../../clients/admin/topics.ts'
+import { deletedTopics, purgeTopic, undeleteTopic } from '../../../../clients/operations/deleted-topics.ts'
+import { verify } from '../../../../clients/operations/store/verify.ts'
+import { deleteEach } from '../../../../clients/operations/topics.ts'
 import { shows } from '../../../harness/shows.ts'
 import { until } from '../../../harness/waiting.ts'
 import { changesOf } from '../../audit/lines.ts'

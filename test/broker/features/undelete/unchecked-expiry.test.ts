@@ -1,7 +1,7 @@
 // Brokers before 0.7.0 do not report expired records, and a dry run must not take that for none.
 import { test } from 'tap'
-import { previewUndeletion } from '../../../../clients/admin/deleted-topics.ts'
-import type { Requests } from '../../../../clients/remote/remote.ts'
+import { previewUndeletion } from '../../../../clients/operations/deleted-topics.ts'
+import type { Requests } from '../../../../clients/operations/requests/remote.ts'
 import { packOutcome, unpackOutcome } from '../../../../protocol/calls/outcome.ts'
 import { describeCluster } from '../../../../protocol/messages/describe-cluster.ts'
 import { LISTS_QUEUE_TOPICS } from '../../../../replication/metadata/programs.ts'

@@ -7,8 +7,8 @@ import { type ConnectionOptions, connect, createServer, type TLSSocket } from 'n
 import { test } from 'tap'
 import { Https } from '../../../../broker/http/https.ts'
 import { readKeyStore } from '../../../../broker/security/certificates/stores.ts'
-import type { Issued } from '../../../../clients/admin/secure/authority.ts'
 import { Connection } from '../../../../clients/connection.ts'
+import type { Issued } from '../../../../clients/operations/secure/authority.ts'
 import { listen } from '../../../harness/ports.ts'
 import { connectWith, keyStoreOf, networkOf, secureWorld, userOf } from '../login-fixture.ts'
 import {

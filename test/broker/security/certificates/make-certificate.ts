@@ -1,6 +1,6 @@
 // Makes certificates with exactly the given extensions, as `openssl x509 -req` does. None names the key of its issuer.
 import { createPublicKey, generateKeyPairSync, randomBytes, sign, X509Certificate } from 'node:crypto'
-import type { Issued } from '../../../../clients/admin/secure/authority.ts'
+import type { Issued } from '../../../../clients/operations/secure/authority.ts'
 
 export interface Made extends Issued {
   readonly name: string

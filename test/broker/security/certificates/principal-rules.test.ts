@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { test } from 'tap'
 import { subjectOf } from '../../../../broker/security/certificates/distinguished-name.ts'
 import { parsePrincipalRules } from '../../../../broker/security/certificates/principal-rules.ts'
-import { createAuthority, issue } from '../../../../clients/admin/secure/authority.ts'
+import { createAuthority, issue } from '../../../../clients/operations/secure/authority.ts'
 import { isFailure } from '../../../../protocol/failure.ts'
 import { testFile } from './test-stores.ts'
 

@@ -10,8 +10,8 @@ import {
   moveOf,
   nameOf,
   type PartitionFacts
-} from '../../../../clients/admin/balance/layout.ts'
-import { planMoves } from '../../../../clients/admin/balance/plan.ts'
+} from '../../../../clients/operations/balance/layout.ts'
+import { planMoves } from '../../../../clients/operations/balance/plan.ts'
 import { addedBy, nextMoves } from '../../../../protocol/move-schedule.ts'
 
 const BALANCE: Goal = { kind: 'balance' }

@@ -2,8 +2,8 @@
 import { isDeepStrictEqual } from 'node:util'
 import { test } from 'tap'
 import { systemClock } from '../../../../broker/runtime/clock.ts'
-import { Execution } from '../../../../clients/admin/balance/execution.ts'
-import { type Rebalanced, type RebalanceOptions, rebalance } from '../../../../clients/admin/balance/run.ts'
+import { Execution } from '../../../../clients/operations/balance/execution.ts'
+import { type Rebalanced, type RebalanceOptions, rebalance } from '../../../../clients/operations/balance/run.ts'
 import {
   addPartitions,
   beginRun,
@@ -11,13 +11,13 @@ import {
   type RunState,
   runStateOf,
   stopRun
-} from '../../../../clients/admin/balance/run-state.ts'
-import { measureLoads } from '../../../../clients/admin/balance/survey.ts'
-import { parseAddresses } from '../../../../clients/remote/addresses.ts'
-import { ALL_BROKERS, alterSettings, ofTopic, settingsOf } from '../../../../clients/remote/configs.ts'
-import { reassign, reassignmentsOf } from '../../../../clients/remote/reassignments.ts'
-import { Remote, ResponseError } from '../../../../clients/remote/remote.ts'
-import { topicsOf } from '../../../../clients/remote/topics.ts'
+} from '../../../../clients/operations/balance/run-state.ts'
+import { measureLoads } from '../../../../clients/operations/balance/survey.ts'
+import { parseAddresses } from '../../../../clients/operations/requests/addresses.ts'
+import { ALL_BROKERS, alterSettings, ofTopic, settingsOf } from '../../../../clients/operations/requests/configs.ts'
+import { reassign, reassignmentsOf } from '../../../../clients/operations/requests/reassignments.ts'
+import { Remote, ResponseError } from '../../../../clients/operations/requests/remote.ts'
+import { topicsOf } from '../../../../clients/operations/requests/topics.ts'
 import { createTopics } from '../../../../protocol/messages/create-topics.ts'
 import { produce } from '../../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'

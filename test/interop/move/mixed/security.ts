@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { addAcls, type NamedAcl } from '../../../../clients/remote/acls.ts'
-import type { Remote } from '../../../../clients/remote/remote.ts'
+import { addAcls, type NamedAcl } from '../../../../clients/operations/requests/acls.ts'
+import type { Remote } from '../../../../clients/operations/requests/remote.ts'
 import { authority, ofBroker, SCRAM_MODULE } from '../../../broker/security/login-fixture.ts'
 
 const MECHANISM = 'SCRAM-SHA-256'

@@ -1,0 +1,248 @@
+// The client of the commands and the queue, for any cluster of moldau or Apache Kafka. It adds two things to the requests
+// of clients/cluster: a time limit for retries, and error messages that tell a person what is wrong at an address.
+import { type Address, type Network, nodeNetwork } from '../../../broker/net/network.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
+import { apiVersions } from '../../../protocol/messages/api-versions.ts'
+import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
+import type { BrokerId } from '../../../protocol/types.ts'
+import type { Broker } from '../../cluster/broker.ts'
+import { closedError } from '../../cluster/brokers.ts'
+import { Cluster, type RouteOptions } from '../../cluster/cluster.ts'
+import type { SendOptions } from '../../cluster/connection.ts'
+import { isLost, mayPass } from '../../cluster/errors.ts'
+import { pause } from '../../cluster/pause.ts'
+import { Requests as ClusterRequests } from '../../cluster/requests.ts'
+import type { ClusterMetadata } from '../../cluster/topics.ts'
+import { ConnectionFailure, type Transport } from '../../cluster/transport.ts'
+import { addressText } from './addresses.ts'
+import { missingLogin } from './listener-security.ts'
+import { missAt, NoBrokerError } from './no-broker.ts'
+import { lacksToken, type TransportOptions, transportOf } from './transport.ts'
+import { DEFAULT_SECURITY_ORIGIN, listenerProblem, Silence } from './what-answers.ts'
+
+export interface RemoteOptions extends TransportOptions {
+  readonly addresses: readonly Address[]
+  /** The timeout for a request including all its retries. */
+  readonly apiTimeoutMs?: number
+  /** Called when an operation has been retried for WAIT_NOTED_MS. It is called only once for each distinct reason. */
+  readonly onWait?: (reason: string) => void
+  /** Closes the client, even while it connects. */
+  readonly signal?: AbortSignal
+  /** The flag or option that takes security settings. The error message about a missing login names this flag or
+   *  option. */
+  readonly securityOrigin?: string
+  /** Brokers that are known not to respond. A request to one of them fails at once. */
+  readonly without?: readonly BrokerId[]
+}
+
+const API_TIMEOUT_MS = 60_000
+const RETRY_MS = 100
+const WAIT_NOTED_MS = 3000
+/** The number of attempts for a request that any broker can handle. These requests are retried only after a lost
+ *  connection. */
+const ATTEMPTS = 3
+
+export class Remote extends ClusterRequests {
+  readonly #o: RemoteOptions
+  /** True once the broker has answered a request other than ApiVersions, which proves that no SASL login is missing. */
+  #hasBeenServed = false
+  readonly #notedReasons = new Set<string>()
+  /** Finding out what answers at an address opens connections, so it is done once for each failed connection. */
+  readonly #misses = new WeakMap<Error, ReturnType<typeof missAt>>()
+
+  private constructor(options: RemoteOptions) {
+    const plain = transportOf(options)
+    const transport: Transport = {
+      ...plain,
+      connect: (address, onConnect) => {
+        if (this.#isExcluded(address)) throw new Silence('unreachable')
+        return plain.connect(address, onConnect)
+      }
+    }
+    const seeds = async () => options.addresses
+    const cluster = new Cluster({ transport, seeds, metadataMaxAgeMs: 0, mayCreateTopics: false })
+    super(cluster, operation => this.#retry(() => this.#explained(operation), mayPass))
+    this.#o = options
+    if (options.signal?.aborted) this.close()
+    options.signal?.addEventListener('abort', () => this.close(), { once: true })
+  }
+
+  /** Connects to the first address at which a broker responds. If none does, rejects with one line about each
+   *  address. */
+  static async connect(options: RemoteOptions): Promise<Remote> {
+    const remote = new Remote(options)
+    try {
+      await remote.findBroker()
+      return remote
+    } catch (error) {
+      remote.close()
+      throw error
+    }
+  }
+
+  /** Creates a second client with connections of its own, for requests that must not wait behind long fetches. */
+  async another(changes: Partial<RemoteOptions> = {}): Promise<Remote> {
+    return await Remote.connect({ ...this.#o, ...changes })
+  }
+
+  close(): void {
+    this.cluster.close()
+  }
+
+  /** The address of the broker that gets the requests of `any`. */
+  get address(): Address {
+    return (this.current as Broker).address
+  }
+
+  /** The bootstrap addresses and the advertised ones. With these, a later client does not depend on one broker. */
+  get addresses(): Address[] {
+    const advertised = Array.from(this.cluster.brokers.listed.values(), each => each.address)
+    return [...new Map([...this.#o.addresses, ...advertised].map(each => [addressText(each), each])).values()]
+  }
+
+  get network(): Network {
+    return this.#o.network ?? nodeNetwork
+  }
+
+  override async any<A extends Api>(api: A, request: RequestDraft<A>, options?: SendOptions): Promise<ResponseOf<A>> {
+    const response = await this.#atAnyBroker(() => super.any(api, request, options))
+    this.#hasBeenServed ||= api.key !== apiVersions.key
+    return response
+  }
+
+  override async to<A extends Api>(
+    nodeId: BrokerId,
+    api: A,
+    request: RequestDraft<A>,
+    options?: RouteOptions
+  ): Promise<ResponseOf<A>> {
+    if (this.#o.without?.includes(nodeId)) throw excludedError(nodeId)
+    return await this.#explained(() => super.to(nodeId, api, request, { purpose: 'direct', ...options }), nodeId)
+  }
+
+  override async toCoordinator<A extends Api>(
+    groupId: string,
+    api: A,
+    request: RequestDraft<A>,
+    codeOf: (response: ResponseOf<A>) => number,
+    options?: SendOptions
+  ): Promise<ResponseOf<A>> {
+    // The search for the coordinator would not report a missing login.
+    if (this.cluster.latest === undefined) await this.persist(() => this.metadata([]))
+    return await super.toCoordinator(groupId, api, request, codeOf, options)
+  }
+
+  override async metadata(topics: readonly string[] | null): Promise<ClusterMetadata> {
+    const response = await this.#atAnyBroker(() => super.metadata(topics))
+    this.#hasBeenServed = true
+    if (response.isIsolated)
+      this.noteWait(`${addressText(this.address)} reaches no other broker, and may be out of date`)
+    return response
+  }
+
+  /** Rejects with NoBrokerError, ERR_AUTHENTICATION or ERR_CLOSED. */
+  protected override async findBroker(): Promise<Broker> {
+    const tokenFailure = () => this.addresses.map(each => this.#failureAt(each)).find(lacksToken)
+    const search = () => super.findBroker().catch(error => Promise.reject((isLost(error) && tokenFailure()) || error))
+    try {
+      return await this.#retry(search, lacksToken)
+    } catch (cause) {
+      if (this.cluster.brokers.isClosed) throw closedError()
+      if (lacksToken(cause)) {
+        const message = `authentication at ${addressText(cause.address)} failed: ${cause.message}`
+        throw new MoldauError('ERR_AUTHENTICATION', message, { cause })
+      }
+      if (!isLost(cause)) throw cause
+      throw new NoBrokerError(await Promise.all(this.addresses.map(each => this.#missAt(each))), this.#o.securityOrigin)
+    }
+  }
+
+  #failureAt(address: Address): MoldauError | undefined {
+    return this.cluster.brokers.at(address).backoff.failure
+  }
+
+  #missAt(address: Address): ReturnType<typeof missAt> {
+    const failure = this.#failureAt(address)
+    const miss = (failure && this.#misses.get(failure)) ?? missAt(address, failure, this.#o.silenceMs)
+    if (failure !== undefined) this.#misses.set(failure, miss)
+    return miss
+  }
+
+  async #atAnyBroker<T>(request: () => Promise<T>): Promise<T> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await request()
+      } catch (error) {
+        if (this.cluster.brokers.isClosed) throw closedError()
+        if (!isLost(error) || error instanceof NoBrokerError || attempt === ATTEMPTS) throw error
+        if (!this.#hasBeenServed) await this.#checkNoLoginIsMissing()
+      }
+    }
+  }
+
+  /** Rejects with the last failure when the timeout expires. */
+  async #retry<T>(operation: () => Promise<T>, isRetried: (error: unknown) => boolean): Promise<T> {
+    const startMs = performance.now()
+    const endMs = startMs + (this.#o.apiTimeoutMs ?? API_TIMEOUT_MS)
+    for (;;) {
+      try {
+        return await operation()
+      } catch (error) {
+        if (!isRetried(error) || performance.now() + RETRY_MS > endMs) throw error
+        if (performance.now() - startMs > WAIT_NOTED_MS) this.noteWait((error as Error).message)
+        await pause(RETRY_MS)
+      }
+    }
+  }
+
+  /** Adds the broker and its address to the failure of a connection. */
+  async #explained<T>(operation: () => Promise<T>, knownId?: BrokerId): Promise<T> {
+    try {
+      return await operation()
+    } catch (cause) {
+      if (!(cause instanceof ConnectionFailure)) throw cause
+      if (this.cluster.brokers.isClosed) throw closedError()
+      const address = addressText(cause.address)
+      const nodeId = knownId ?? this.#idAt(cause.address)
+      if (this.#isExcluded(cause.address)) throw excludedError(nodeId)
+      const who = nodeId < 0 ? `the broker at ${address}` : `broker ${nodeId} advertises ${address}`
+      const why = cause.code === 'ERR_REFUSED' ? listenerProblem('refused') : cause.message
+      throw new MoldauError(cause.code, `${who}: ${why}`, { cause })
+    }
+  }
+
+  /** -1 if no broker advertises the address. */
+  #idAt({ host, port }: Address): BrokerId {
+    return this.cluster.latest?.brokers.find(each => each.host === host && each.port === port)?.nodeId ?? -1
+  }
+
+  #isExcluded(address: Address): boolean {
+    const { without = [], addresses } = this.#o
+    return without.includes(this.#idAt(address)) && !addresses.map(addressText).includes(addressText(address))
+  }
+
+  async #checkNoLoginIsMissing(): Promise<void> {
+    const mechanisms = await missingLogin(this.network, this.address)
+    if (mechanisms === null) return
+    const { securityOrigin = DEFAULT_SECURITY_ORIGIN } = this.#o
+    const advice = `give ${securityOrigin} with security.protocol=SASL_SSL or SASL_PLAINTEXT, and sasl.jaas.config`
+    const message = `${addressText(this.address)} requires authentication with ${mechanisms.join(' or ')}; ${advice}`
+    throw new MoldauError('ERR_AUTHENTICATION', message)
+  }
+
+  /** Tells the user why an operation takes long, once for each reason. */
+  noteWait(reason: string): void {
+    if (this.#notedReasons.has(reason)) return
+    this.#notedReasons.add(reason)
+    this.#o.onWait?.(reason)
+  }
+}
+
+const excludedError = (nodeId: BrokerId) => new MoldauError('ERR_DISCONNECTED', `broker ${nodeId} does not respond`)
+
+/** The request methods of `Remote`. The simulator implements them without real sockets and timers. */
+export type Requests = Pick<Remote, 'any' | 'to' | 'metadata' | 'persist'>
+
+export { hasErrorCode, mayPass, ResponseError } from '../../cluster/errors.ts'
+export type { ClusterMetadata, SendOptions }
+export { NoBrokerError }
