@@ -1,5 +1,6 @@
 // Describes settings for the responses to DescribeConfigs and CreateTopics: the value, its source, and all sources that
 // have a value (KIP-226, KIP-569; core/.../ConfigHelper.scala).
+import { ConfigSource } from '../../protocol/messages/describe-configs.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import { MIN_ISR, minIsrOf, type Replicas } from '../../replication/metadata/min-isr.ts'
 import type { BrokerConfig, Origin } from './config.ts'
@@ -9,18 +10,6 @@ import { canonicalText, type Setting, type SettingType } from './settings/settin
 import { SCOPES, type Scope, settingOf } from './settings/table.ts'
 import { TOPIC_SYNONYMS, type TopicKey } from './settings/topics.ts'
 import { keyOfListener } from './sources/sources.ts'
-
-/** DescribeConfigsResponse.ConfigSource */
-export const ConfigSource = {
-  TOPIC: 1,
-  DYNAMIC_BROKER: 2,
-  DYNAMIC_DEFAULT_BROKER: 3,
-  STATIC_BROKER: 4,
-  DEFAULT: 5,
-  DYNAMIC_BROKER_LOGGER: 6,
-  CLIENT_METRICS: 7,
-  GROUP: 8
-} as const
 
 /** DescribeConfigsResponse.ConfigType */
 const TYPE_IDS: Readonly<Record<SettingType, number>> = {

@@ -3,6 +3,7 @@
 import { TOPIC_SYNONYMS } from '../../broker/config/settings/topics.ts'
 import { ignoreFailure } from '../../protocol/failure.ts'
 import { listed } from '../../protocol/listing.ts'
+import { ConfigSource } from '../../protocol/messages/describe-configs.ts'
 import { internalLoss, schemasTopicOf } from './internal.ts'
 import { directoriesOf } from './partitions/directories.ts'
 import { bytesText, durationText } from './quantities.ts'
@@ -12,7 +13,7 @@ import { boundsOf } from './requests/places.ts'
 import type { Remote } from './requests/remote.ts'
 import { keyOf, offsetsAt, type TopicInfo, topicsOf } from './requests/topics.ts'
 import { runningBroker, type splitChanges } from './settings.ts'
-import { type LayeredSetting, layeredSettings, SOURCE } from './topic-settings.ts'
+import { type LayeredSetting, layeredSettings } from './topic-settings.ts'
 
 type Changes = Readonly<{ [Key in 'set' | 'unset']: Readonly<ReturnType<typeof splitChanges>[Key]> }>
 type Layers = LayeredSetting['synonyms']
@@ -48,7 +49,8 @@ export async function retentionLoss(remote: Remote, of: Resource, changes: Chang
   if (of.type === 'group' || !KEYS.some(key => layersOf(key).some(([name]) => names.includes(name)))) return null
   const topics = await topicsOf(remote, of.type === 'topic' ? [of.name] : null)
   const broker = of.type === 'broker' && of.name !== '' ? Number(of.name) : null
-  const source = of.type === 'topic' ? SOURCE.topic : broker === null ? SOURCE.allBrokers : SOURCE.broker
+  const ofBrokers = broker === null ? ConfigSource.DYNAMIC_DEFAULT_BROKER : ConfigSource.DYNAMIC_BROKER
+  const source = of.type === 'topic' ? ConfigSource.TOPIC : ofBrokers
   const topicNames = topics.map(each => each.name)
   const settings = await layeredSettings(remote, topicNames, [...KEYS, TIERED], broker)
   const coarse = changes.unset.length === 0 ? [] : await coarseRetention(remote)
@@ -81,7 +83,7 @@ async function coarseRetention(remote: Remote): Promise<Layers> {
   const names = ['log.retention.minutes', 'log.retention.hours']
   const found = await settingsOf(remote, [await runningBroker(remote)], names).catch(ignoreFailure)
   const settings = found?.[0] ?? [{ name: 'log.retention.hours', value: '168' }]
-  return settings.map(({ name, value }) => ({ name, value, source: SOURCE.default }))
+  return settings.map(({ name, value }) => ({ name, value, source: ConfigSource.DEFAULT }))
 }
 
 /** The limits that become stricter if `changes` are made in the layer `source`; null if none does. */

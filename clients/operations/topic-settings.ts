@@ -8,8 +8,6 @@ import type { Requests } from './requests/remote.ts'
 
 export type LayeredSetting = ResponseOf<typeof describeConfigs>['results'][number]['configs'][number]
 
-/** ConfigEntry.ConfigSource in Kafka. */
-export const SOURCE = { topic: 1, broker: 2, allBrokers: 3, default: 5 } as const
 const ASKED_MAX = 250
 
 /** A topic that is missing from the result has been deleted, or the user may not read its settings. `broker` is the one

@@ -1,8 +1,9 @@
 // Finds the partitions that refuse writes as soon as one of their brokers stops, for doctor and for the plans of moves.
 import { listed } from '../../protocol/listing.ts'
+import { ConfigSource } from '../../protocol/messages/describe-configs.ts'
 import { plural } from './quantities.ts'
 import type { Requests } from './requests/remote.ts'
-import { layeredSettings, SOURCE } from './topic-settings.ts'
+import { layeredSettings } from './topic-settings.ts'
 
 /** min.insync.replicas by topic. A default follows the number of replicas, and always tolerates a failure. */
 export type Minimums = ReadonlyMap<string, { readonly value: number; readonly isDefault: boolean }>
@@ -14,7 +15,7 @@ export async function minimumsOf(remote: Requests, topics: readonly { readonly n
   return new Map(
     Array.from(settings, ([topic, [setting]]) => [
       topic,
-      { value: Number(setting?.value ?? 1), isDefault: setting?.configSource === SOURCE.default }
+      { value: Number(setting?.value ?? 1), isDefault: setting?.configSource === ConfigSource.DEFAULT }
     ])
   )
 }

@@ -5,6 +5,18 @@ import { api, array, bool, i8, i16, i32, text } from '../schema.ts'
 /** The settings of a topic that decide whether retention deletes a record as soon as it is written. */
 export const EXPIRY_SETTINGS = ['retention.ms', 'cleanup.policy', 'message.timestamp.type']
 
+/** DescribeConfigsResponse.ConfigSource */
+export const ConfigSource = {
+  TOPIC: 1,
+  DYNAMIC_BROKER: 2,
+  DYNAMIC_DEFAULT_BROKER: 3,
+  STATIC_BROKER: 4,
+  DEFAULT: 5,
+  DYNAMIC_BROKER_LOGGER: 6,
+  CLIENT_METRICS: 7,
+  GROUP: 8
+} as const
+
 /** Lists settings of topics, brokers, groups and client metrics. */
 export const describeConfigs = api({
   key: 32,

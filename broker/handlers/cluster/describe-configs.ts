@@ -4,12 +4,11 @@
 
 import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
-import { describeConfigs, EXPIRY_SETTINGS } from '../../../protocol/messages/describe-configs.ts'
+import { ConfigSource, describeConfigs, EXPIRY_SETTINGS } from '../../../protocol/messages/describe-configs.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import { topicNameRefusal } from '../../../protocol/topic-names.ts'
 import { usableMachines } from '../../../replication/controller/partitions/placement.ts'
 import {
-  ConfigSource,
   type DescribedConfig,
   describeBroker,
   describeClientMetrics,

@@ -2,9 +2,9 @@
 // a controller that applies each change immediately. The responses contain the right values, sources and synonyms, and
 // invalid changes are refused. A change is in effect by the time it is acknowledged.
 import { test } from 'tap'
-import { ConfigSource } from '../../../broker/config/describe.ts'
 import { onAlterConfigs, onIncrementalAlterConfigs } from '../../../broker/handlers/cluster/alter-configs.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { ConfigSource } from '../../../protocol/messages/describe-configs.ts'
 import { shows } from '../../harness/shows.ts'
 import { SET, worldOf } from './config-fixture.ts'
 

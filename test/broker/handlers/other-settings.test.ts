@@ -1,10 +1,10 @@
 // Tests the settings of groups and of client metrics subscriptions, log levels, and the list of all resources that have
 // settings.
 import { test } from 'tap'
-import { ConfigSource } from '../../../broker/config/describe.ts'
 import { onListConfigResources } from '../../../broker/handlers/cluster/list-config-resources.ts'
 import type { RequestContext } from '../../../broker/net/request-context.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { ConfigSource } from '../../../protocol/messages/describe-configs.ts'
 import { shows } from '../../harness/shows.ts'
 import { SET, worldOf } from './config-fixture.ts'
 
