@@ -139,9 +139,15 @@ async function ownPartitions(
   committed: readonly Position[]
 ): Promise<ChosenPartition[]> {
   const names = new Set(partitionsOf(info, committed).map(each => each.topic))
-  return (await topicsOf(remote, null))
-    .filter(each => names.has(each.name))
-    .flatMap(({ name, partitions }) => partitions.map(each => ({ topic: name, ...each })))
+  const topics = (await topicsOf(remote, null)).filter(each => names.delete(each.name))
+  // The others are deleted or hidden. Only the assignments of members show a hidden topic; its commits are hidden too.
+  const others = names.size === 0 ? [] : (await remote.persist(() => remote.metadata([...names]))).topics
+  const hidden = others.filter(each => each.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+  if (hidden.length > 0) {
+    const which = `topics on which this user lacks Read: ${listed(hidden, NAMED_MAX, each => `${each.name}`)}`
+    throw new MoldauError('ERR_REQUEST_FAILED', `group ${info.group} also reads ${which}; name the topics to move`)
+  }
+  return topics.flatMap(({ name, partitions }) => partitions.map(each => ({ topic: name, ...each })))
 }
 
 /** Rejects unless all chosen partitions can be moved. A shift omits only empty ones without a commit. */

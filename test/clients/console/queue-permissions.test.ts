@@ -1,7 +1,9 @@
 // The actions of a queue, for users who have all but one of the permissions that the manual lists.
 import { test } from 'tap'
 import type { Acl } from '../../../clients/console/contract/security.ts'
+import { GroupMember } from '../../../clients/operations/requests/group-member.ts'
 import { longOnly } from '../../form.ts'
+import { shows } from '../../harness/shows.ts'
 import { allow, send } from './secured-console.ts'
 import { Workbench } from './workbench.ts'
 
@@ -50,4 +52,23 @@ test('an action of a queue needs each of its permissions, and changes nothing wi
     }
   }
   t.strictSame(await state(), [3, 101, 50, true])
+
+  await t.test(
+    'a reset of a whole group is refused if a member reads a topic that the user may not describe',
+    async t => {
+      for (const topic of ['open', 'hidden']) await bench.topic(topic, 5)
+      const member = await GroupMember.open(bench.remote, 'open', ['open', 'hidden'])
+      await member.join()
+      const { password } = await bench.do('POST users', { name: 'partial' })
+      await bench.do('POST acls', {
+        acls: (['GROUP', 'TOPIC'] as const).map(each => allow('partial', 'READ', each, 'open'))
+      })
+      const seek = (body: object) =>
+        send(bench.address, { auth: `partial:${password}` }, 'POST /api/groups/open/seek', body)
+      shows(t, await seek({ to: 'end' }), { status: 422, text: /lacks Read: hidden;/ })
+      t.strictSame(await bench.committed('open'), [])
+      shows(t, await seek({ to: 'end', topics: ['open'], dryRun: true }), { status: 200 })
+      await member.leave()
+    }
+  )
 })
