@@ -44,6 +44,15 @@ test('topics and groups', longOnly, async t => {
     }
   })
 
+  await t.test('a number of records that is counted from offsets is named as a limit', LONG_IN_CHROMIUM, async t => {
+    const page = await openPage(t, `${address}/#/topics`)
+    const column = page.getByRole('columnheader', { name: 'Records, at most' })
+    await column.waitFor()
+    await page.goto(`${address}/#/topics/orders/partitions`)
+    t.equal(await page.locator('dt:text-is("Records, at most") + dd').textContent(), '1')
+    await column.waitFor()
+  })
+
   await t.test('a search field keeps its caret, and adds nothing to the history', LONG_IN_CHROMIUM, async t => {
     const page = await openPage(t, address)
     for (const [list, name] of Object.entries({ topics: 'orders', schemas: 'orders-value', groups: 'cashier' })) {

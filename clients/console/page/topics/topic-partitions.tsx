@@ -8,6 +8,7 @@ import { request } from '../state/api.ts'
 import { linkTo } from '../state/router.ts'
 import { bytes, count, duration, NONE, plural } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
+import { RECORDS } from './topics.tsx'
 
 const SHOWN = 200
 
@@ -68,7 +69,7 @@ export function Partitions({ data, mayAdd, bootstrap, reload }: Props) {
     },
     { name: 'Replicas', cell: each => <Replicas partition={each} /> },
     { name: 'Offsets', isNumber: true, isMinor: true, cell: each => `${count(each.start)} to ${count(each.end)}` },
-    { name: 'Records', isNumber: true, cell: each => count(each.end === null ? null : each.end - (each.start ?? 0)) },
+    { name: RECORDS, isNumber: true, cell: each => count(each.end === null ? null : each.end - (each.start ?? 0)) },
     ...(partitions.some(each => each.tiers) ? TIER_COLUMNS : [SIZE_COLUMN])
   ]
   return (

@@ -17,7 +17,7 @@ import { bytes, capital, count, duration, perSecond, plural, short, time } from 
 import { commandLine } from '../text/terminal.ts'
 import { DeletedTopics } from './deleted-topics.tsx'
 import { Partitions, UploadLag } from './topic-partitions.tsx'
-import { recordsText } from './topics.tsx'
+import { RECORDS } from './topics.tsx'
 
 const REFRESH_MS = 5000
 const TABS = ['records', 'partitions', 'groups', 'schemas', 'settings'] as const
@@ -133,18 +133,12 @@ function Tab(props: { tab: string; may: May; data: Topic; bootstrap: string; rel
 
 function Facts({ data }: { data: Topic }) {
   const records = data.partitions.reduce((sum, { start, end }) => sum + (end ?? 0) - (start ?? 0), 0)
-  const policy = data.settings?.find(each => each.name === 'cleanup.policy')
   const tiers = data.partitions.flatMap(each => each.tiers ?? [])
   return (
     <dl class="facts">
       <div>
-        <dt>Records</dt>
-        <dd>
-          {recordsText(
-            data.partitions.some(each => each.end === null) ? null : records,
-            policy?.value?.includes('compact') ?? null
-          )}
-        </dd>
+        <dt>{RECORDS}</dt>
+        <dd>{count(data.partitions.some(each => each.end === null) ? null : records)}</dd>
       </div>
       <div>
         <dt>{tiers.length > 0 ? 'On the disks of all replicas' : 'Size of all replicas'}</dt>

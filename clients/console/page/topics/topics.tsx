@@ -14,9 +14,12 @@ import { DeletedTopics } from './deleted-topics.tsx'
 const PAGE = 100
 const REFRESH_MS = 5000
 
+/** Records are counted from offsets, which include transaction markers, aborted records and those that compaction removed. */
+export const RECORDS = 'Records, at most'
+
 const COLUMNS: readonly Column<TopicRow>[] = [
   { name: 'Topic', sort: 'name', cell: each => <Name row={each} /> },
-  { name: 'Records', isNumber: true, cell: each => recordsText(each.records, each.isCompacted) },
+  { name: RECORDS, isNumber: true, cell: each => count(each.records) },
   {
     name: 'New records',
     sort: 'records',
@@ -53,11 +56,6 @@ function Name({ row: { topic, isCompacted, isInternal, mirror } }: { row: TopicR
       )}
     </>
   )
-}
-
-/** Records are counted from offsets, and compaction removes records without changing offsets. */
-export function recordsText(records: number | null, isCompacted: boolean | null): string {
-  return isCompacted && records ? `≤ ${count(records)}` : count(records)
 }
 
 export function State({ topic }: { topic: Pick<TopicRow, 'withoutLeader' | 'outOfSync'> }) {
