@@ -1,10 +1,11 @@
 // Searches and live views of /api while a topic, its leaders or its storage change.
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
-import { test } from 'tap'
+import { type Test, test } from 'tap'
 import type { Topic } from '../../../clients/console/contract/contract.ts'
 import { layOutAnywhere } from '../../../clients/launch/processes/layout.ts'
 import { askAny } from '../../../clients/operations/mirror/requests.ts'
 import { parseAddresses } from '../../../clients/operations/requests/addresses.ts'
+import { alterSettings, ofTopic } from '../../../clients/operations/requests/configs.ts'
 import { Remote } from '../../../clients/operations/requests/remote.ts'
 import { addPartitions, createEach, deleteEach } from '../../../clients/operations/topics.ts'
 import { DEFAULT_MIRROR_SETTINGS } from '../../../protocol/calls/mirror-description.ts'
@@ -29,6 +30,7 @@ test('views of a topic that changes', longOnly, async t => {
     `moldau.remote.store=file:${temporaryDirectory()}`,
     'remote.log.manager.task.interval.ms=100',
     'log.retention.check.interval.ms=100',
+    'log.cleaner.backoff.ms=100',
     'log.initial.task.delay.ms=0',
     'moldau.remote.upload.max.age.ms=1'
   ])
@@ -101,6 +103,59 @@ test('views of a topic that changes', longOnly, async t => {
         t.strictSame([...older, ...onward].sort(), expected.toSorted(), `${filter} around ${place}`)
       }
     }
+  })
+
+  /** Pages of each size lead from each offset back to the start. A record's value is its offset. */
+  const pagesBack = async (t: Test, topic: string, kept: readonly string[], places: readonly number[]) => {
+    for (const limit of [1, 2, 50]) {
+      for (const to of places) {
+        const expected = kept.filter(each => Number(each) < to).reverse()
+        const next = pager(address, `${topic}/records`, { order: 'newest', to: `${to}`, limit: `${limit}` })
+        t.strictSame(await restOf(next), expected, `${limit} at a time before ${to}`)
+      }
+      t.strictSame(await restOf(pager(address, `${topic}/records`, { limit: `${limit}` })), kept.toReversed())
+    }
+  }
+
+  await t.test('pages lead backwards over compacted gaps', async t => {
+    await createEach(remote, [{ name: 'gaps', partitions: 1 }])
+    const kept = ['40', '41', '700', '2999', '3000']
+    const startMs = Date.now() - 3_600_000
+    const keyOf = (index: number) => Buffer.from(kept.includes(`${index}`) ? `${index}` : '2999')
+    await alterSettings(remote, ofTopic('gaps'), [{ name: 'segment.ms', value: '60000' }], [])
+    await write(remote, 'gaps', numbers(0, 3000), index => ({ key: keyOf(index), timestamp: startMs }))
+    // A record that is later than segment.ms closes the segment, which can then be compacted.
+    await write(remote, 'gaps', ['3000'], () => ({ key: keyOf(3000) }))
+    await alterSettings(remote, ofTopic('gaps'), [{ name: 'cleanup.policy', value: 'compact' }], [])
+    await eventually(
+      () => pager(address, 'gaps/records', { from: 'start' })(),
+      each => each.values.length === kept.length
+    )
+    await pagesBack(t, 'gaps', kept, [20, 40, 41, 42, 500, 700, 701, 2999, 3000])
+  })
+
+  await t.test('pages lead backwards over transaction markers and aborted records', async t => {
+    await createEach(remote, [{ name: 'markers', partitions: 1 }])
+    const kafka = new Kafka({ brokers: [broker.bootstrap], logLevel: logLevel.NOTHING })
+    const producer = kafka.producer({ transactionalId: 'markers', createPartitioner: Partitioners.DefaultPartitioner })
+    await producer.connect()
+    t.teardown(() => producer.disconnect())
+    const kept: string[] = []
+    let end = 0
+    // A negative number of records is aborted. The markers are at 30, 32, 35, 336, 338 and 379.
+    for (const records of [-30, 1, 2, -300, 1, -40]) {
+      const values = numbers(end, end + Math.abs(records))
+      const transaction = await producer.transaction()
+      await transaction.send({ topic: 'markers', messages: values.map(value => ({ value })) })
+      await (records < 0 ? transaction.abort() : transaction.commit())
+      if (records > 0) kept.push(...values)
+      end += values.length + 1
+    }
+    await eventually(
+      () => pager(address, 'markers/records')(),
+      each => each.searched === end
+    )
+    await pagesBack(t, 'markers', kept, [30, 31, 32, 33, 35, 36, 200, 336, 337, 338, 339, 379, 380])
   })
 
   await t.test('a search names deleted records, and does not continue in another topic of its name', async t => {
