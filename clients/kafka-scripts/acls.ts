@@ -9,7 +9,15 @@ import {
 } from '../../protocol/acls.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
 import { printLine } from '../commands/base/print.ts'
-import { type AclSelection, addAcls, listAcls, type NamedAcl, removeAcls, sorted } from '../operations/requests/acls.ts'
+import { keepingAdministrator } from '../operations/last-administrator.ts'
+import {
+  type AclSelection,
+  addAcls,
+  type NamedAcl,
+  removeAcls,
+  selectedAcls,
+  sorted
+} from '../operations/requests/acls.ts'
 import type { Remote } from '../operations/requests/remote.ts'
 import { CONNECTION_FLAGS, withCluster } from './cluster-access.ts'
 import { Flags, refuse } from './flags.ts'
@@ -55,15 +63,19 @@ export async function run(args: readonly string[]): Promise<void> {
   if (action === 'remove') {
     if (!flags.has('force')) refuse('--remove needs --force')
     const namesPrincipal = flags.has('allow-principal') || flags.has('deny-principal')
-    await withCluster(flags, remote => removeAcls(remote, namesPrincipal ? acls : resources))
-    return
+    return await withCluster(flags, remote => remove(remote, namesPrincipal ? acls : resources))
   }
   if (acls.length === 0) refuse('--add needs --allow-principal or --deny-principal')
   if (acls.some(each => each.patternType !== 'LITERAL' && each.patternType !== 'PREFIXED')) {
     refuse('--add needs the pattern type literal or prefixed')
   }
-  await withCluster(flags, remote => addAcls(remote, acls))
+  await withCluster(flags, remote => keepingAdministrator(remote, { added: acls }, () => addAcls(remote, acls)))
   print('Adding', acls)
+}
+
+async function remove(remote: Remote, selections: readonly AclSelection[]): Promise<void> {
+  const removed = await selectedAcls(remote, selections)
+  await keepingAdministrator(remote, { removed }, () => removeAcls(remote, selections))
 }
 
 /** Finds a name whatever its case, with or without underscores: DescribeConfigs is DESCRIBE_CONFIGS. */
@@ -114,7 +126,7 @@ function aclsOf(resource: Resource, flags: Flags): NamedAcl[] {
 
 async function list(remote: Remote, resources: readonly Resource[], principals: readonly string[]): Promise<void> {
   const selections: readonly AclSelection[] = resources.length > 0 ? resources : [{}]
-  const acls = (await Promise.all(selections.map(each => listAcls(remote, each)))).flat()
+  const acls = await selectedAcls(remote, selections)
   if (principals.length === 0) print('Current', acls)
   for (const principal of principals) {
     printLine(`ACLs for principal \`${principal}\``)

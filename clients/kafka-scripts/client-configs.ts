@@ -2,6 +2,7 @@
 import { MoldauError } from '../../protocol/failure.ts'
 import { MIN_ITERATIONS, SCRAM_MECHANISMS, type ScramMechanism } from '../../protocol/scram.ts'
 import { printLine } from '../commands/base/print.ts'
+import { keepingAdministrator } from '../operations/last-administrator.ts'
 import { alterQuota, listQuotas, type QuotaEntity } from '../operations/requests/quotas.ts'
 import type { Remote } from '../operations/requests/remote.ts'
 import { deleteCredentials, listUsers, setCredential } from '../operations/requests/users.ts'
@@ -38,12 +39,18 @@ export async function alterClient(remote: Remote, entities: readonly Entity[], {
     for (const { mechanism, password, iterations } of credentials) {
       await setCredential(remote, user, mechanism, password, iterations)
     }
-    if (deleted.length > 0 && !(await deleteCredentials(remote, user, deleted))) {
+    if (deleted.length > 0 && !(await removeCredentials(remote, user, deleted))) {
       throw new MoldauError('ERR_UNKNOWN_NAME', `user ${user} has no credential for ${deleted.join(' or ')}`)
     }
   }
   if (Object.keys(limits).length === 0) return
   await alterQuota(remote, Object.fromEntries(entities.map(each => [quotaTypeOf(each), each.name])), limits)
+}
+
+async function removeCredentials(remote: Remote, name: string, deleted: readonly ScramMechanism[]): Promise<boolean> {
+  const [user] = await listUsers(remote, [name])
+  const deletedUser = user?.credentials.every(each => deleted.includes(each.mechanism)) ? name : undefined
+  return await keepingAdministrator(remote, { deletedUser }, () => deleteCredentials(remote, name, deleted))
 }
 
 function limitOf(key: string, text: string): number {

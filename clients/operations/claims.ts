@@ -18,7 +18,7 @@ const POLL_MS = 100
 export interface Action {
   /** For messages, such as "seek of group billing". */
   readonly text: string
-  /** A claim needs Read on this group, or Write on this topic. */
+  /** A claim needs Read on this group, or Write on this topic. An empty topic stands for Alter on the cluster. */
   readonly resource: string
   readonly isOfGroup: boolean
   /** Runs exclude each other if this is equal as JSON. */
@@ -33,8 +33,12 @@ export function changedSincePreview(how: string): MoldauError {
 
 /** Read this before the plan is made. Null if it is unknown. */
 export async function lastRunOf(remote: Remote, action: Action): Promise<string | null> {
-  const asking = remote.persist(() => ask(remote, action, { step: 'read' }))
-  return (await unlessDenied(asking, undefined))?.lastRun ?? null
+  return (await unlessDenied(readClaim(remote, action), undefined))?.lastRun ?? null
+}
+
+/** Undefined if the broker has no claims. */
+export function readClaim(remote: Remote, action: Action) {
+  return remote.persist(() => ask(remote, action, { step: 'read' }))
 }
 
 export class Claim {

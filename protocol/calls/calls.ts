@@ -144,7 +144,8 @@ export const COMMANDS = {
       }).tag(1068, 0)
     }
   },
-  /** Reads, holds or ends the claim to a seek, a redrive or a replay. A run has the claim if `lastRun` is its id. */
+  /** Reads, holds or ends the claim to an action on a group, a topic or the cluster. A run has the claim if `lastRun` is
+   *  its id. The response also tells the principal and the address by which ACLs judge the caller. */
   claimRequest: {
     name: 'claim',
     argument: array({
@@ -155,7 +156,7 @@ export const COMMANDS = {
       runId: text,
       expected: optionalText
     }).tag(1069, 0),
-    results: { claimResponse: array({ lastRun: text }).tag(1069, 0) }
+    results: { claimResponse: array({ lastRun: text, principal: text, clientHost: text }).tag(1069, 0) }
   },
   /** Asks what prevents a rollback to a release. The findings are a list of `RollbackFinding` as JSON. A broker that
    *  does not know the release responds with `measures`. */

@@ -20,7 +20,7 @@ export const CALL_PERMISSIONS = {
   alter: on(
     'CLUSTER',
     'ALTER',
-    'for `moldau restore`, `store backup`, `store claim`, `topic rebuild`, `quarantine export` and `quarantine remove`, and to change mirrors'
+    'for `moldau restore`, `store backup`, `store claim`, `topic rebuild`, `quarantine export` and `quarantine remove`, and to change mirrors or administrators'
   ),
   alterConfigs: on('CLUSTER', 'ALTER_CONFIGS', TO_CHANGE),
   create: on('CLUSTER', 'CREATE', TO_CHANGE),

@@ -4,18 +4,16 @@ import { type Command, Option } from 'commander'
 import { EVERY_USER, OPERATIONS_OF } from '../../../protocol/acls.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { type AccessQuestion, checkAccess } from '../../operations/access-check.ts'
-import { checkAdministratorRemains } from '../../operations/last-administrator.ts'
+import { keepingAdministrator } from '../../operations/last-administrator.ts'
 import {
   type AclSelection,
   aclText,
   addAcls,
   javaHost,
-  listAcls,
   type NamedAcl,
   removeAcls,
-  sorted
+  selectedAcls
 } from '../../operations/requests/acls.ts'
-import type { Remote } from '../../operations/requests/remote.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,
@@ -95,7 +93,7 @@ export function define(command: Command): void {
 
 async function list(principal: string | undefined, flags: Flags): Promise<void> {
   const selections = resourcesOf(flags).map((each): AclSelection => ({ ...each, patternType: 'MATCH' }))
-  const found = await withRemote(flags, remote => selected(remote, selections.length === 0 ? [{}] : selections))
+  const found = await withRemote(flags, remote => selectedAcls(remote, selections.length === 0 ? [{}] : selections))
   const acls = found.filter(acl => principal === undefined || [principal, EVERY_USER].includes(acl.principal))
   if (flags.output === 'json') return printJson(acls)
   if (acls.length === 0) return printLine('No ACL was found.')
@@ -113,16 +111,9 @@ async function list(principal: string | undefined, flags: Flags): Promise<void> 
   )
 }
 
-async function selected(remote: Remote, selections: readonly AclSelection[]): Promise<NamedAcl[]> {
-  return sorted((await Promise.all(selections.map(each => listAcls(remote, each)))).flat())
-}
-
 async function add(permission: NamedAcl['permission'], principal: string, flags: ChangeFlags): Promise<void> {
   const acls = aclsOf(permission, principal, flags)
-  await withRemote(flags, async remote => {
-    await checkAdministratorRemains(remote, { added: acls })
-    await addAcls(remote, acls)
-  })
+  await withRemote(flags, remote => keepingAdministrator(remote, { added: acls }, () => addAcls(remote, acls)))
   report('added', acls, flags)
   if (permission === 'ALLOW' && flags.consumer && flags.group === undefined) {
     note('To read as a member of a group, the user also needs --consumer --group NAME.')
@@ -143,9 +134,9 @@ async function remove(principal: string, flags: RemoveFlags): Promise<void> {
     hosts.map((host): AclSelection => ({ principal, permission, ...each, ...host }))
   )
   const acls = await withRemote(flags, async remote => {
-    const removed = await selected(remote, selections)
-    await checkAdministratorRemains(remote, { removed })
-    return flags.dryRun ? removed : await removeAcls(remote, selections)
+    const removed = await selectedAcls(remote, selections)
+    const make = async () => (flags.dryRun ? removed : await removeAcls(remote, selections))
+    return await keepingAdministrator(remote, { removed }, make)
   })
   if (acls.length === 0) {
     const advice = 'moldau acl list shows the ACLs; add --deny for DENY ACLs, or --prefix for prefixed ones'

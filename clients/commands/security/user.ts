@@ -10,7 +10,7 @@ import {
   SCRAM_MECHANISMS,
   type ScramMechanism
 } from '../../../protocol/scram.ts'
-import { checkAdministratorRemains } from '../../operations/last-administrator.ts'
+import { keepingAdministrator } from '../../operations/last-administrator.ts'
 import { plural } from '../../operations/quantities.ts'
 import { listAcls } from '../../operations/requests/acls.ts'
 import { addressText } from '../../operations/requests/addresses.ts'
@@ -134,8 +134,7 @@ async function remove(name: string, flags: ConnectionFlags): Promise<void> {
       if (error instanceof ResponseError) return []
       throw error
     })
-    await checkAdministratorRemains(remote, { deletedUser: name })
-    await deleteUser(remote, name)
+    await keepingAdministrator(remote, { deletedUser: name }, () => deleteUser(remote, name))
     printLine(`deleted the user ${name}`)
     if (acls.length === 0) return
     note(

@@ -2,7 +2,7 @@
 // runs have listed, so a user that is taken out of the file loses its login and its ACLs, and other users keep theirs.
 
 import { readList } from '../../../broker/config/settings/setting.ts'
-import { checkAdministratorRemains } from '../last-administrator.ts'
+import { keepingAdministrator } from '../last-administrator.ts'
 import { aclText, addAcls, javaHost, listAcls, type NamedAcl, removeAcls, sorted } from '../requests/acls.ts'
 import { ALL_BROKERS, alterSettings, settingsOf } from '../requests/configs.ts'
 import type { Remote } from '../requests/remote.ts'
@@ -25,7 +25,7 @@ export function planUsers(remote: Remote, logins: readonly Login[]): Promise<Pla
       intended: [`delete the user ${name}`],
       done: [`deleted the user ${name}`],
       check: () => checkMayAlterCluster(remote, `user ${name}`),
-      make: () => checkAdministratorRemains(remote, { deletedUser: name }).then(() => deleteUser(remote, name))
+      make: () => keepingAdministrator(remote, { deletedUser: name }, () => deleteUser(remote, name))
     })
     const others = logins.filter(each => each.name !== remote.network.user?.name)
     const updates = others.map(each => passwordChange(remote, each, present))
@@ -63,7 +63,7 @@ export function planAcls(remote: Remote, acls: readonly NamedAcl[]): Promise<Pla
         intended: linesOf('add', added),
         done: linesOf('added', added),
         check,
-        make: () => checkAdministratorRemains(remote, { added }).then(() => addAcls(remote, added))
+        make: () => keepingAdministrator(remote, { added }, () => addAcls(remote, added))
       }
     }
     const removed = without(present, wanted)
@@ -71,7 +71,7 @@ export function planAcls(remote: Remote, acls: readonly NamedAcl[]): Promise<Pla
       intended: linesOf('remove', removed),
       done: linesOf('removed', removed),
       check,
-      make: () => checkAdministratorRemains(remote, { removed }).then(() => removeAcls(remote, removed))
+      make: () => keepingAdministrator(remote, { removed }, () => removeAcls(remote, removed))
     }
     // New denials come first, so that no new right is in force without them.
     return [addition('DENY'), addition('ALLOW'), removal].filter(each => each.done.length > 0)

@@ -101,6 +101,10 @@ export function named(acl: Acl): NamedAcl {
   } as NamedAcl
 }
 
+export async function selectedAcls(remote: Remote, selections: readonly AclSelection[]): Promise<NamedAcl[]> {
+  return sorted((await Promise.all(selections.map(each => listAcls(remote, each)))).flat())
+}
+
 /** Orders ACLs by principal and resource, and removes duplicates. */
 export function sorted(acls: readonly NamedAcl[]): NamedAcl[] {
   const keyOf = (acl: NamedAcl): string => [acl.principal, acl.resourceType, acl.resourceName, aclText(acl)].join('\0')

@@ -120,7 +120,8 @@ const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Fie
     ofClaim('read', true, 'DESCRIBE GROUP'),
     ofClaim('read', false, 'DESCRIBE TOPIC'),
     ofClaim('hold', true, 'READ GROUP'),
-    ofClaim('end', false, 'WRITE TOPIC')
+    ofClaim('end', false, 'WRITE TOPIC'),
+    { ...ofClaim('hold', false, 'ALTER CLUSTER'), value: [{ step: 'hold', isOfGroup: false, resource: '' }] }
   ],
   rollbackTo: [{ value: '0.4.0', needs: [...LOOK, ...VERIFY], isServed: each => each.rollbackResponse.length > 0 }],
   schemaRequest: [

@@ -2,6 +2,7 @@
 import { join } from 'node:path'
 import type { Page } from 'playwright-core'
 import { test } from 'tap'
+import { issue } from '../../../clients/operations/secure/authority.ts'
 import { identityProvider } from '../../broker/security/login-fixture.ts'
 import { longOnly } from '../../form.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
@@ -30,7 +31,9 @@ ssl.truststore.type=PEM
 ssl.truststore.location=${withSlashes(trustFile)}
 sasl.mechanism=SCRAM-SHA-512
 sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="${name}" password="${password}";`
-    return run(broker, [...words, '--config', join(temporaryDirectory({ login: properties }), 'login')])
+    const flags =
+      words[0] === 'kafka-script' ? ['--bootstrap-server', broker.bootstrap, '--command-config'] : ['--config']
+    return run(broker, [...words, ...flags, join(temporaryDirectory({ login: properties }), 'login')])
   }
   const adminPage = async (t: Parameters<typeof openPage>[0], path: string): Promise<Page> => {
     const page = await openPage(t, `${address}/#/${path}`)
@@ -135,6 +138,44 @@ sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule require
     shows(t, await ask(ops, 'POST /api/acls', { acls: [denial] }), refused)
     shows(t, await moldau(ops, 'acl', 'remove', 'ops', '--all'), { code: 1, err: refusal })
     shows(t, await moldau(ops, 'acl', 'deny', 'ops', '--cluster', '--operation', 'alter'), { code: 1, err: refusal })
+    const script = (line: string) => moldau(ops, 'kafka-script', ...line.split(' '))
+    const lines = [
+      'kafka-acls --remove --force --cluster',
+      'kafka-acls --add --deny-principal User:* --cluster',
+      'kafka-configs --alter --user ops --delete-config SCRAM-SHA-256,SCRAM-SHA-512'
+    ]
+    for (const line of lines) shows(t, await script(line), { code: 1, err: refusal }, line)
+    shows(t, await script('kafka-configs --alter --user ops --delete-config SCRAM-SHA-256'), { code: 0 })
     shows(t, await ask(ops, 'GET /api/users'), { status: 200 })
+
+    const second = await addUser('second', ops)
+    await ask(ops, 'POST /api/acls', { acls: [allow('second', 'ALTER', 'CLUSTER')] })
+    await Promise.all([ask(ops, 'GET /api/users'), ask(second, 'GET /api/users')])
+    const both = await Promise.all([ask(ops, 'DELETE /api/users/ops'), ask(second, 'DELETE /api/users/second')])
+    t.strictSame(both.map(each => each.status).sort(), [200, 422], 'of two who leave together, one stays')
   })
+})
+
+test('an administrator with a certificate may leave only if another one remains', longOnly, async t => {
+  const broker = await startSecured(t, [
+    'listener.security.protocol.map=CLIENT:SSL,BROKER:SSL,CONTROLLER:SSL',
+    'ssl.client.auth=required',
+    'super.users=User:CN=broker'
+  ])
+  const loginOf = async (subject: string) => {
+    const { key, certificate } = await issue(broker.authority, { subject, hosts: [] })
+    const properties = `security.protocol=SSL
+ssl.truststore.type=PEM
+ssl.truststore.location=${withSlashes(broker.trustFile)}
+ssl.keystore.type=PEM
+ssl.keystore.location=${withSlashes(join(temporaryDirectory({ key: key + certificate }), 'key'))}`
+    const file = join(temporaryDirectory({ login: properties }), 'login')
+    return (line: string) => run(broker, [...line.split(' '), '--config', file])
+  }
+  const [superUser, ops] = await Promise.all([loginOf('CN=broker'), loginOf('CN=ops')])
+  shows(t, await superUser('acl allow CN=ops --cluster --operation alter'), { code: 0 })
+  shows(t, await ops('acl remove CN=ops --all'), { code: 1, err: /would lock out User:CN=ops/ })
+  shows(t, await ops('acl allow CN=next --cluster --operation alter'), { code: 0 })
+  shows(t, await ops('acl remove CN=ops --all'), { code: 0 })
+  shows(t, await superUser('acl remove CN=next --all'), { code: 0 }, 'a super user keeps its access')
 })

@@ -51,8 +51,8 @@ export async function startSecured(t: Test, more: readonly string[] = []) {
   /** `line` is a method and a path: `GET /api/topics`. */
   const ask = (caller: https.RequestOptions, line: string, body?: unknown): Promise<Response> =>
     send(started.address, { ca: authority.certificate, ...caller }, line, body)
-  const addUser = async (name: string): Promise<{ auth: string }> => {
-    const response = await ask(ADMIN, 'POST /api/users', { name })
+  const addUser = async (name: string, caller = ADMIN): Promise<{ auth: string }> => {
+    const response = await ask(caller, 'POST /api/users', { name })
     assert.equal(response.status, 200, response.text)
     return { auth: `${name}:${JSON.parse(response.text).password}` }
   }

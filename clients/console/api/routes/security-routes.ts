@@ -8,7 +8,7 @@ import { ErrorCode } from '../../../../protocol/errors.ts'
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { checkAccess } from '../../../operations/access-check.ts'
 import { expiryLevel } from '../../../operations/checks/expiry.ts'
-import { checkAdministratorRemains } from '../../../operations/last-administrator.ts'
+import { keepingAdministrator } from '../../../operations/last-administrator.ts'
 import { aclText, addAcls, listAcls, principalOf, removeAcls } from '../../../operations/requests/acls.ts'
 import { alterQuota, entityText, listQuotas, type QuotaEntity } from '../../../operations/requests/quotas.ts'
 import { ResponseError } from '../../../operations/requests/remote.ts'
@@ -87,10 +87,9 @@ export const securityRoutes: readonly Route[] = [
     needs: ALTER,
     params: Named,
     response: Done,
-    handle: async ({ params }, cluster) => {
+    handle: async ({ params: { user } }, cluster) => {
       const remote = await cluster.remote()
-      await checkAdministratorRemains(remote, { deletedUser: params.user }, cluster.caller)
-      await deleteUser(remote, params.user)
+      await keepingAdministrator(remote, { deletedUser: user }, () => deleteUser(remote, user), cluster.caller)
       return { done: true }
     }
   }),
@@ -122,8 +121,7 @@ export const securityRoutes: readonly Route[] = [
     handle: async ({ body }, cluster) => {
       const remote = await cluster.remote()
       const added = body.acls.map(checkedAcl)
-      await checkAdministratorRemains(remote, { added }, cluster.caller)
-      await addAcls(remote, added)
+      await keepingAdministrator(remote, { added }, () => addAcls(remote, added), cluster.caller)
       return { done: true }
     }
   }),
@@ -138,8 +136,8 @@ export const securityRoutes: readonly Route[] = [
       // A principal that already has a type prefix is not normalized, so that every listed ACL can be removed.
       const acl = query.principal.includes(':') ? query : { ...query, principal: principalOf(query.principal) }
       const remote = await cluster.remote()
-      await checkAdministratorRemains(remote, { removed: [acl] }, cluster.caller)
-      const removed = await removeAcls(remote, [acl])
+      const remove = () => removeAcls(remote, [acl])
+      const removed = await keepingAdministrator(remote, { removed: [acl] }, remove, cluster.caller)
       if (removed.length === 0) throw new MoldauError('ERR_UNKNOWN_NAME', `there is no ACL "${aclText(acl)}"`)
       return { done: true }
     }
