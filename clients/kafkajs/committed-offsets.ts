@@ -1,8 +1,8 @@
 // What OffsetCommit and TxnOffsetCommit have in common.
 
+import type { Place } from '../cluster/by-topic.ts'
+import { byTopic } from '../cluster/by-topic.ts'
 import { decisiveCode } from '../cluster/errors.ts'
-import type { Place } from './by-topic.ts'
-import { byTopic } from './by-topic.ts'
 
 export interface CommittedOffset extends Place {
   readonly offset: string | number

@@ -1,8 +1,8 @@
 // What the consumers and producers of one `Kafka` object know of each other. kafkajs's `sendOffsets()`
 // names only a group, so the member whose offsets it sends is found here (KIP-447).
 
+import { keyOf, type Place } from '../cluster/by-topic.ts'
 import type { Requests } from '../cluster/requests.ts'
-import { keyOf, type Place } from './by-topic.ts'
 
 export interface MemberIdentity {
   readonly groupId: string

@@ -15,7 +15,7 @@ export interface KnownBug {
   readonly tests: readonly string[]
 }
 
-const SEQUENCES = 'clients/kafkajs/producer/sequences.js'
+const SEQUENCES = 'clients/cluster/produce/sequences.js'
 const SEQUENCES_TEST = 'test/clients/kafkajs/sequences.test.ts'
 const DELETION_TEST = 'test/broker/features/tiering/deletion.test.ts'
 const FOLLOWING_TEST = 'test/broker/features/mirror/following.test.ts'

@@ -7,7 +7,7 @@ import { Requests } from '../../cluster/requests.ts'
 import { within } from '../../cluster/waiting.ts'
 import type { Cluster } from '../cluster.ts'
 import { errorOf } from '../errors.ts'
-import { ENDING_MS } from '../patience.ts'
+import { ENDING_MS } from '../retry-policy.ts'
 import { adminErrorOf } from './failures.ts'
 
 export class Calls {

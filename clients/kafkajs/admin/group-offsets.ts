@@ -5,6 +5,7 @@
 import type { SeekEntry } from 'kafkajs'
 import { INITIAL_COMMIT } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { byTopic } from '../../cluster/by-topic.ts'
 import type { Requests } from '../../cluster/requests.ts'
 import {
   removeOffsets,
@@ -13,7 +14,6 @@ import {
   storeOffsets
 } from '../../operations/requests/group-offsets.ts'
 import { END, keyOf, offsetsAt, START } from '../../operations/requests/topics.ts'
-import { byTopic } from '../by-topic.ts'
 import { errorOf, type Failure, means } from '../errors.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import { int64Of, invalid, type OptionsOf } from './arguments.ts'

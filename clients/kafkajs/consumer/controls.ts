@@ -1,7 +1,7 @@
 // The pauses and seeks that the application has asked for. They last from run() to stop(), through restarts.
 import type { TopicPartitions } from 'kafkajs'
+import type { Place } from '../../cluster/by-topic.ts'
 import { ignore } from '../../cluster/waiting.ts'
-import type { Place } from '../by-topic.ts'
 import type { AssignedPartition, Seek } from './group/assigned-partition.ts'
 
 /** Without `partitions`, the whole topic. */

@@ -1,8 +1,9 @@
 // Takes up and gives up the partitions of one generation. A partition is given up after its handler has returned, the
 // application's callback has returned, and its offset is committed. With KIP-848, the others keep running meanwhile.
+
+import { keyOf } from '../../cluster/by-topic.ts'
 import { messageOf } from '../../cluster/transport.ts'
 import { Latch, within } from '../../cluster/waiting.ts'
-import { keyOf } from '../by-topic.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import type { Controls } from './controls.ts'
 import { AssignedPartition } from './group/assigned-partition.ts'

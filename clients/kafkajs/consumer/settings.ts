@@ -1,16 +1,16 @@
 // The options of a consumer and of its run(), with their defaults.
 import type { Assigner, ConsumerConfig, ConsumerRunConfig, Logger, RetryOptions } from 'kafkajs'
 import { READ_COMMITTED } from '../../../protocol/constants.ts'
+import type { FetchSizes } from '../../cluster/fetch/plan.ts'
 import type { Cluster } from '../cluster.ts'
-import type { FetchSizes } from '../fetch/plan.ts'
 import { Emitter } from '../hooks/internals.ts'
 import { plugInCluster } from '../hooks/plug-in-cluster.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import { checkPositive, invalidOption } from '../option-checks.ts'
 import { runOptionsOf } from '../option-reading.ts'
 import type { ConsumerOptions, DeadLetterOptions, HandlerOptions } from '../options.ts'
-import type { Backoff } from '../patience.ts'
-import { backoffOf } from '../patience.ts'
+import type { Backoff } from '../retry-policy.ts'
+import { backoffOf } from '../retry-policy.ts'
 
 const MIB = 1024 * 1024
 /** A member learns of a rebalance from a heartbeat, and the whole group waits until the last one has. */

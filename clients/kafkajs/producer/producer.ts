@@ -1,16 +1,16 @@
 // kafkajs's producer, with the sends and transactions of this folder.
 
 import type { Logger, Producer, ProducerConfig } from 'kafkajs'
+import { ProducerIds } from '../../cluster/produce/idempotence.ts'
 import { ignore } from '../../cluster/waiting.ts'
 import type { Cluster } from '../cluster.ts'
 import { plainProducer } from '../hooks/internals.ts'
 import { warnOfMisplaced } from '../misplaced-options.ts'
 import { checkPositive } from '../option-checks.ts'
 import type { ProducerOptions } from '../options.ts'
-import { ENDING_MS, Patience } from '../patience.ts'
 import { withoutRepeats } from '../quiet-logger.ts'
+import { ENDING_MS, Patience } from '../retry-policy.ts'
 import { partitionerOf } from './partitioner.ts'
-import { ProducerIds } from './producer-ids.ts'
 import { Sender } from './sender.ts'
 import { Transactions } from './transactions.ts'
 

@@ -2,18 +2,18 @@
 // retry, which loses some records without a key and duplicates others.
 import type { Producer, ProducerBatch, RecordMetadata, TopicMessages } from 'kafkajs'
 import { groupedBy } from '../../../protocol/grouped.ts'
+import type { Place } from '../../cluster/by-topic.ts'
+import { Delivery, type Surroundings } from '../../cluster/produce/delivery.ts'
+import { MetadataWait } from '../../cluster/produce/metadata-wait.ts'
+import { type Limits, OpenSends, type Send, type Settings } from '../../cluster/produce/open-sends.ts'
+import type { Identities } from '../../cluster/produce/producer-id.ts'
 import { ignore } from '../../cluster/waiting.ts'
-import type { Place } from '../by-topic.ts'
 import { kafkajsErrorOf } from '../errors.ts'
 import { plainSender } from '../hooks/internals.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import { type Call, warnOfMisplaced } from '../misplaced-options.ts'
 import { numberOf } from '../option-reading.ts'
-import { Delivery, type Surroundings } from './delivery.ts'
-import type { Identities } from './identity.ts'
 import { bytesOf, type CheckedMessage, checkMessage } from './messages.ts'
-import { MetadataWait } from './metadata-wait.ts'
-import { type Limits, OpenSends, type Send, type Settings } from './open-sends.ts'
 import type { Partitioner } from './partitioner.ts'
 
 export interface SenderOptions extends Surroundings {

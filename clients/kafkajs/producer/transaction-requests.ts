@@ -7,17 +7,17 @@ import { describeTransactions } from '../../../protocol/messages/describe-transa
 import { endTxn } from '../../../protocol/messages/end-txn.ts'
 import { txnOffsetCommit } from '../../../protocol/messages/txn-offset-commit.ts'
 import { withBigint } from '../../cluster/bigints.ts'
+import type { Place } from '../../cluster/by-topic.ts'
+import { byTopic } from '../../cluster/by-topic.ts'
 import type { Connection } from '../../cluster/connection.ts'
 import { Coordinator } from '../../cluster/coordinator.ts'
 import { decisiveCode, isLost } from '../../cluster/errors.ts'
-import type { Place } from '../by-topic.ts'
-import { byTopic } from '../by-topic.ts'
+import type { Identity } from '../../cluster/produce/producer-id.ts'
+import { INIT_PRODUCER_ID, TRANSACTION_TIMEOUT_MS } from '../../cluster/produce/producer-id.ts'
 import type { Cluster } from '../cluster.ts'
 import { type CommittedOffset, codeOfCommit, committedTopics } from '../committed-offsets.ts'
-import type { Patience } from '../patience.ts'
+import type { Patience } from '../retry-policy.ts'
 import type { MemberIdentity } from '../siblings.ts'
-import type { Identity } from './identity.ts'
-import { INIT_PRODUCER_ID, TRANSACTION_TIMEOUT_MS } from './identity.ts'
 
 const ADD_PARTITIONS = withBigint(addPartitionsToTxn, 'v3AndBelowProducerId')
 const ADD_OFFSETS = withBigint(addOffsetsToTxn, 'producerId')

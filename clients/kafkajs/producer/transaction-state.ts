@@ -10,8 +10,8 @@
 // then gets a new identity in the same two steps, and repeats its writes.
 import assert from 'node:assert'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import type { Identity } from '../../cluster/produce/producer-id.ts'
 import { errorOf } from '../errors.ts'
-import type { Identity } from './identity.ts'
 
 export interface State {
   /** 'closing' lasts from commit() or abort() until the coordinator has responded. */

@@ -1,5 +1,5 @@
 // Delivers the records of the partitions in the order in which they were fetched.
-import { read } from '../fetch/read.ts'
+import { read } from '../decoding/read.ts'
 import { type Order, type OrderOwner, PARTITION_BYTES, type Turn } from './order.ts'
 import type { PartitionReader } from './partition-reader.ts'
 

@@ -1,7 +1,7 @@
 // The errors that are specific to a replay. Applications distinguish them by `code`.
 import { andMore } from '../../../protocol/listing.ts'
+import type { Place } from '../../cluster/by-topic.ts'
 import type { DeletedRange } from '../../operations/ranges.ts'
-import type { Place } from '../by-topic.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import type { MissingRange } from '../replay-types.ts'
 

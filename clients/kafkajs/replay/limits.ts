@@ -1,7 +1,7 @@
 // Parses the options `from` and `to` of a replay.
 import { types } from 'node:util'
+import { keyOf, type Place } from '../../cluster/by-topic.ts'
 import { type Place as Limit, parseIsoTime } from '../../operations/ranges.ts'
-import { keyOf, type Place } from '../by-topic.ts'
 import { invalidOption } from '../option-checks.ts'
 import { parseOffset } from './position.ts'
 

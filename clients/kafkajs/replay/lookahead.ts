@@ -5,8 +5,8 @@ import type { KafkaMessage } from 'kafkajs'
 import * as batch from '../../../protocol/records/batch.ts'
 import { CommittedBatches } from '../../../protocol/records/committed-batches.ts'
 import { RecordCursor } from '../../../protocol/records/records.ts'
-import { type Chunk, endOffsetOf } from '../fetch/partition-buffer.ts'
-import { decodeAnyBatch, payloadOf } from '../fetch/read.ts'
+import { type Chunk, endOffsetOf } from '../../cluster/fetch/partition-buffer.ts'
+import { decodeAnyBatch, payloadOf } from '../decoding/read.ts'
 
 /** An estimate for a decoded message, without its bytes. */
 const MESSAGE_BYTES = 1024

@@ -1,7 +1,7 @@
 // One partition of a replay: selects the messages of the range, and tracks how far the application has taken them.
 import type { KafkaMessage } from 'kafkajs'
+import { PartitionBuffer } from '../../cluster/fetch/partition-buffer.ts'
 import { isWithin, type ResolvedRange, type Times } from '../../operations/ranges.ts'
-import { PartitionBuffer } from '../fetch/partition-buffer.ts'
 import { type Coverage, isCovered, startFor, withScan } from './coverage.ts'
 
 export class PartitionReader {

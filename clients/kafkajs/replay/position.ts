@@ -1,5 +1,5 @@
 // Converts between the position that an application stores and the coverage of each partition.
-import { type ByKey, keyOf, type Place } from '../by-topic.ts'
+import { type ByKey, keyOf, type Place } from '../../cluster/by-topic.ts'
 import { invalidOption } from '../option-checks.ts'
 import type { ReplayPosition } from '../replay-types.ts'
 import type { Coverage } from './coverage.ts'

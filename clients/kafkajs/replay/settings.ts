@@ -1,6 +1,7 @@
 // Validates the options of a replay, and applies their defaults.
+
+import type { Place } from '../../cluster/by-topic.ts'
 import { isReversed, type Place as Limit, type RangeRequest, timesOf } from '../../operations/ranges.ts'
-import type { Place } from '../by-topic.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import { checkPositive, invalidOption } from '../option-checks.ts'
 import type { ReplayOptions, ReplayPosition } from '../replay-types.ts'

@@ -1,7 +1,7 @@
 // Merges partitions: the next message is the one with the lowest timestamp among the next messages of all partitions.
 import { sizeInBytes } from '../../../protocol/records/batch.ts'
 import { firstIndexNotBefore } from '../../../protocol/search.ts'
-import { decodingFailure } from '../fetch/read.ts'
+import { decodingFailure } from '../decoding/read.ts'
 import { Lookahead } from './lookahead.ts'
 import { type Order, type OrderOwner, PARTITION_BYTES, type Turn } from './order.ts'
 import type { PartitionReader } from './partition-reader.ts'

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { test } from 'tap'
-import { flatten, keyOf } from '../../../clients/kafkajs/by-topic.ts'
-import { PartitionBuffer } from '../../../clients/kafkajs/fetch/partition-buffer.ts'
-import { planFetch, type Target } from '../../../clients/kafkajs/fetch/plan.ts'
-import { read } from '../../../clients/kafkajs/fetch/read.ts'
-import { FetchSession } from '../../../clients/kafkajs/fetch/session.ts'
+import { flatten, keyOf } from '../../../clients/cluster/by-topic.ts'
+import { PartitionBuffer } from '../../../clients/cluster/fetch/partition-buffer.ts'
+import { planFetch, type Target } from '../../../clients/cluster/fetch/plan.ts'
+import { FetchSession } from '../../../clients/cluster/fetch/session.ts'
+import { read } from '../../../clients/kafkajs/decoding/read.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 
 const ALL = { maxBytes: Number.POSITIVE_INFINITY, maxMessages: Number.POSITIVE_INFINITY }

@@ -1,7 +1,7 @@
 // The deadline and the memory limit of sends, on a clock that the test moves.
 import { type Test, test } from 'tap'
+import { OpenSends } from '../../../clients/cluster/produce/open-sends.ts'
 import { ignore } from '../../../clients/cluster/waiting.ts'
-import { OpenSends } from '../../../clients/kafkajs/producer/open-sends.ts'
 
 /** The tests are synchronous, so nothing else sees the replaced clock. */
 function withClock(name: string, isHard: boolean, run: (t: Test, scene: ReturnType<typeof prepare>) => void): void {

@@ -1,8 +1,8 @@
 // The rules for the sequence numbers of batches in flight, in cases that random faults rarely reach.
 import { test } from 'tap'
-import { Batch } from '../../../clients/kafkajs/producer/batch.ts'
-import type { Send } from '../../../clients/kafkajs/producer/open-sends.ts'
-import { Sequences } from '../../../clients/kafkajs/producer/sequences.ts'
+import { Batch } from '../../../clients/cluster/produce/batch.ts'
+import type { Send } from '../../../clients/cluster/produce/open-sends.ts'
+import { Sequences } from '../../../clients/cluster/produce/sequences.ts'
 
 let partitions = 0
 /** The numbers of an identity last for as long as it does, so each test has its own partition. */

@@ -1,6 +1,6 @@
 // The state of a partition from its assignment until the member gives it up.
-import { keyOf, type Place } from '../../by-topic.ts'
-import { PartitionBuffer } from '../../fetch/partition-buffer.ts'
+import { keyOf, type Place } from '../../../cluster/by-topic.ts'
+import { PartitionBuffer } from '../../../cluster/fetch/partition-buffer.ts'
 import type { Sought } from './start.ts'
 
 export interface Seek {

@@ -2,10 +2,10 @@
 // joins at each rebalance. With KIP-848, partitions come and go, and a member joins again only if it was removed.
 import type { TopicOffsets } from 'kafkajs'
 import { ErrorCode } from '../../../../protocol/errors.ts'
+import { flatten, keyOf } from '../../../cluster/by-topic.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
 import { pause } from '../../../cluster/pause.ts'
 import { ignore, Latch, pauseMsAfter } from '../../../cluster/waiting.ts'
-import { flatten, keyOf } from '../../by-topic.ts'
 import type { Failure } from '../../errors.ts'
 import { errorOf, means } from '../../errors.ts'
 import type { MemberIdentity } from '../../siblings.ts'

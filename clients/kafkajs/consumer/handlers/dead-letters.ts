@@ -1,6 +1,6 @@
 // Writes the records for which a handler keeps failing to the dead-letter topic, with the headers of KIP-1191.
 import type { KafkaMessage, Producer } from 'kafkajs'
-import type { Place } from '../../by-topic.ts'
+import type { Place } from '../../../cluster/by-topic.ts'
 import type { Cluster } from '../../cluster.ts'
 import type { Failure } from '../../errors.ts'
 import { means } from '../../errors.ts'

@@ -3,7 +3,7 @@
 import type { Failure } from '../../errors.ts'
 import { isRetriable, nonRetriable } from '../../errors.ts'
 import { kafkajs } from '../../hooks/stock.ts'
-import { retryTimeOf } from '../../patience.ts'
+import { retryTimeOf } from '../../retry-policy.ts'
 import type { Settings } from '../settings.ts'
 
 export type Decision =

@@ -2,10 +2,10 @@
 // most one task, also across generations. A partition that waits for a retry does not count towards the concurrency.
 import { AsyncResource } from 'node:async_hooks'
 import type { Logger } from 'kafkajs'
+import type { Fetcher } from '../../../cluster/fetch/fetcher.ts'
 import { Latch } from '../../../cluster/waiting.ts'
+import { read } from '../../decoding/read.ts'
 import type { Failure } from '../../errors.ts'
-import type { Fetcher } from '../../fetch/fetcher.ts'
-import { read } from '../../fetch/read.ts'
 import type { Marker } from '../../hooks/awaiters.ts'
 import { createMarker, findCallers, markerByHeartbeat } from '../../hooks/awaiters.ts'
 import type { Selection } from '../controls.ts'

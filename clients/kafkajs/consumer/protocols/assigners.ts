@@ -7,7 +7,7 @@ import {
 } from '../../../../protocol/cluster/consumer-protocol.ts'
 import { ignoreFailure } from '../../../../protocol/failure.ts'
 import type { Cluster } from '../../cluster.ts'
-import type { Patience } from '../../patience.ts'
+import type { Patience } from '../../retry-policy.ts'
 import { assignRanges, assignRoundRobin, type Subscriber } from './assignment.ts'
 
 const STRATEGIES = { RoundRobinAssigner: assignRoundRobin, roundrobin: assignRoundRobin, range: assignRanges }

@@ -5,12 +5,12 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { offsetForLeaderEpoch } from '../../../protocol/messages/offset-for-leader-epoch.ts'
 import { commonVersion } from '../../../protocol/offers.ts'
-import type { Connection } from '../../cluster/connection.ts'
-import { isTransient } from '../../cluster/errors.ts'
+import type { Cluster } from '../../kafkajs/cluster.ts'
+import { errorOf } from '../../kafkajs/errors.ts'
 import type { Place } from '../by-topic.ts'
 import { byTopic, flatten, keyOf } from '../by-topic.ts'
-import type { Cluster } from '../cluster.ts'
-import { errorOf } from '../errors.ts'
+import type { Connection } from '../connection.ts'
+import { isTransient } from '../errors.ts'
 import type { PartitionBuffer } from './partition-buffer.ts'
 
 /** Older versions are for brokers only. */

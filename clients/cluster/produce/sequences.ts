@@ -6,7 +6,7 @@
 import { sequenceAfter } from '../../../protocol/records/batch.ts'
 import { keyOf, type Place } from '../by-topic.ts'
 import type { Batch, Stamp } from './batch.ts'
-import type { Identity } from './identity.ts'
+import type { Identity } from './producer-id.ts'
 
 /** A leader accepts any sequence number from a producer that it does not know, and would store a batch whose predecessor
  *  it has refused (KAFKA-15591). An acknowledgement counts for this long as proof that it knows the producer. */

@@ -13,12 +13,12 @@ import {
 import type { AbortedTransaction } from '../../../protocol/records/committed-batches.ts'
 import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
 import { isBadBatch } from '../../../protocol/records/records.ts'
+import type { Failure } from '../../kafkajs/errors.ts'
+import { kafkajs } from '../../kafkajs/hooks/stock.ts'
 import { afterGap, type Gap } from '../../operations/ranges.ts'
-import { FetchSize } from '../../operations/requests/fetch-size.ts'
 import { keyOf, type Place } from '../by-topic.ts'
-import type { Failure } from '../errors.ts'
-import { kafkajs } from '../hooks/stock.ts'
 import { EpochHistory } from './epoch-history.ts'
+import { FetchSize } from './gaps.ts'
 
 /** Records are copied out of a response that is this many times larger, so that they do not keep it in memory. */
 const COPY_RATIO = 8

@@ -1,6 +1,6 @@
 // Limits the fetches from one partition to about the bytes before the next part that its reader skips.
 import type { Offset } from '../../../protocol/types.ts'
-import type { Gap } from '../ranges.ts'
+import type { Gap } from '../../operations/ranges.ts'
 
 const FIRST_BYTES = 4096
 const GROWTH = 8

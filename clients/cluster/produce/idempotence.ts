@@ -1,12 +1,12 @@
 // The producer id for sends outside of transactions. Any broker gives a new one.
 import type { Logger } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { UnsupportedApi } from '../../cluster/connection.ts'
-import { mayPass, ResponseError } from '../../cluster/errors.ts'
-import { ignore, Shared } from '../../cluster/waiting.ts'
-import type { Cluster } from '../cluster.ts'
-import type { Failure } from '../errors.ts'
-import { type Identities, type Identity, INIT_PRODUCER_ID, TRANSACTION_TIMEOUT_MS } from './identity.ts'
+import type { Cluster } from '../../kafkajs/cluster.ts'
+import type { Failure } from '../../kafkajs/errors.ts'
+import { UnsupportedApi } from '../connection.ts'
+import { mayPass, ResponseError } from '../errors.ts'
+import { ignore, Shared } from '../waiting.ts'
+import { type Identities, type Identity, INIT_PRODUCER_ID, TRANSACTION_TIMEOUT_MS } from './producer-id.ts'
 
 /** After a refusal, the next request for an id waits this long. The cluster may be upgraded, or an ACL added. */
 const REFUSAL_MS = 60_000

@@ -1,11 +1,11 @@
 // The sends that wait for the metadata of their topics. They continue in the order of their calls, and hold up only later
 // sends to the same topics.
 
-import { pause } from '../../cluster/pause.ts'
-import { pauseMsAfter } from '../../cluster/waiting.ts'
-import { kafkajsErrorOf } from '../errors.ts'
-import type { Failures } from '../patience.ts'
-import { logRetry } from '../quiet-logger.ts'
+import { kafkajsErrorOf } from '../../kafkajs/errors.ts'
+import { logRetry } from '../../kafkajs/quiet-logger.ts'
+import type { Failures } from '../../kafkajs/retry-policy.ts'
+import { pause } from '../pause.ts'
+import { pauseMsAfter } from '../waiting.ts'
 import type { Surroundings } from './delivery.ts'
 import type { OpenSends, Send } from './open-sends.ts'
 

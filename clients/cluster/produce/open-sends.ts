@@ -1,8 +1,8 @@
 // The sends that have not ended. Each has one deadline, whatever it waits for, and together they have a memory limit.
 // Limits that the application sets are hard. The defaults apply only to a producer that makes no progress.
 import type { RecordMetadata } from 'kafkajs'
-import type { Failure } from '../errors.ts'
-import { kafkajs } from '../hooks/stock.ts'
+import type { Failure } from '../../kafkajs/errors.ts'
+import { kafkajs } from '../../kafkajs/hooks/stock.ts'
 import { isMemoryLow } from './free-memory.ts'
 
 /** For the promise and the other objects of a send. */

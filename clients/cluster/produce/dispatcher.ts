@@ -1,8 +1,8 @@
 // Decides when a Produce request starts, and which batches it contains. An idle producer sends immediately. Under load,
 // the limit on requests in flight makes batches grow.
 
-import { afterIo } from '../../cluster/waiting.ts'
 import type { Place } from '../by-topic.ts'
+import { afterIo } from '../waiting.ts'
 import type { Batch } from './batch.ts'
 import { Link } from './link.ts'
 import { type PartitionQueue, SHARED_BYTES } from './partition-queue.ts'

@@ -1,7 +1,7 @@
 // The id and epoch of an idempotent producer.
 
 import { initProducerId } from '../../../protocol/messages/init-producer-id.ts'
-import { withBigint } from '../../cluster/bigints.ts'
+import { withBigint } from '../bigints.ts'
 import type { Place } from '../by-topic.ts'
 
 export const INIT_PRODUCER_ID = withBigint(initProducerId, 'producerId')

@@ -1,6 +1,6 @@
 // Chooses the broker from which a partition is read: its leader, or a follower that the leader has named (KIP-392).
 
-import type { Cluster } from '../cluster.ts'
+import type { Cluster } from '../../kafkajs/cluster.ts'
 import type { PartitionBuffer } from './partition-buffer.ts'
 
 /** How long a named follower is used, and how long followers are avoided after one has failed. */

@@ -2,9 +2,9 @@
 import { REMEMBERED_BATCHES } from '../../../protocol/constants.ts'
 import type { produce } from '../../../protocol/messages/produce.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
+import { bytesOf, type CheckedMessage } from '../../kafkajs/producer/messages.ts'
 import type { Place } from '../by-topic.ts'
 import { Batch } from './batch.ts'
-import { bytesOf, type CheckedMessage } from './messages.ts'
 import type { Send } from './open-sends.ts'
 import { Sequences } from './sequences.ts'
 

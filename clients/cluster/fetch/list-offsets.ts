@@ -4,11 +4,11 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { listOffsets as api } from '../../../protocol/messages/list-offsets.ts'
 import type { RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
-import { withBigint } from '../../cluster/bigints.ts'
-import { decisiveCode, mayPass, ResponseError } from '../../cluster/errors.ts'
+import type { Cluster } from '../../kafkajs/cluster.ts'
+import { kafkajsErrorOf } from '../../kafkajs/errors.ts'
+import { withBigint } from '../bigints.ts'
 import { type ByKey, byTopic, keyOf, type Place } from '../by-topic.ts'
-import type { Cluster } from '../cluster.ts'
-import { kafkajsErrorOf } from '../errors.ts'
+import { decisiveCode, mayPass, ResponseError } from '../errors.ts'
 
 export type Fields = Pick<RequestDraft<typeof api>, 'isolationLevel' | 'timeRange'>
 export type Listed = Pick<ResponseOf<typeof api>['topics'][number]['partitions'][number], 'offset' | 'timeRanges'>

@@ -9,11 +9,11 @@ import {
 } from '../../../protocol/records/batch.ts'
 import { RecordsWriter } from '../../../protocol/records/builder.ts'
 import { RecordCursor } from '../../../protocol/records/records.ts'
-import { compressed } from '../codecs.ts'
-import type { Failures } from '../patience.ts'
-import type { Identity } from './identity.ts'
-import type { CheckedMessage } from './messages.ts'
+import { compressed } from '../../kafkajs/codecs.ts'
+import type { CheckedMessage } from '../../kafkajs/producer/messages.ts'
+import type { Failures } from '../../kafkajs/retry-policy.ts'
 import type { Send, Settings } from './open-sends.ts'
+import type { Identity } from './producer-id.ts'
 
 const PRODUCER_ID_AT = 43
 

@@ -9,11 +9,11 @@ import {
   sizeInBytes
 } from '../../../protocol/records/batch.ts'
 import { CommittedBatches } from '../../../protocol/records/committed-batches.ts'
+import { corruptionAt, endOffsetOf, type PartitionBuffer } from '../../cluster/fetch/partition-buffer.ts'
 import { decompressed } from '../codecs.ts'
 import type { Failure } from '../errors.ts'
 import { decodeMessageSet } from '../hooks/internals.ts'
 import { decodeBatch } from './messages.ts'
-import { corruptionAt, endOffsetOf, type PartitionBuffer } from './partition-buffer.ts'
 
 export interface Decoded {
   /** All messages of the decoded batches. */
