@@ -165,6 +165,24 @@ const ORDERS: Record<string, readonly string[]> = {
     'overview.tsx',
     'main.tsx'
   ],
+  clients: [
+    'connection.ts',
+    'cluster',
+    'operations',
+    'kafkajs',
+    'queue',
+    'image',
+    'commands',
+    'console',
+    'kafka-scripts',
+    'launch',
+    'simulate',
+    'index.ts',
+    'library.ts',
+    'entry.ts',
+    'program.ts',
+    'cli.ts'
+  ],
   // dev comes last, so that production code does not import it.
   'clients/launch': ['local-apply.ts', 'temporary-directory.ts', 'processes', 'in-process', 'machine', 'dev']
 }
@@ -334,6 +352,25 @@ const storeDeletions: Rule = tree =>
     .filter(([, text]) => /\bdeleteObjects\b/.test(text))
     .map(([path]) => `${path} deletes from the store without deleteFromStore`)
 
+const MAY_PRODUCE_OR_FETCH = [
+  'clients/cluster/',
+  // These stand for other clients, or for a broker.
+  'clients/simulate/',
+  'clients/launch/in-process/request-faults.ts',
+  // These send single fetches: for the fields of a response, or to inspect a replica that need not be the leader.
+  'clients/operations/group-positions.ts',
+  'clients/operations/replace/restore.ts',
+  'clients/operations/replicas/replica-side.ts'
+]
+
+const oneClient: Rule = tree =>
+  sources(tree)
+    .filter(([path]) => path.startsWith('clients/') && !MAY_PRODUCE_OR_FETCH.some(each => path.startsWith(each)))
+    .filter(([, text]) =>
+      importsOf(text).some(each => !each.typeOnly && /\/messages\/(produce|fetch)\.ts$/.test(each.from))
+    )
+    .map(([path]) => `${path} sends Produce or Fetch; use the producer or the fetcher of clients/cluster`)
+
 const noHiddenTime: Rule = tree =>
   sources(tree)
     .filter(
@@ -421,6 +458,7 @@ const RULES: Record<string, Rule> = {
   logImports,
   logState,
   storeDeletions,
+  oneClient,
   noHiddenTime,
   noTimers,
   names,
@@ -446,6 +484,7 @@ const OFFENCES: Record<string, [string, string]> = {
   logImports: ['broker/x.ts', "// x\nimport { a } from '../storage/log/retention.ts'\n"],
   logState: ['broker/x.ts', '// x\nconst { segments } = partition.log.state\n'],
   storeDeletions: ['broker/features/backup/x.ts', '// x\nawait own.deleteObjects(keys)\n'],
+  oneClient: ['clients/queue/x.ts', "// x\nimport { produce } from '../../protocol/messages/produce.ts'\n"],
   noHiddenTime: ['replication/x.ts', '// x\nexport const now = Date.now()\n'],
   names: ['broker/string-utils.ts', '// x\n'],
   sizes: ['protocol/x.ts', `// x\n${'\n'.repeat(MAX_LINES + 1)}`],

@@ -1,11 +1,7 @@
 // Converts between lists of partitions and the lists by topic that requests contain.
 
 import { groupedBy } from '../../protocol/grouped.ts'
-
-export interface Place {
-  readonly topic: string
-  readonly partition: number
-}
+import type { TopicPartition } from '../../protocol/types.ts'
 
 export interface ByTopic<T> {
   readonly topic: string
@@ -15,9 +11,9 @@ export interface ByTopic<T> {
 /** A map whose keys come from `keyOf`. */
 export type ByKey<T> = ReadonlyMap<string, T>
 
-export const keyOf = ({ topic, partition }: Place): string => `${topic}:${partition}`
+export const keyOf = ({ topic, partition }: TopicPartition): string => `${topic}:${partition}`
 
-export const byTopic = <T extends Place>(places: T[]): ByTopic<T>[] =>
+export const byTopic = <T extends TopicPartition>(places: T[]): ByTopic<T>[] =>
   Array.from(
     groupedBy(places, each => each.topic),
     ([topic, partitions]) => ({ topic, partitions })

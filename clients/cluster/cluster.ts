@@ -1,16 +1,18 @@
 // A cluster as one client sees it. No single broker, topic or partition can hold up its metadata. Each method makes
 // one attempt; how long to retry is up to the interface above it.
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
-import type { TopicPartition } from '../../protocol/types.ts'
+import { type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
 import type { Backoff } from './backoff.ts'
 import type { Broker, Purpose } from './broker.ts'
 import { Brokers, type BrokersOptions, closedError } from './brokers.ts'
 import type { Connection, SendOptions } from './connection.ts'
 import { mayPass, ResponseError } from './errors.ts'
 import { type ClusterMetadata, Topics } from './topics.ts'
+import type { Transport } from './transport.ts'
 import { ignore, Shared, SILENCE_MS, whileSilent } from './waiting.ts'
 
 export interface ClusterOptions extends BrokersOptions {
@@ -37,6 +39,7 @@ export class Cluster {
   /** The topics that `refresh` loads. */
   readonly targetTopics = new Set<string>()
   readonly topics = new Topics()
+  readonly transport: Transport
   readonly #options: ClusterOptions
   readonly #refreshing = new Shared<Brokers, void>()
   readonly #backoffs = new Map<string, Backoff>()
@@ -46,6 +49,7 @@ export class Cluster {
 
   constructor(options: ClusterOptions) {
     this.#options = options
+    this.transport = options.transport
     this.#brokers = this.#noBrokers()
   }
 
@@ -137,8 +141,13 @@ export class Cluster {
       const code = this.topics.get(name)?.errorCode
       if (code) throw new ResponseError(code, `topic ${name}`)
     }
-    for (const name of missing) this.targetTopics.add(name)
-    if (this.targetTopics.size === missing.length) this.#refreshedMs = performance.now()
+    this.track(missing)
+  }
+
+  /** Keeps these topics up to date, which have just been loaded. */
+  track(names: readonly string[]): void {
+    for (const name of names) this.targetTopics.add(name)
+    if (this.targetTopics.size === names.length) this.#refreshedMs = performance.now()
   }
 
   knows(topic: string): boolean {
@@ -147,6 +156,17 @@ export class Cluster {
 
   partitionCount(topic: string): number {
     return this.topics.get(topic)?.partitions.length ?? 0
+  }
+
+  /** Undefined for an unknown topic, and with brokers before Apache Kafka 2.8. */
+  topicIdOf(topic: string): Uuid | undefined {
+    const id = this.topics.get(topic)?.topicId
+    return id === ZERO_UUID ? undefined : id
+  }
+
+  /** True if the latest metadata says that the topic does not exist. */
+  lacks(topic: string): boolean {
+    return this.topics.get(topic)?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
   }
 
   /** -1 if the partition has no leader, and undefined if there is no such partition. */

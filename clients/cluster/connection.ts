@@ -75,7 +75,7 @@ export class Connection {
   /** Set during a login. */
   #cancelLoginTimeout: (() => void) | undefined
   /** Set while a quota delays the requests (KIP-219). */
-  #throttle: { timer: NodeJS.Timeout; untilMs: number } | undefined
+  #throttle: NodeJS.Timeout | undefined
 
   /** `onLost` is called if the connection fails after it was ready. Throws the last failure during a backoff. */
   constructor(address: Address, transport: Transport, onLost: () => void = ignore, backoff = new Backoff()) {
@@ -99,6 +99,10 @@ export class Connection {
 
   get isReady(): boolean {
     return this.#settled.isOpen && !this.hasEnded
+  }
+
+  get isReceiving(): boolean {
+    return this.#wire.isReceiving
   }
 
   /** Must be awaited before the first request. */
@@ -230,13 +234,13 @@ export class Connection {
   #throttleFor(ms: number): void {
     if (!(ms > 0)) return
     const untilMs = performance.now() + ms
-    if (this.#throttle !== undefined && untilMs < this.#throttle.untilMs) return
-    clearTimeout(this.#throttle?.timer)
-    const timer = setTimeout(() => {
+    if (this.#throttle !== undefined && untilMs < this.#wire.pausedUntilMs) return
+    clearTimeout(this.#throttle)
+    this.#wire.pausedUntilMs = untilMs
+    this.#throttle = setTimeout(() => {
       this.#throttle = undefined
       this.#advance()
     }, ms)
-    this.#throttle = { timer, untilMs }
   }
 
   get #isIdle(): boolean {
@@ -310,7 +314,7 @@ export class Connection {
     const failure = wasReady ? cause : (this.#login?.explain?.(cause) ?? cause)
     const queued = this.#queued.splice(0)
     this.#cancelLoginTimeout?.()
-    clearTimeout(this.#throttle?.timer)
+    clearTimeout(this.#throttle)
     this.#settled.open()
     this.#checkIdle()
     for (const call of queued) call.reject(failure)

@@ -6,7 +6,7 @@ import type { Broker } from './broker.ts'
 import { closedError, type Node } from './brokers.ts'
 import type { Cluster } from './cluster.ts'
 import type { Connection } from './connection.ts'
-import { mayPass, meaningOf, ResponseError } from './errors.ts'
+import { hasMeaning, mayPass, ResponseError } from './errors.ts'
 import { afterRunning, Shared, SILENCE_MS, whileSilent } from './waiting.ts'
 
 const KEY_TYPES = { group: 0, 'transactional id': 1 }
@@ -82,8 +82,7 @@ export class Coordinator {
         if (isWaiting() && brokers.at(current) !== broker) broker.abandon()
       })
     } catch (error) {
-      const isBusy = error instanceof ResponseError && meaningOf(error.errorCode) === 'busy'
-      if (mayPass(error) && !isBusy) this.#node = undefined
+      if (mayPass(error) && !hasMeaning(error, 'busy')) this.#node = undefined
       throw error
     } finally {
       cancel()

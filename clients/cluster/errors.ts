@@ -168,3 +168,7 @@ export class ResponseError extends MoldauError {
 export function hasErrorCode(error: unknown, errorCode: number): boolean {
   return error instanceof ResponseError && error.errorCode === errorCode
 }
+
+export function hasMeaning(error: unknown, meaning: Meaning): boolean {
+  return error instanceof ResponseError && meaningOf(error.errorCode) === meaning
+}

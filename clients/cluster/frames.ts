@@ -17,6 +17,10 @@ export class Frames {
   #size = SIZE_BYTES
   #filled = 0
 
+  get isPartial(): boolean {
+    return this.#filled > 0
+  }
+
   /** Returns the frames that the chunk completes, in memory of their own. Throws ERR_MALFORMED. */
   push(chunk: Buffer): Buffer[] {
     const frames: Buffer[] = []

@@ -12,6 +12,14 @@ const LONGEST_STEP_MS = 1000
 /** Node.js replaces a longer delay by one millisecond. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1
 
+/** The failures of one operation since its last success. */
+export interface Failures {
+  count: number
+  sinceMs: number
+  /** Set when the retries are used up. The last one is a real attempt, and so waits for the end of a backoff. */
+  lastMs?: number | undefined
+}
+
 export const ignore = (): undefined => undefined
 
 /** Calls back after pending I/O. Read once from its module, so that the fake timers of an application's tests miss it. */

@@ -1,5 +1,5 @@
 // One socket, with its requests in flight. Responses come in order, so only the oldest request has a timeout, and any
-// failure ends the socket and all its requests.
+// failure ends the socket and all its requests. The timeout measures silence: it starts again whenever bytes arrive.
 import { type FailureCode, MoldauError } from '../../protocol/failure.ts'
 import { Frames } from './frames.ts'
 import {
@@ -37,6 +37,8 @@ export class Wire {
   readonly inFlight: Call[] = []
   /** Set when the socket has ended. */
   failure: MoldauError | undefined
+  /** The end of the pause that a quota has demanded. The broker reads no request until then (KIP-219). */
+  pausedUntilMs = 0
   readonly #address: Address
   readonly #transport: Transport
   readonly #owner: Owner
@@ -109,7 +111,7 @@ export class Wire {
     const request = this.inFlight[0]
     this.#cancelTimeout()
     if (request === undefined) return
-    this.#cancelTimeout = afterRunning(request.timeoutMs, () => {
+    this.#cancelTimeout = afterRunning(request.timeoutMs + Math.max(0, this.pausedUntilMs - performance.now()), () => {
       const message = `no response to ${request.api.name} within ${Math.round(request.timeoutMs)} ms`
       this.fail('ERR_TIMEOUT', message, { stage: 'request', request })
     })
@@ -121,6 +123,12 @@ export class Wire {
     } catch (error) {
       this.#failWith(error)
     }
+    if (this.isReceiving) this.#watchOldest()
+  }
+
+  /** True while a part of a response has arrived. */
+  get isReceiving(): boolean {
+    return this.failure === undefined && this.#frames.isPartial
   }
 
   #answer(frame: Buffer): void {

@@ -62,7 +62,8 @@ export async function run(args: readonly string[]): Promise<void> {
       const member = await GroupMember.open(remote, joined, [topic])
       return await readAsMember(remote, member, { ...options, spans, isEndless: true, delivery }, printer)
     }
-    for await (const read of readSpans(remote, spans, options)) if (!(await printer.print(read))) return
+    const reading = readSpans(remote, spans, { ...options, readsAddedPartitions: !flags.has('partition') })
+    for await (const read of reading) if (!(await printer.print(read))) return
   })
   note(`Processed a total of ${printer.count} messages`)
   delivery.end()

@@ -2,19 +2,18 @@
 // of kafkajs.
 import type { BrokerMetadata, PartitionMetadata, RetryOptions } from 'kafkajs'
 import { ErrorCode } from '../../protocol/errors.ts'
+import type { TopicPartition } from '../../protocol/types.ts'
 import { closedError } from '../cluster/brokers.ts'
-import type { Place } from '../cluster/by-topic.ts'
 import { Cluster as BaseCluster } from '../cluster/cluster.ts'
 import { decisiveCode } from '../cluster/errors.ts'
 import { pause } from '../cluster/pause.ts'
 import { Requests } from '../cluster/requests.ts'
 import type { ClusterMetadata, TopicMetadata } from '../cluster/topics.ts'
-import type { Transport } from '../cluster/transport.ts'
 import { pauseMsAfter } from '../cluster/waiting.ts'
 import type { Failure } from './errors.ts'
 import { errorOf } from './errors.ts'
 import type { HookedCluster } from './hooks/plug-in-cluster.ts'
-import { Patience } from './retry-policy.ts'
+import { RetryPolicy } from './retry-policy.ts'
 import { type Offsets, Siblings } from './siblings.ts'
 import { seedsOf } from './transport/seeds.ts'
 import { type CompleteOptions, type TransportOptions, transportOf, withDefaults } from './transport/transport.ts'
@@ -32,26 +31,23 @@ const PROPAGATION_MS = 500
 
 export class Cluster extends BaseCluster implements HookedCluster {
   readonly options: ClusterOptions & CompleteOptions
-  readonly transport: Transport
   readonly siblings: Siblings
   readonly onDisconnect = new Set<() => Promise<void>>()
   /** Tracers and assigners read the metadata here. */
   readonly brokerPool: { readonly metadata: BrokerMetadata | null }
   /** For connect(), subscribe() and the metadata of plug-ins, which need no certain broker and so await no failover. */
-  readonly #patience: Patience
+  readonly #retryPolicy: RetryPolicy
 
   constructor(given: ClusterOptions) {
     const options = withDefaults(given)
-    const transport = transportOf(options)
     super({
-      transport,
+      transport: transportOf(options),
       seeds: () => seedsOf(options.brokers),
       metadataMaxAgeMs: options.metadataMaxAge ?? 0,
       mayCreateTopics: options.allowAutoTopicCreation ?? true
     })
     this.options = options
-    this.transport = transport
-    this.#patience = new Patience(options.retry, options.logger, 0)
+    this.#retryPolicy = new RetryPolicy(options.retry, options.logger, 0)
     this.siblings = options.siblings ?? new Siblings()
     const byResponse = new WeakMap<ClusterMetadata, BrokerMetadata>()
     const current = (): BrokerMetadata | null => {
@@ -73,8 +69,8 @@ export class Cluster extends BaseCluster implements HookedCluster {
   }
 
   requests(retry: RetryOptions | undefined): Requests {
-    const patience = Patience.ofAdmin(retry, this.options.logger)
-    return new Requests(this, attempt => patience.repeat(this.untilDisconnect(attempt)))
+    const retryPolicy = RetryPolicy.ofAdmin(retry, this.options.logger)
+    return new Requests(this, attempt => retryPolicy.repeat(this.untilDisconnect(attempt)))
   }
 
   async withOwnConnections<T>(use: (requests: Requests) => Promise<T>): Promise<T> {
@@ -103,7 +99,7 @@ export class Cluster extends BaseCluster implements HookedCluster {
   }
 
   #retry<T>(attempt: () => Promise<T>): Promise<T> {
-    return this.#patience.repeat(this.untilDisconnect(attempt), 'UNKNOWN_TOPIC_OR_PARTITION')
+    return this.#retryPolicy.repeat(this.untilDisconnect(attempt), 'UNKNOWN_TOPIC_OR_PARTITION')
   }
 
   refreshMetadata(): Promise<void> {
@@ -157,7 +153,12 @@ export class Cluster extends BaseCluster implements HookedCluster {
     return this.siblings.offsetsOf(groupId)
   }
 
-  markOffsetAsCommitted({ groupId, topic, partition, offset }: Place & { groupId: string; offset: string }): void {
+  markOffsetAsCommitted({
+    groupId,
+    topic,
+    partition,
+    offset
+  }: TopicPartition & { groupId: string; offset: string }): void {
     const byName = this.committedOffsets({ groupId })
     byName[topic] ??= {}
     byName[topic][partition] = offset

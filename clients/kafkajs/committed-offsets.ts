@@ -1,10 +1,10 @@
 // What OffsetCommit and TxnOffsetCommit have in common.
 
-import type { Place } from '../cluster/by-topic.ts'
+import type { TopicPartition } from '../../protocol/types.ts'
 import { byTopic } from '../cluster/by-topic.ts'
 import { decisiveCode } from '../cluster/errors.ts'
 
-export interface CommittedOffset extends Place {
+export interface CommittedOffset extends TopicPartition {
   readonly offset: string | number
   readonly metadata?: string | null | undefined
   /** Of the record before the offset, or -1. With it, the next reader detects a truncation (KIP-320). */

@@ -1,4 +1,5 @@
 // Converts the errors of clients/cluster to the classes of kafkajs. Whether they are retried follows its table.
+
 import { ErrorCode, errorMessage, errorName } from '../../protocol/errors.ts'
 import { isFailure, type MoldauError } from '../../protocol/failure.ts'
 import type { Api } from '../../protocol/schema.ts'
@@ -6,6 +7,8 @@ import { backoffEndsMs } from '../cluster/backoff.ts'
 import { UnsupportedApi } from '../cluster/connection.ts'
 import type { Meaning } from '../cluster/errors.ts'
 import { isLost, isTransient, meaningOf, ResponseError } from '../cluster/errors.ts'
+import { CorruptBatch } from '../cluster/fetch/partition-buffer.ts'
+import { MissedDeadline } from '../cluster/produce/open-sends.ts'
 import { ConnectionFailure, nameOf, type SentRequest } from '../cluster/transport.ts'
 import { ERROR_TEXTS } from './hooks/internals.ts'
 import { BrokerNotFound, ConnectionClosed, kafkajs } from './hooks/stock.ts'
@@ -33,28 +36,35 @@ export const isRetriable = (error: Failure): boolean =>
 export const means = (error: Failure | undefined, meaning: Meaning): boolean =>
   error?.type !== undefined && typeof error.code === 'number' && meaningOf(error.code) === meaning
 
-export function errorOf(given: number): Failure {
+export function errorOf(given: number, message?: string): Failure {
   const code = OLDER_CODES.get(given) ?? given
   const texts = ERROR_TEXTS.find(each => each.code === code) ?? { type: errorName(code), message: errorMessage(code) }
-  return new kafkajs.KafkaJSProtocolError(Object.assign(new Error(), texts, { code, retriable: isTransient(code) }))
+  const details = { ...texts, message: message ?? texts.message, code, retriable: isTransient(code) }
+  return new kafkajs.KafkaJSProtocolError(Object.assign(new Error(), details))
 }
 
 export function nonRetriable(error: Failure): Failure {
   return Object.assign(new kafkajs.KafkaJSNonRetriableError(error), { cause: error.cause ?? error })
 }
 
+/** One failure can reject thousands of sends. */
+const conversions = new WeakMap<MoldauError, Failure>()
+
 /** Errors of kafkajs and of the application are returned as they are. */
 export function kafkajsErrorOf(error: unknown): Failure {
-  if (error instanceof ResponseError) return errorOf(error.errorCode)
   if (!isFailure(error))
     return typeof error === 'object' && error !== null ? (error as Failure) : new kafkajs.KafkaJSError(String(error))
-  const converted = convertedFailure(error)
+  if (!conversions.has(error)) conversions.set(error, convertedFailure(error))
+  const converted = conversions.get(error)!
   backoffEndsMs.set(converted, backoffEndsMs.get(error) ?? 0)
   return converted
 }
 
 function convertedFailure(failure: MoldauError): Failure {
   const { code, message, cause } = failure
+  if (failure instanceof ResponseError) return errorOf(failure.errorCode)
+  if (failure instanceof MissedDeadline) return deadlineErrorOf(failure)
+  if (code === 'ERR_LIMIT') return new kafkajs.KafkaJSError(message)
   if (failure instanceof ConnectionFailure) return connectionErrorOf(failure)
   if (failure instanceof UnsupportedApi) {
     const { api } = failure
@@ -62,8 +72,18 @@ function convertedFailure(failure: MoldauError): Failure {
   }
   // transport/ passes the errors for the application through clients/cluster as causes.
   if (cause instanceof kafkajs.KafkaJSError || (code === 'ERR_AUTHENTICATION' && cause)) return cause as Failure
+  if (failure instanceof CorruptBatch) return errorOf(ErrorCode.CORRUPT_MESSAGE, message)
   if (isLost(failure)) return new BrokerNotFound(message)
   return new kafkajs.KafkaJSNonRetriableError(code === 'ERR_CLOSED' ? 'The client has disconnected' : message)
+}
+
+/** Of the class with which kafkajs ends a send in an outage, so that applications treat both alike. */
+function deadlineErrorOf({ timeoutMs, cause }: MissedDeadline): Failure {
+  const reason = cause === undefined ? '' : `. The last error was: ${kafkajsErrorOf(cause).message}`
+  const timeout = new kafkajs.KafkaJSRequestTimeoutError(
+    `The send was not acknowledged within the deliveryTimeout of ${timeoutMs} ms${reason}`
+  )
+  return new kafkajs.KafkaJSNumberOfRetriesExceeded(timeout, { retryCount: 0, retryTime: 0 })
 }
 
 function connectionErrorOf(failure: ConnectionFailure): Failure {

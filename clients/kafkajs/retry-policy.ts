@@ -2,7 +2,7 @@
 import type { Logger, RetryOptions } from 'kafkajs'
 import { backoffEndsMs } from '../cluster/backoff.ts'
 import { pause } from '../cluster/pause.ts'
-import { pauseMsAfter } from '../cluster/waiting.ts'
+import { type Failures, pauseMsAfter } from '../cluster/waiting.ts'
 import type { Failure } from './errors.ts'
 import { isRetriable, kafkajsErrorOf } from './errors.ts'
 import { kafkajs } from './hooks/stock.ts'
@@ -28,16 +28,9 @@ const FAILOVER_MS = 30_000
 /** How long retries may delay stop() and disconnect(). */
 export const ENDING_MS = 5000
 
-export interface Failures {
-  count: number
-  sinceMs: number
-  /** Set when the retries are used up. The last one is a real attempt, and so waits for the end of a backoff. */
-  lastMs?: number | undefined
-}
-
 /** kafkajs doubles its pauses, and so can sleep for as long after a failover as the failover took. Here the settings
  *  decide only how long to go on, and the pauses stay short. */
-export class Patience {
+export class RetryPolicy {
   readonly #logger: Logger
   readonly #retries: number
   readonly #retriesMs: number
@@ -67,9 +60,9 @@ export class Patience {
   }
 
   /** For calls that an application may use as a health check: each time that it sets replaces the default. */
-  static ofAdmin(retry: RetryOptions | undefined, logger: Logger): Patience {
+  static ofAdmin(retry: RetryOptions | undefined, logger: Logger): RetryPolicy {
     const isSet = (retry?.initialRetryTime ?? retry?.maxRetryTime ?? retry?.multiplier) !== undefined
-    return new Patience(retry, logger, isSet ? 0 : FAILOVER_MS)
+    return new RetryPolicy(retry, logger, isSet ? 0 : FAILOVER_MS)
   }
 
   setEnding(isEnding: boolean): void {

@@ -1,7 +1,8 @@
 // What the consumers and producers of one `Kafka` object know of each other. kafkajs's `sendOffsets()`
 // names only a group, so the member whose offsets it sends is found here (KIP-447).
 
-import { keyOf, type Place } from '../cluster/by-topic.ts'
+import type { TopicPartition } from '../../protocol/types.ts'
+import { keyOf } from '../cluster/by-topic.ts'
 import type { Requests } from '../cluster/requests.ts'
 
 export interface MemberIdentity {
@@ -27,7 +28,7 @@ export interface Claim {
   /** The leader epoch of the record before an offset, or -1. */
   epochBefore(offset: number): number
   /** Called when a transaction has committed an offset that was sent with this claim. */
-  noteCommitted?(place: Place, offset: string): void
+  noteCommitted?(place: TopicPartition, offset: string): void
 }
 
 interface Release {
@@ -51,11 +52,11 @@ export const REMEMBERED_GROUPS = 1000
 
 export class Siblings {
   /** The running consumers. Each has a claim to the partitions that it owns or still handles. */
-  readonly consumers = new Set<{ readonly groupId: string; claimOf(place: Place): Claim | undefined }>()
+  readonly consumers = new Set<{ readonly groupId: string; claimOf(place: TopicPartition): Claim | undefined }>()
   /** The connected transactional producers. */
   readonly producers = new Set<{ replacePredecessor(): Promise<void> }>()
   /** The producer ids that disconnected producers have left. */
-  readonly idleIdentities: { readonly producerId: bigint; readonly producerEpoch: number }[] = []
+  readonly idleProducerIds: { readonly producerId: bigint; readonly producerEpoch: number }[] = []
   /** Counts the partitions that consumers have given up. */
   releases = 0
   /** In the order of their last releases. */
@@ -76,7 +77,7 @@ export class Siblings {
     return this.#groups.get(groupId)!
   }
 
-  noteRelease(place: Place, claim: Claim, hasUncommitted: boolean): void {
+  noteRelease(place: TopicPartition, claim: Claim, hasUncommitted: boolean): void {
     const { groupId } = claim.member
     const group = this.#groupOf(groupId)
     const { released } = group
@@ -88,7 +89,7 @@ export class Siblings {
   }
 
   /** `begunAt` is the value of `releases` when the transaction was asked for. Undefined if no consumer has had the partition. */
-  claimOf(groupId: string, place: Place, begunAt = this.releases): Claim | undefined {
+  claimOf(groupId: string, place: TopicPartition, begunAt = this.releases): Claim | undefined {
     const release = this.#groups.get(groupId)?.released.get(keyOf(place))
     // The transaction may have the results of records that the member gets again, now that it has the partition back.
     if (release !== undefined && release.uncommittedAt > begunAt) return release.claim

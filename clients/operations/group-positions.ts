@@ -8,12 +8,12 @@ import { batchesOf, isControl, lastOffset, soundBytes } from '../../protocol/rec
 import { decodeRecords } from '../../protocol/records/records.ts'
 import type { BrokerId, Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { severalAtOnce } from '../../storage/files/limiter.ts'
+import { FETCH_BY_NAME } from '../cluster/fetch/broker-loop.ts'
 import type { Bounds } from './ranges.ts'
 import { unlessDenied } from './requests/denied.ts'
 import type { GroupInfo } from './requests/group-types.ts'
 import { lagOf, type Position, positionsOf } from './requests/groups.ts'
 import { boundsOf } from './requests/places.ts'
-import { FETCH_BY_NAME } from './requests/reader.ts'
 import { type Remote, ResponseError } from './requests/remote.ts'
 import { END, keyOf, offsetsAt, type TopicInfo, topicsOf } from './requests/topics.ts'
 

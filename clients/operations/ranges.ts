@@ -1,9 +1,10 @@
 // The rules that turn offsets and times into ranges, for `kafka.replay()`, the commands and the HTTP API. These differ in
 // their retries and errors, so the caller provides the lookups.
+
 import { MoldauError } from '../../protocol/failure.ts'
 import { listed } from '../../protocol/listing.ts'
-import { firstIndexNotBefore } from '../../protocol/search.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
+import { afterGap, type Gap } from '../cluster/fetch/gaps.ts'
 
 export type Place =
   | { readonly kind: 'start' | 'end' }
@@ -17,11 +18,7 @@ export interface Bounds extends TopicPartition {
   readonly end: Offset
 }
 
-export interface Gap {
-  readonly from: Offset
-  /** Exclusive. */
-  readonly to: Offset
-}
+export { afterGap, type Gap }
 
 /** What a leader knows of the records with given timestamps (protocol/messages/list-offsets.ts). */
 export interface TimeFacts {
@@ -135,12 +132,6 @@ export function isReversed(from: Place, to: Place): boolean {
 
 export const highestEnd = (bounds: readonly Bounds[]): Offset =>
   bounds.reduce((max, each) => Math.max(max, each.end), 0)
-
-/** The first offset from `offset` on that is in none of the gaps, which ascend. */
-export function afterGap(gaps: readonly Gap[], offset: Offset): Offset {
-  const gap = gaps[firstIndexNotBefore(gaps.length, at => gaps[at]!.to <= offset)]
-  return gap !== undefined && gap.from <= offset ? gap.to : offset
-}
 
 export function timesOf(from: Place | undefined, to: Place | undefined): Times {
   return {

@@ -71,12 +71,10 @@ export class Copy {
     const limit = new RateLimit(rate)
     const writer = await RecordWriter.open(this.#o.target ?? this.#remote, {
       compression,
-      onAcknowledged: (total, _topic, numbers) => {
+      onAcknowledged: (total, number) => {
         this.written = total
-        for (const number of numbers as readonly number[]) {
-          limit.acknowledge(this.#open.get(number)?.bytes ?? 0)
-          this.#open.delete(number)
-        }
+        limit.acknowledge(this.#open.get(number!)?.bytes ?? 0)
+        this.#open.delete(number!)
       }
     })
     const deleted: DeletedRange[] = []

@@ -159,21 +159,21 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
   {
     name: 'piece-reuses-sequence-numbers',
     file: SEQUENCES,
-    find: 'batch.whole?.stamp ?? ',
+    find: 'batch.whole?.sequence ?? ',
     replace: '',
     tests: [SEQUENCES_TEST]
   },
   {
     name: 'batch-overtakes-under-new-identity',
     file: SEQUENCES,
-    find: 'following?.identity !== identity',
+    find: 'following?.idAndEpoch !== idAndEpoch',
     replace: 'following === undefined',
     tests: [SEQUENCES_TEST]
   },
   {
     name: 'batch-in-doubt-is-pipelined',
     file: SEQUENCES,
-    find: ' || batch.identity !== undefined)',
+    find: ' || batch.idAndEpoch !== undefined)',
     replace: ')',
     tests: [SEQUENCES_TEST]
   },

@@ -1,21 +1,17 @@
 // The fetch loop for one broker. It has one request in flight, and runs while any of its partitions has free buffer space.
-import type { Logger } from 'kafkajs'
+
 import { READ_COMMITTED } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
-import type { Cluster } from '../../kafkajs/cluster.ts'
-import type { Failure } from '../../kafkajs/errors.ts'
-import { errorOf, kafkajsErrorOf } from '../../kafkajs/errors.ts'
-import type { Emitter } from '../../kafkajs/hooks/internals.ts'
-import { logRetry } from '../../kafkajs/quiet-logger.ts'
 import { keyOf } from '../by-topic.ts'
-import { askForMetadata } from '../cluster.ts'
+import { askForMetadata, type Cluster } from '../cluster.ts'
 import type { Connection } from '../connection.ts'
 import { isTransient, mayPass, ResponseError } from '../errors.ts'
 import { pause } from '../pause.ts'
+import { TransferSize } from '../transfer-size.ts'
 import { ignore, pauseMsAfter, SILENCE_MS, whileSilent } from '../waiting.ts'
-import { corruptionAt, type PartitionBuffer } from './partition-buffer.ts'
+import { CorruptBatch, type PartitionBuffer } from './partition-buffer.ts'
 import {
   type FetchSizes,
   IDLE_WAIT_MS,
@@ -30,33 +26,55 @@ import { FetchSession, hasIds } from './session.ts'
 import { checkTruncation, leaderEpochOf } from './truncation.ts'
 
 type Response = ResponseOf<typeof fetch>
+type PartitionResponse = Response['responses'][number]['partitions'][number]
 
 /** The newest version with topic names. */
-const FETCH_BY_NAME = 12
+export const FETCH_BY_NAME = 12
 const FETCH_BY_ID = 13
 /** Waiting this long for an open request is cheaper than reconnecting. */
 const TOLERATED_WAIT_MS = 50
-/** The part of the timeout that a backlog's response may take at the measured bandwidth. */
-const TRANSFER_SHARE = 1 / 15
+/** A slow link or a quota limits a response to no less than this. */
+const LEAST_RESPONSE_BYTES = 1024 * 1024
+/** A larger response is given up for a smaller one if it has been arriving for this many checks, which is 4 s. */
+const SLOW_CHECKS = 8
 /** About what a fast reader handles. More than that per round trip gains nothing, and larger buffers cost CPU time. */
 const READER_BYTES_PER_MS = 400_000
 const FENCED_RESPONSES = 4
+const NO_SESSION = { sessionEpoch: -1 }
 const SESSION_ERRORS: number[] = [ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH]
 
 export interface FetchOptions extends FetchSizes {
   readonly cluster: Cluster
-  readonly logger: Logger
-  readonly emitter: Emitter
   readonly isolationLevel: number
   /** The shortest timeout that a slow response could exceed. */
   readonly timeoutMs: number
+  /** For one of many brief readers of a cluster. It opens no fetch session, and leaves the connections open at its end. */
+  readonly sharesConnections?: boolean
+}
+
+export interface FetchRetry {
+  readonly error: Error
+  readonly nodeId: number
+  readonly buffers: readonly PartitionBuffer[]
+  /** The number of earlier failures in a row. */
+  readonly failures: number
+  /** Set if the broker has responded with an error for one partition. */
+  readonly response: PartitionResponse | undefined
+}
+
+export interface FetchObserver {
   /** The buffer has got records or a failure. */
   onFetched(buffer: PartitionBuffer): void
   /** A whole request has failed, and a retry cannot help. */
-  onFailure(error: Failure): void
+  onFailure(error: unknown): void
+  /** Retries go on until the reader closes the fetcher. */
+  onRetry(retry: FetchRetry): void
+  onRequest?(nodeId: number): void
+  onResponse?(nodeId: number, durationMs: number): void
 }
 
 export interface LoopOwner {
+  readonly observer: FetchObserver
   readonly replicas: ReadReplicas
   /** The memory limit for one broker. */
   readonly shareBytes: number
@@ -72,19 +90,22 @@ export class BrokerLoop {
   readonly #owner: LoopOwner
   readonly #targets = new Map<string, Target>()
   readonly #session = new FetchSession()
+  readonly #size: TransferSize
   #open: { plan?: Plan; connection: Connection } | undefined
+  #receivingChecks = 0
   /** When the broker should have responded. */
   #dueMs = 0
   #isRunning = false
   #wasAborted = false
   /** Responses with FENCED_LEADER_EPOCH since the metadata was loaded from this broker. */
   #fencedResponses = 0
-  #linkBytes = 0
+  #roundTripMs = 0
 
   constructor(nodeId: number, options: FetchOptions, owner: LoopOwner) {
     this.#nodeId = nodeId
     this.#options = options
     this.#owner = owner
+    this.#size = new TransferSize(LEAST_RESPONSE_BYTES, options.timeoutMs)
   }
 
   add(buffer: PartitionBuffer): void {
@@ -116,6 +137,10 @@ export class BrokerLoop {
     return this.#isRunning
   }
 
+  get isReceiving(): boolean {
+    return this.#open?.connection.isReceiving === true
+  }
+
   wakeFor({ key }: PartitionBuffer): void {
     const isIdleFetch = (this.#open?.plan?.maxWaitMs ?? 0) > LONGEST_WAIT_MS && this.#options.minBytes <= 1
     if (isIdleFetch && this.#isKeptWaiting(this.#targets.get(key)!)) {
@@ -132,7 +157,8 @@ export class BrokerLoop {
   #plan(): Plan | undefined {
     const { shareBytes, isIdle } = this.#owner
     const waitMs = isIdle ? IDLE_WAIT_MS : LONGEST_WAIT_MS
-    const budget = { memoryBytes: shareBytes, linkBytes: this.#linkBytes, waitMs }
+    const linkBytes = Math.min(this.#size.bytes, this.#roundTripMs * READER_BYTES_PER_MS)
+    const budget = { memoryBytes: shareBytes, linkBytes, responseBytes: this.#size.limitBytes, waitMs }
     return planFetch(this.#targets, this.#options, budget, performance.now())
   }
 
@@ -145,30 +171,41 @@ export class BrokerLoop {
         failures = 0
       } catch (error) {
         this.#open = undefined
-        this.#linkBytes = 0
         this.#session.reset()
         if (this.#wasAborted || this.#targets.size === 0) continue
         if (!mayPass(error)) {
-          this.#options.onFailure(kafkajsErrorOf(error))
+          this.#owner.observer.onFailure(error)
           break
         }
-        const topic = this.#targets.values().next().value!.buffer.topic
-        logRetry(this.#options.logger, failures, kafkajsErrorOf(error), { nodeId: this.#nodeId, topic })
-        await this.#recover([...this.#targets.values()], ++failures)
+        const targets = [...this.#targets.values()]
+        const wanted = targets.filter(each => isFetchable(each, this.#options))
+        if (wanted.length > 0) this.#noteRetry(wanted, error as Error, failures)
+        await this.#recover(targets, ++failures)
       }
     }
     this.#isRunning = false
   }
 
+  #noteRetry(targets: Target[], error: Error, failures: number, response?: PartitionResponse): void {
+    const buffers = targets.map(each => each.buffer)
+    for (const each of buffers) each.failingSinceMs ??= performance.now()
+    this.#owner.observer.onRetry({ error, nodeId: this.#nodeId, buffers, failures, response })
+  }
+
   async #checkOverdue(): Promise<void> {
-    if (performance.now() < this.#dueMs + SILENCE_MS / 2) return
-    if (this.#targets.size === 0) this.abort()
+    const isLarge = (this.#open?.plan?.maxBytes ?? 0) > Math.max(LEAST_RESPONSE_BYTES, this.#options.minBytes)
+    // If a link falls to 200 KB/s, a response of 10 MB delivers its first record after 50 s, and one of 1 MB after 5 s.
+    if (isLarge && this.isReceiving && ++this.#receivingChecks >= SLOW_CHECKS) {
+      this.#size.shrink()
+      this.abort()
+    } else if (performance.now() < this.#dueMs + SILENCE_MS / 2) return
+    else if (this.#targets.size === 0 && !this.#options.sharesConnections) this.abort()
     else await this.#options.cluster.refreshIfOlder()
   }
 
   async #fetch(): Promise<void> {
-    const { cluster, emitter, isolationLevel } = this.#options
-    const nodeId = String(this.#nodeId)
+    const { cluster, isolationLevel, sharesConnections } = this.#options
+    const { observer } = this.#owner
     const startMs = Date.now()
     this.#dueMs = performance.now()
     const connection = await cluster.connectionTo(this.#nodeId, 'fetch')
@@ -179,28 +216,28 @@ export class BrokerLoop {
     const request = {
       ...sizes,
       ...this.#session.fieldsFor(wanted),
+      ...(sharesConnections && NO_SESSION),
       isolationLevel,
       rackId: this.#owner.replicas.rackId
     }
     this.#open = { plan, connection }
+    this.#receivingChecks = 0
     const sentMs = performance.now()
     this.#dueMs = sentMs + plan.maxWaitMs
-    emitter.emit('consumer.fetch_start', { nodeId })
+    observer.onRequest?.(this.#nodeId)
     const timeoutMs = plan.maxWaitMs + cluster.transport.requestTimeoutMs
     const response = await connection.send(fetch, request, {
       upTo: hasIds(wanted) ? FETCH_BY_ID : FETCH_BY_NAME,
       timeoutMs
     })
     this.#open = undefined
-    // A lower bound, because the broker may have waited for records.
-    const bytesPerMs = recordBytesOf(response) / Math.max(performance.now() - sentMs, 1)
-    const timelyBytes = bytesPerMs * this.#options.timeoutMs * TRANSFER_SHARE
-    this.#linkBytes = Math.min(timelyBytes, connection.roundTripMs * READER_BYTES_PER_MS)
-    // kafkajs always reports 0 batches.
-    emitter.emit('consumer.fetch', { numberOfBatches: 0, duration: Date.now() - startMs, nodeId })
+    this.#roundTripMs = connection.roundTripMs
+    if (response.throttleTimeMs > 0) this.#size.noteThrottle(plan.maxBytes)
+    else this.#size.noteTransfer(recordBytesOf(response), performance.now() - sentMs, plan.maxWaitMs)
+    observer.onResponse?.(this.#nodeId, Date.now() - startMs)
     if (response.errorCode === ErrorCode.NONE) this.#accept(response, plan)
     else if (SESSION_ERRORS.includes(response.errorCode) && request.sessionEpoch > 0) this.#session.confirm(wanted, 0)
-    else throw new ResponseError(response.errorCode, `broker ${nodeId}`)
+    else throw new ResponseError(response.errorCode, `broker ${this.#nodeId}`)
     // The refresh has not brought the epoch that this broker has: the others lag, or their response is overdue.
     if (this.#fencedResponses < FENCED_RESPONSES) return
     this.#fencedResponses = 0
@@ -222,7 +259,7 @@ export class BrokerLoop {
     this.#open = { connection }
     const unanswered = await checkTruncation(this.#options.cluster, connection, buffers)
     this.#open = undefined
-    for (const each of buffers) if (each.failure !== undefined) this.#options.onFetched(each)
+    for (const each of buffers) if (each.failure !== undefined) this.#owner.observer.onFetched(each)
     const targets = unanswered.flatMap(each => this.#targets.get(each.key) ?? [])
     if (targets.length > 0) void this.#backOff(targets)
   }
@@ -245,7 +282,7 @@ export class BrokerLoop {
         if (target === undefined || asked === undefined) continue
         if (target.buffer.fetchOffset !== asked.fetchOffset || target.buffer.topicId !== asked.topicId) continue
         if (fetched.errorCode !== ErrorCode.NONE) {
-          if (this.#isTransient(target, fetched.errorCode)) failed.push(target)
+          if (this.#isTransient(target, fetched)) failed.push(target)
         } else if (fetched.preferredReadReplica >= 0 && fetched.preferredReadReplica !== this.#nodeId) {
           this.#owner.replicas.prefer(target.buffer, fetched.preferredReadReplica)
           isRedirected = true
@@ -260,10 +297,11 @@ export class BrokerLoop {
     if (failed.length > 0) void this.#backOff(failed)
   }
 
-  #store(target: Target, fetched: Response['responses'][number]['partitions'][number]): void {
+  #store(target: Target, fetched: PartitionResponse): void {
     const { buffer } = target
     const { fetchOffset } = buffer
     target.failures = 0
+    buffer.failingSinceMs = undefined
     buffer.highWatermark = fetched.highWatermark
     buffer.lastStableOffset = fetched.lastStableOffset
     buffer.readableEnd =
@@ -273,21 +311,21 @@ export class BrokerLoop {
     buffer.append(fetched.records, fetched.abortedTransactions)
     // The others come first in the next full request, because the first partitions can fill the response (KIP-74).
     if (buffer.fetchOffset !== fetchOffset && this.#targets.delete(buffer.key)) this.#targets.set(buffer.key, target)
-    this.#options.onFetched(buffer)
+    this.#owner.observer.onFetched(buffer)
   }
 
   /** Passes any other error to the reader. */
-  #isTransient({ buffer, failures }: Target, code: number): boolean {
-    const { cluster, logger, onFetched } = this.#options
-    const { topic, partition, fetchOffset: offset } = buffer
-    const error = errorOf(code)
-    if (code === ErrorCode.KAFKA_STORAGE_ERROR || code === ErrorCode.UNKNOWN_SERVER_ERROR)
-      logger.warn(`A partition cannot be read: ${error.message}`, { topic, partition, offset: String(offset) })
-    else logRetry(logger, failures, error, { topic, partition })
-    const isCorrupt = code === ErrorCode.CORRUPT_MESSAGE
-    if (cluster.leaderOf(buffer) !== this.#nodeId || (isTransient(code) && !isCorrupt)) return true
-    buffer.failure = isCorrupt ? corruptionAt(buffer, offset!, 'the broker cannot read it') : error
-    onFetched(buffer)
+  #isTransient(target: Target, response: PartitionResponse): boolean {
+    const { buffer, failures } = target
+    const { errorCode } = response
+    const error = new ResponseError(errorCode, `topic ${buffer.topic}, partition ${buffer.partition}`, null, 'READ')
+    const isCorrupt = errorCode === ErrorCode.CORRUPT_MESSAGE
+    if (this.#options.cluster.leaderOf(buffer) !== this.#nodeId || (isTransient(errorCode) && !isCorrupt)) {
+      this.#noteRetry([target], error, failures, response)
+      return true
+    }
+    buffer.failure = isCorrupt ? new CorruptBatch(buffer, buffer.fetchOffset!, 'the broker cannot read it') : error
+    this.#owner.observer.onFetched(buffer)
     return false
   }
 

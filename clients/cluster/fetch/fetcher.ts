@@ -1,7 +1,6 @@
 // Keeps the buffers of a set of partitions filled, through leader changes. It knows nothing of groups or handlers.
-import { BrokerLoop, type FetchOptions, type LoopOwner } from './broker-loop.ts'
+import { BrokerLoop, type FetchObserver, type FetchOptions, type LoopOwner } from './broker-loop.ts'
 import type { PartitionBuffer } from './partition-buffer.ts'
-import { LONGEST_WAIT_MS } from './plan.ts'
 import { ReadReplicas } from './read-replicas.ts'
 
 /** The reader counts as idle after this time without records. */
@@ -15,15 +14,16 @@ export interface FetcherOptions extends FetchOptions {
 }
 
 export class Fetcher implements LoopOwner {
+  readonly observer: FetchObserver
   readonly replicas: ReadReplicas
   shareBytes = 0
   activeMs = Number.NEGATIVE_INFINITY
   readonly #options: FetcherOptions
   readonly #loops = new Map<number, BrokerLoop>()
   #routes = new Map<PartitionBuffer, BrokerLoop | undefined>()
-  #reportedMs = performance.now()
 
-  constructor(options: FetcherOptions) {
+  constructor(options: FetcherOptions, observer: FetchObserver) {
+    this.observer = observer
     this.#options = options
     this.replicas = new ReadReplicas(options.cluster, options.rackId)
     options.cluster.onMetadata.add(this.route)
@@ -40,6 +40,11 @@ export class Fetcher implements LoopOwner {
     for (const [buffer, loop] of this.#routes) if (!routes.has(buffer)) loop?.remove(buffer)
     this.#routes = routes
     this.route()
+  }
+
+  remove(buffer: PartitionBuffer): void {
+    this.#routes.get(buffer)?.remove(buffer)
+    this.#routes.delete(buffer)
   }
 
   /** Must be called after the reader has changed a buffer. */
@@ -63,21 +68,18 @@ export class Fetcher implements LoopOwner {
     for (const loop of used) loop.wake()
   }
 
-  /** kafkajs emits fetch events also without an active partition, and applications use them to see that it is alive. */
-  reportIfIdle(): void {
-    const { cluster, emitter, maxWaitMs } = this.#options
-    if (performance.now() < this.#reportedMs + Math.min(maxWaitMs, LONGEST_WAIT_MS)) return
-    this.#reportedMs = performance.now()
-    if ([...this.#loops.values()].some(each => each.isRunning)) return
-    for (const nodeId of cluster.getNodeIds()) {
-      emitter.emit('consumer.fetch_start', { nodeId })
-      emitter.emit('consumer.fetch', { numberOfBatches: 0, duration: 0, nodeId })
-    }
+  get isRunning(): boolean {
+    return [...this.#loops.values()].some(each => each.isRunning)
+  }
+
+  /** True while the bytes of a response are arriving. */
+  get isReceiving(): boolean {
+    return [...this.#loops.values()].some(each => each.isReceiving)
   }
 
   close(): void {
     this.#options.cluster.onMetadata.delete(this.route)
     this.assign([])
-    for (const loop of this.#loops.values()) loop.abort()
+    if (!this.#options.sharesConnections) for (const loop of this.#loops.values()) loop.abort()
   }
 }

@@ -1,9 +1,21 @@
-// Limits the fetches from one partition to about the bytes before the next part that its reader skips.
+// The parts of a partition that its reader skips, and the size of a fetch that ends before the next one.
+import { firstIndexNotBefore } from '../../../protocol/search.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import type { Gap } from '../../operations/ranges.ts'
 
 const FIRST_BYTES = 4096
 const GROWTH = 8
+
+export interface Gap {
+  readonly from: Offset
+  /** Exclusive. */
+  readonly to: Offset
+}
+
+/** The first offset from `offset` on that is in none of the gaps, which ascend. */
+export function afterGap(gaps: readonly Gap[], offset: Offset): Offset {
+  const gap = gaps[firstIndexNotBefore(gaps.length, at => gaps[at]!.to <= offset)]
+  return gap !== undefined && gap.from <= offset ? gap.to : offset
+}
 
 export class FetchSize {
   #bytesPerOffset = 0

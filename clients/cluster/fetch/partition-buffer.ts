@@ -1,6 +1,8 @@
 // The fetched records of one partition, as bytes. They are kept until the reader has moved past them, so that a pause or a
 // retry needs no further fetch.
+import { MoldauError } from '../../../protocol/failure.ts'
 import {
+  BATCH_HEADER_BYTES,
   baseOffset,
   endOfBatch,
   hasRightCrc,
@@ -13,12 +15,10 @@ import {
 import type { AbortedTransaction } from '../../../protocol/records/committed-batches.ts'
 import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
 import { isBadBatch } from '../../../protocol/records/records.ts'
-import type { Failure } from '../../kafkajs/errors.ts'
-import { kafkajs } from '../../kafkajs/hooks/stock.ts'
-import { afterGap, type Gap } from '../../operations/ranges.ts'
-import { keyOf, type Place } from '../by-topic.ts'
+import type { TopicPartition } from '../../../protocol/types.ts'
+import { keyOf } from '../by-topic.ts'
 import { EpochHistory } from './epoch-history.ts'
-import { FetchSize } from './gaps.ts'
+import { afterGap, FetchSize, type Gap } from './gaps.ts'
 
 /** Records are copied out of a response that is this many times larger, so that they do not keep it in memory. */
 const COPY_RATIO = 8
@@ -33,7 +33,7 @@ export interface Chunk {
   readonly aborted: readonly AbortedTransaction[] | null
 }
 
-export class PartitionBuffer implements Place {
+export class PartitionBuffer implements TopicPartition {
   readonly topic: string
   readonly partition: number
   readonly key: string
@@ -49,7 +49,9 @@ export class PartitionBuffer implements Place {
   /** Undefined while the reader has no position. */
   fetchOffset: number | undefined
   /** Why `fetchOffset` cannot be fetched. It concerns the reader only after the last chunk. */
-  failure: (Failure & { readonly truncatedAt?: number }) | undefined
+  failure: (MoldauError & { readonly truncatedAt?: number }) | undefined
+  /** Since when each fetch has failed with an error that is retried. */
+  failingSinceMs: number | undefined
   readonly epochs = new EpochHistory()
   /** The epoch of the leader whose log is known to have the fetched records. */
   checkedEpoch = -1
@@ -68,7 +70,7 @@ export class PartitionBuffer implements Place {
   /** The bytes that were dropped, less those that were read since. Frequent pauses or seeks keep it above 0. */
   #wastedBytes = 0
 
-  constructor(place: Place & { readonly topicId?: string | undefined }) {
+  constructor(place: TopicPartition & { readonly topicId?: string | undefined }) {
     this.topicId = place.topicId
     this.topic = place.topic
     this.partition = place.partition
@@ -135,7 +137,9 @@ export class PartitionBuffer implements Place {
       if (epochOf(records, 0) === epoch) this.epochs.note(epoch, fromOffset, endOffset)
       else this.#noteEpochs(records, fromOffset)
     }
-    if (isCorrupt) this.failure = corruptionAt(this, this.fetchOffset!, 'its checksum or length is wrong')
+    if (!isCorrupt) return
+    const nextOffset = fetched.length - length >= BATCH_HEADER_BYTES ? endOffsetOf(fetched, length) : undefined
+    this.failure = new CorruptBatch(this, this.fetchOffset!, 'its checksum or length is wrong', nextOffset)
   }
 
   #noteEpochs(records: Buffer, fromOffset: number): void {
@@ -148,11 +152,18 @@ export class PartitionBuffer implements Place {
   }
 }
 
-/** Retriable, because another fetch or replica may return intact records. */
-export function corruptionAt({ topic, partition }: Place, offset: number, reason: string): Failure {
-  const message = `The batch at offset ${offset} of topic ${topic}, partition ${partition} is corrupt: ${reason}`
-  const details = { type: 'CORRUPT_MESSAGE', code: 2, retriable: true }
-  return new kafkajs.KafkaJSProtocolError(Object.assign(new Error(message), details))
+/** Another fetch or replica may return intact records. */
+export class CorruptBatch extends MoldauError {
+  /** The offset after the batch, if its header is intact. */
+  readonly nextOffset: number | undefined
+
+  constructor({ topic, partition }: TopicPartition, offset: number, reason: string, nextOffset?: number) {
+    super(
+      'ERR_CORRUPT_BATCH',
+      `The batch at offset ${offset} of topic ${topic}, partition ${partition} is corrupt: ${reason}`
+    )
+    this.nextOffset = nextOffset
+  }
 }
 
 /** In message formats 0 and 1, an entry has the offset of its last message. */

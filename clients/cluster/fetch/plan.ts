@@ -38,6 +38,8 @@ export interface Budget {
   readonly memoryBytes: number
   /** What the link needs for its delay, as far as it is known to deliver that in time. */
   readonly linkBytes: number
+  /** The limit for a response on a slow link. */
+  readonly responseBytes: number
   readonly waitMs: number
 }
 
@@ -61,7 +63,7 @@ export function isFetchable({ buffer, isBackingOff }: Target, sizes: FetchSizes)
 export function planFetch(
   targets: ByKey<Target>,
   sizes: FetchSizes,
-  { memoryBytes, linkBytes, waitMs: longestWaitMs }: Budget,
+  { memoryBytes, linkBytes, responseBytes, waitMs: longestWaitMs }: Budget,
   nowMs: number
 ): Plan | undefined {
   const usedBytes = reclaim(targets, sizes, memoryBytes * HELD_SHARE)
@@ -94,7 +96,7 @@ export function planFetch(
     }
   }
   if (wanted.size === 0) return undefined
-  const maxBytes = Math.min(sizes.maxBytes, Math.ceil(freeBytes))
+  const maxBytes = Math.min(sizes.maxBytes, Math.ceil(freeBytes), Math.max(responseBytes, sizes.minBytes))
   return { wanted, minBytes: Math.min(sizes.minBytes, maxBytes), maxBytes, maxWaitMs }
 }
 

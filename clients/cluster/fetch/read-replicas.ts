@@ -1,6 +1,6 @@
 // Chooses the broker from which a partition is read: its leader, or a follower that the leader has named (KIP-392).
 
-import type { Cluster } from '../../kafkajs/cluster.ts'
+import type { Cluster } from '../cluster.ts'
 import type { PartitionBuffer } from './partition-buffer.ts'
 
 /** How long a named follower is used, and how long followers are avoided after one has failed. */
@@ -35,8 +35,7 @@ export class ReadReplicas {
   nodeOf(buffer: PartitionBuffer): number {
     const preferred = this.#preferred.get(buffer)
     if (preferred !== undefined && performance.now() < preferred.untilMs) {
-      const metadata = this.#cluster.partitionsOf(buffer.topic).find(each => each.partitionId === buffer.partition)
-      if (metadata?.isr.includes(preferred.nodeId)) return preferred.nodeId
+      if (this.#cluster.topics.partition(buffer)?.isrNodes.includes(preferred.nodeId)) return preferred.nodeId
       this.avoid(buffer)
     }
     return this.#cluster.leaderOf(buffer) ?? -1

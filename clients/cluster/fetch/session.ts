@@ -1,10 +1,11 @@
 // An incremental fetch session with one broker (KIP-227). A request lists only the partitions whose offsets have changed.
 
+import type { TopicPartition } from '../../../protocol/types.ts'
 import { type Uuid, ZERO_UUID } from '../../../protocol/types.ts'
 import type { ByTopic } from '../by-topic.ts'
-import { type ByKey, byTopic, type Place } from '../by-topic.ts'
+import { type ByKey, byTopic } from '../by-topic.ts'
 
-export interface Wanted extends Place {
+export interface Wanted extends TopicPartition {
   readonly topicId?: string | undefined
   readonly fetchOffset: number
   readonly partitionMaxBytes: number

@@ -5,18 +5,17 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { offsetForLeaderEpoch } from '../../../protocol/messages/offset-for-leader-epoch.ts'
 import { commonVersion } from '../../../protocol/offers.ts'
-import type { Cluster } from '../../kafkajs/cluster.ts'
-import { errorOf } from '../../kafkajs/errors.ts'
-import type { Place } from '../by-topic.ts'
+import type { TopicPartition } from '../../../protocol/types.ts'
 import { byTopic, flatten, keyOf } from '../by-topic.ts'
+import type { Cluster } from '../cluster.ts'
 import type { Connection } from '../connection.ts'
-import { isTransient } from '../errors.ts'
+import { isTransient, ResponseError } from '../errors.ts'
 import type { PartitionBuffer } from './partition-buffer.ts'
 
 /** Older versions are for brokers only. */
 const VERSIONS = { from: 3, upTo: 4 }
 
-export const leaderEpochOf = (cluster: Cluster, place: Place): number =>
+export const leaderEpochOf = (cluster: Cluster, place: TopicPartition): number =>
   cluster.topics.partition(place)?.leaderEpoch ?? -1
 
 /** Sets `checkedEpoch` or `failure` of each buffer. Returns the buffers for which the leader must be asked again. */
@@ -45,9 +44,15 @@ export async function checkTruncation(
     if (buffer.fetchOffset !== fetchOffset) continue
     if (result === undefined || isTransient(result.errorCode)) unanswered.push(buffer)
     else if (result.errorCode === ErrorCode.NONE && result.endOffset >= 0 && result.endOffset < offset)
-      buffer.failure = Object.assign(errorOf(ErrorCode.OFFSET_OUT_OF_RANGE), { truncatedAt: result.endOffset })
+      buffer.failure = truncationOf(buffer, result.endOffset)
     // The fetch reports a permanent error, if it applies there too.
     else buffer.checkedEpoch = currentLeaderEpoch
   }
   return unanswered
+}
+
+function truncationOf({ topic, partition }: TopicPartition, truncatedAt: number): PartitionBuffer['failure'] {
+  const reason = `the log was truncated at offset ${truncatedAt} while it was read`
+  const error = new ResponseError(ErrorCode.OFFSET_OUT_OF_RANGE, `topic ${topic}, partition ${partition}`, reason)
+  return Object.assign(error, { truncatedAt })
 }

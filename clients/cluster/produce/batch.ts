@@ -1,4 +1,5 @@
-// One record batch on its way to a partition. Sends encode their messages directly into it.
+// One record batch on its way to a partition. Sends encode their records directly into it.
+
 import {
   attributesOf,
   BATCH_HEADER_BYTES,
@@ -9,11 +10,10 @@ import {
 } from '../../../protocol/records/batch.ts'
 import { RecordsWriter } from '../../../protocol/records/builder.ts'
 import { RecordCursor } from '../../../protocol/records/records.ts'
-import { compressed } from '../../kafkajs/codecs.ts'
-import type { CheckedMessage } from '../../kafkajs/producer/messages.ts'
-import type { Failures } from '../../kafkajs/retry-policy.ts'
+import type { Failures } from '../waiting.ts'
+import type { ProducerContext, ProducerRecord } from './context.ts'
 import type { Send, Settings } from './open-sends.ts'
-import type { Identity } from './producer-id.ts'
+import type { ProducerIdAndEpoch } from './producer-id.ts'
 
 const PRODUCER_ID_AT = 43
 
@@ -22,15 +22,14 @@ interface Part {
   readonly send: Send
   /** The position of this part's result among those of the send. */
   readonly index: number
-  readonly count: number
   /** In case that the topic is replaced by one with other partitions. */
-  readonly messages: readonly CheckedMessage[]
+  readonly records: readonly ProducerRecord[]
   hasFailed: boolean
 }
 
-export interface Stamp {
-  readonly identity: Identity
-  readonly sequence: number
+export interface ProducerSequence {
+  readonly idAndEpoch: ProducerIdAndEpoch
+  readonly baseSequence: number
 }
 
 export class Batch {
@@ -42,15 +41,17 @@ export class Batch {
   recordCount = 0
   /** True while further sends may be added. */
   isOpen = true
-  /** True if the batch must not share a request with other sends. */
-  isIsolated = false
+  /** True if it was split, and the leader has refused the pieces. */
+  isReunited = false
+  /** True if it is a half of a batch whose records were refused, so that it may be refused too. */
+  isSuspect = false
   /** True if the latest attempt began while an earlier batch of the partition was in flight. */
-  isFollower = false
+  isPipelined = false
   /** True if an attempt may have stored the batch. */
   isInDoubt = false
   /** The same in all attempts, so that the leader recognizes a duplicate. */
-  stamp: Stamp | undefined
-  /** Of the topic for which the batch was stamped. */
+  sequence: ProducerSequence | undefined
+  /** Of the topic for which the batch was numbered. */
   topicId: string | undefined
   /** The topic as it was when the partition was chosen. */
   dividedFor: { readonly topicId: string; readonly partitions: readonly unknown[] } | undefined
@@ -78,9 +79,9 @@ export class Batch {
     return this.#compressed?.length ?? this.bytes
   }
 
-  /** The identity that the batch must keep, if any. */
-  get identity(): Identity | undefined {
-    return (this.stamp ?? this.whole?.stamp)?.identity
+  /** The producer id that the batch must keep, if any. */
+  get idAndEpoch(): ProducerIdAndEpoch | undefined {
+    return (this.sequence ?? this.whole?.sequence)?.idAndEpoch
   }
 
   /** True if all its sends have failed or missed their deadlines. */
@@ -90,7 +91,7 @@ export class Batch {
 
   fail(error: Error): void {
     for (const part of this.parts) {
-      if (!part.hasFailed) part.send.failPart(error)
+      if (!part.hasFailed) part.send.endPart(error)
       part.hasFailed = true
     }
   }
@@ -100,10 +101,10 @@ export class Batch {
     return own.acks === acks && own.timeout === timeout && own.compression === compression
   }
 
-  append(send: Send, index: number, messages: readonly CheckedMessage[]): void {
+  append(send: Send, index: number, records: readonly ProducerRecord[]): void {
     const nowMs = Date.now()
-    for (const each of messages) this.#writer.record(this.#deltaOf(each.timestamp ?? nowMs), this.recordCount++, each)
-    this.parts.push({ send, index, count: messages.length, messages, hasFailed: false })
+    for (const each of records) this.#writer.record(this.#deltaOf(each.timestamp ?? nowMs), this.recordCount++, each)
+    this.parts.push({ send, index, records, hasFailed: false })
     // Differences to such a base would round the timestamps of other sends.
     if (!Number.isSafeInteger(this.#baseTimestamp)) this.isOpen = false
   }
@@ -114,15 +115,24 @@ export class Batch {
     return timestamp - this.#baseTimestamp
   }
 
-  /** Batches of `sendsEach` sends, without stamps. */
-  split(sendsEach: number): Batch[] {
+  /** For a batch that is certainly not stored. */
+  withoutSequence(): this {
+    this.sequence = undefined
+    this.whole = undefined
+    this.isInDoubt = false
+    return this
+  }
+
+  /** The halves have no sequence numbers. */
+  halves(): Batch[] {
+    const sendsEach = Math.ceil(this.parts.length / 2)
     const cursor = new RecordCursor(this.#withHeader(this.#writer.written, 0), 0)
     const pieces: Batch[] = []
     for (const [index, part] of this.parts.entries()) {
       if (index % sendsEach === 0) pieces.push(this.#emptyPiece(index))
       const piece = pieces.at(-1)!
       piece.parts.push(part)
-      for (let left = part.count; left > 0 && cursor.next(); left--) {
+      for (let left = part.records.length; left > 0 && cursor.next(); left--) {
         const delta = piece.#deltaOf(this.#baseTimestamp + cursor.timestampDelta)
         piece.#writer.recordOf(delta, piece.recordCount++, cursor.payload.subarray(cursor.bodyAt, cursor.end))
       }
@@ -138,10 +148,10 @@ export class Batch {
     return piece
   }
 
-  async compress(): Promise<void> {
+  async compress(codec: ProducerContext['compress']): Promise<void> {
     if (this.#compressed !== undefined) return
     const { written } = this.#writer
-    const records = await compressed(this.firstSend.settings.compression, written.subarray(BATCH_HEADER_BYTES))
+    const records = await codec(this.firstSend.settings.compression, written.subarray(BATCH_HEADER_BYTES))
     this.#compressed = Buffer.concat([written.subarray(0, BATCH_HEADER_BYTES), records])
   }
 
@@ -155,7 +165,7 @@ export class Batch {
 
   /** Fields that do not apply are 0, as in kafkajs. Consumers see them in `batchContext`. */
   #withHeader(bytes: Buffer, attributes: number): Buffer {
-    const producerId = this.stamp?.identity.producerId ?? NO_PRODUCER_ID
+    const producerId = this.sequence?.idAndEpoch.producerId ?? NO_PRODUCER_ID
     writeHeader(bytes, {
       baseOffset: 0,
       partitionLeaderEpoch: 0,
@@ -164,8 +174,8 @@ export class Batch {
       baseTimestamp: this.#baseTimestamp,
       maxTimestamp: this.#maxTimestamp,
       producerId: Number(producerId),
-      producerEpoch: this.stamp?.identity.producerEpoch ?? 0,
-      baseSequence: this.stamp?.sequence ?? 0,
+      producerEpoch: this.sequence?.idAndEpoch.producerEpoch ?? 0,
+      baseSequence: this.sequence?.baseSequence ?? 0,
       recordCount: this.recordCount
     })
     if (!Number.isSafeInteger(Number(producerId))) {

@@ -1,7 +1,7 @@
 // Decides when a Produce request starts, and which batches it contains. An idle producer sends immediately. Under load,
 // the limit on requests in flight makes batches grow.
 
-import type { Place } from '../by-topic.ts'
+import type { TopicPartition } from '../../../protocol/types.ts'
 import { afterIo } from '../waiting.ts'
 import type { Batch } from './batch.ts'
 import { Link } from './link.ts'
@@ -18,7 +18,7 @@ const BUSY_SENDS = 16
  *  for the next response of a near broker. */
 const SHORTEST_INTERVAL_MS = 5
 
-export interface Entry extends Place {
+export interface Entry extends TopicPartition {
   readonly queue: PartitionQueue
   readonly batch: Batch
 }
@@ -27,6 +27,7 @@ export interface Request {
   /** Undefined if the partitions do not exist. */
   readonly leader: number | undefined
   readonly entries: Entry[]
+  readonly link: Link
   /** The next request to this leader waits for this call, so that it cannot overtake one that is being compressed. */
   markWritten(): void
 }
@@ -35,7 +36,7 @@ interface Options {
   readonly limit: RequestLimit
   /** The shorter of the timeouts of a request and of a send. */
   readonly timeoutMs: number
-  leaderOf(place: Place): number | undefined
+  leaderOf(place: TopicPartition): number | undefined
   /** Never rejects. Resolves with the bytes that the leader has acknowledged, as they were sent. */
   deliver(request: Request): Promise<number>
 }
@@ -113,8 +114,8 @@ export class Dispatcher {
 
   #take({ leader, due, link }: Destination): Entry[] {
     const entries: Entry[] = []
-    const maxBytes = this.#options.limit.bytes
-    const maxBatchBytes = Math.min(maxBytes, Math.max(SHARED_BYTES, link.batchBytes))
+    const maxBytes = Math.min(this.#options.limit.bytes, link.size.limitBytes)
+    const maxBatchBytes = Math.min(maxBytes, link.size.bytes)
     let bytes = 0
     for (const queue of due) {
       if (!queue.maySendTo(leader)) {
@@ -138,7 +139,7 @@ export class Dispatcher {
       if (destination.unwritten === request) destination.unwritten = undefined
       this.#schedule(destination)
     }
-    const request = { leader: destination.leader, entries, markWritten }
+    const request = { leader: destination.leader, link: destination.link, entries, markWritten }
     destination.unwritten = request
     const sends = sendCountOf(entries)
     const bytes = entries.reduce((sum, each) => sum + each.batch.bytes, 0)
@@ -185,6 +186,5 @@ function sendCountOf(entries: Entry[]): number {
 }
 
 function mayShareRequest(one: Batch, other: Batch): boolean {
-  if (one.isIsolated || other.isIsolated) return false
-  return one.identity === other.identity && one.hasSettings(other.firstSend.settings)
+  return one.idAndEpoch === other.idAndEpoch && one.hasSettings(other.firstSend.settings)
 }

@@ -1,34 +1,44 @@
 // The producer id for sends outside of transactions. Any broker gives a new one.
-import type { Logger } from 'kafkajs'
+
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { Cluster } from '../../kafkajs/cluster.ts'
-import type { Failure } from '../../kafkajs/errors.ts'
-import { UnsupportedApi } from '../connection.ts'
+import type { Cluster } from '../cluster.ts'
+import { type Connection, UnsupportedApi } from '../connection.ts'
 import { mayPass, ResponseError } from '../errors.ts'
 import { ignore, Shared } from '../waiting.ts'
-import { type Identities, type Identity, INIT_PRODUCER_ID, TRANSACTION_TIMEOUT_MS } from './producer-id.ts'
+import {
+  INIT_PRODUCER_ID,
+  type ProducerIdAndEpoch,
+  type ProducerIdSource,
+  TRANSACTION_TIMEOUT_MS
+} from './producer-id.ts'
 
 /** After a refusal, the next request for an id waits this long. The cluster may be upgraded, or an ACL added. */
 const REFUSAL_MS = 60_000
 
 /** The cluster in which an id was first used. Another cluster at the same address gives that id to another producer. */
-const clusterIds = new WeakMap<Identity, string | null>()
+const clusterIds = new WeakMap<ProducerIdAndEpoch, string | null>()
 
-export class ProducerIds implements Identities {
-  /** True with `idempotent: true`. By default, a send that can have no id is written without one. */
+export interface IdempotenceOptions {
+  readonly cluster: Cluster
+  /** Ids that the earlier producers of this client have released. */
+  readonly released?: ProducerIdAndEpoch[]
+  ask<T>(question: (connection: Pick<Connection, 'send'>) => Promise<T>): Promise<T>
+  /** If present, a send that can have no id is written without one, and this is called the first time. */
+  readonly onRefusal?: ((error: Error) => void) | undefined
+}
+
+export class Idempotence implements ProducerIdSource {
   readonly isRequired: boolean
-  readonly #cluster: Cluster
-  readonly #logger: Logger
-  readonly #renewal = new Shared<null, Identity | undefined>()
-  #current: Identity | undefined
+  readonly #o: IdempotenceOptions
+  readonly #renewal = new Shared<null, ProducerIdAndEpoch | undefined>()
+  #current: ProducerIdAndEpoch | undefined
   #refusedUntilMs = 0
   #hasWarned = false
   #hasRejected = false
 
-  constructor(cluster: Cluster, logger: Logger, isRequired: boolean) {
-    this.#cluster = cluster
-    this.#logger = logger
-    this.isRequired = isRequired
+  constructor(options: IdempotenceOptions) {
+    this.#o = options
+    this.isRequired = options.onRefusal === undefined
   }
 
   appliesTo(acks: number): boolean {
@@ -39,26 +49,28 @@ export class ProducerIds implements Identities {
     if (this.#current === undefined) this.writingTo().catch(ignore)
   }
 
-  async writingTo(): Promise<Identity | undefined> {
-    const identity = this.#current ?? (await this.#renewal.run(null, () => this.#renew()))
-    const clusterId = this.#cluster.latest?.clusterId
-    if (identity === undefined || clusterId === undefined) return identity
-    if (!clusterIds.has(identity)) clusterIds.set(identity, clusterId)
-    if (clusterIds.get(identity) === clusterId) return identity
-    this.retire(identity)
+  async writingTo(): Promise<ProducerIdAndEpoch | undefined> {
+    const idAndEpoch = this.#current ?? (await this.#renewal.run(null, () => this.#renew()))
+    const clusterId = this.#o.cluster.latest?.clusterId
+    if (idAndEpoch === undefined || clusterId === undefined) return idAndEpoch
+    if (!clusterIds.has(idAndEpoch)) clusterIds.set(idAndEpoch, clusterId)
+    if (clusterIds.get(idAndEpoch) === clusterId) return idAndEpoch
+    this.retire(idAndEpoch)
     return await this.writingTo()
   }
 
-  retire(identity: Identity): void {
-    if (identity === this.#current) this.#current = undefined
+  retire(idAndEpoch: ProducerIdAndEpoch): void {
+    if (idAndEpoch === this.#current) this.#current = undefined
   }
 
   /** A topic with a message format before version 2 cannot store a producer id. */
-  replaceIfExpired(identity: Identity, error: Failure): boolean {
-    if (this.isRequired || error.code !== ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT) return false
-    this.retire(identity)
+  mayReplace(_idAndEpoch: ProducerIdAndEpoch, errorCode: unknown): boolean {
+    return !this.isRequired && errorCode === ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT
+  }
+
+  replace(idAndEpoch: ProducerIdAndEpoch, error: Error): void {
+    this.retire(idAndEpoch)
     this.#noteRefusal(error)
-    return true
   }
 
   noteRejected(): void {
@@ -70,14 +82,14 @@ export class ProducerIds implements Identities {
   /** Leaves the id to the next producer of this client, because a broker keeps each id for a day. Only when no send is
    *  open. The batch of a rejected send may still be on its way, so its sequence numbers are not known. */
   release(): void {
-    if (this.#current !== undefined && !this.#hasRejected) this.#cluster.siblings.idleIdentities.push(this.#current)
+    if (this.#current !== undefined && !this.#hasRejected) this.#o.released?.push(this.#current)
     this.#current = undefined
     this.#hasRejected = false
   }
 
-  async #renew(): Promise<Identity | undefined> {
+  async #renew(): Promise<ProducerIdAndEpoch | undefined> {
     try {
-      this.#current = this.#cluster.siblings.idleIdentities.pop() ?? (await this.#ask())
+      this.#current = this.#o.released?.pop() ?? (await this.#ask())
     } catch (error) {
       const isRefusal = error instanceof UnsupportedApi || (error instanceof ResponseError && !mayPass(error))
       if (this.isRequired || !isRefusal) throw error
@@ -86,8 +98,8 @@ export class ProducerIds implements Identities {
     return this.#current
   }
 
-  #ask(): Promise<Identity> {
-    return this.#cluster.brokers.askAny(async connection => {
+  #ask(): Promise<ProducerIdAndEpoch> {
+    return this.#o.ask(async connection => {
       const request = { transactionalId: null, transactionTimeoutMs: TRANSACTION_TIMEOUT_MS }
       const { errorCode, producerId, producerEpoch } = await connection.send(INIT_PRODUCER_ID, request, { upTo: 4 })
       if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'producer id')
@@ -95,10 +107,9 @@ export class ProducerIds implements Identities {
     })
   }
 
-  #noteRefusal({ message }: Error): void {
+  #noteRefusal(error: Error): void {
     this.#refusedUntilMs = performance.now() + REFUSAL_MS
-    if (!this.#hasWarned)
-      this.#logger.warn(`The broker refuses idempotence, so a retry can duplicate or reorder records: ${message}`)
+    if (!this.#hasWarned) this.#o.onRefusal?.(error)
     this.#hasWarned = true
   }
 }

@@ -1,12 +1,10 @@
 // The sends that wait for the metadata of their topics. They continue in the order of their calls, and hold up only later
 // sends to the same topics.
 
-import { kafkajsErrorOf } from '../../kafkajs/errors.ts'
-import { logRetry } from '../../kafkajs/quiet-logger.ts'
-import type { Failures } from '../../kafkajs/retry-policy.ts'
+import { mayPass } from '../errors.ts'
 import { pause } from '../pause.ts'
-import { pauseMsAfter } from '../waiting.ts'
-import type { Surroundings } from './delivery.ts'
+import { type Failures, pauseMsAfter } from '../waiting.ts'
+import type { ProducerContext } from './context.ts'
 import type { OpenSends, Send } from './open-sends.ts'
 
 interface Waiting {
@@ -18,20 +16,20 @@ interface Waiting {
 }
 
 export class MetadataWait {
-  readonly #with: Surroundings
+  readonly #context: ProducerContext
   readonly #sends: OpenSends
   readonly #waiting = new Set<Waiting>()
   /** All topics of the waiting sends. */
   readonly #blocked = new Set<string>()
   readonly #loading = new Set<string>()
 
-  constructor(surroundings: Surroundings, sends: OpenSends) {
-    this.#with = surroundings
+  constructor(context: ProducerContext, sends: OpenSends) {
+    this.#context = context
     this.#sends = sends
   }
 
   isNeededFor(topic: string): boolean {
-    const { cluster } = this.#with
+    const { cluster } = this.#context
     return this.#blocked.has(topic) || !cluster.knows(topic) || cluster.isOlder()
   }
 
@@ -58,7 +56,7 @@ export class MetadataWait {
   }
 
   async #load(topic: string): Promise<void> {
-    const { cluster, patience, logger } = this.#with
+    const { cluster, countFailure, observer } = this.#context
     const affected = (): Waiting[] => [...this.#waiting].filter(each => each.missing.includes(topic))
     this.#loading.add(topic)
     for (let attempt = 1; affected().length > 0; attempt++) {
@@ -66,11 +64,11 @@ export class MetadataWait {
         await cluster.learn([topic])
         for (const each of affected()) each.missing = each.missing.filter(other => other !== topic)
       } catch (thrown) {
-        const error = kafkajsErrorOf(thrown)
+        const error = thrown as Error
         this.#sends.noteFailure(error)
-        logRetry(logger, attempt, error, { topic })
+        observer?.onRetry(error, { topic }, attempt, false)
         for (const { send, failures } of affected()) {
-          const last = patience.count(failures, error)
+          const last = mayPass(error) ? countFailure(failures, error, topic) : error
           if (last !== undefined) send.fail(last)
         }
       }

@@ -1,8 +1,10 @@
 // The sends that have not ended. Each has one deadline, whatever it waits for, and together they have a memory limit.
 // Limits that the application sets are hard. The defaults apply only to a producer that makes no progress.
-import type { RecordMetadata } from 'kafkajs'
-import type { Failure } from '../../kafkajs/errors.ts'
-import { kafkajs } from '../../kafkajs/hooks/stock.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
+import type { produce } from '../../../protocol/messages/produce.ts'
+import type { ResponseOf } from '../../../protocol/schema.ts'
+import { Latch } from '../waiting.ts'
+import type { Limits } from './context.ts'
 import { isMemoryLow } from './free-memory.ts'
 
 /** For the promise and the other objects of a send. */
@@ -15,18 +17,7 @@ const STALL_MS = 5000
 /** Beyond the default limit, the free memory is measured after each such amount. */
 const MEASURED_BYTES = 4 * 1024 * 1024
 
-export interface Limits {
-  readonly timeoutMs: number
-  readonly maxBytes: number
-  readonly isTimeoutHard: boolean
-  readonly isSizeHard: boolean
-}
-
-interface Listener {
-  onRejected(error: unknown): void
-  /** Called after sends have missed their deadlines. */
-  onExpiry(error: Error): void
-}
+export type PartitionResponse = ResponseOf<typeof produce>['responses'][number]['partitionResponses'][number]
 
 export interface Settings {
   readonly acks: number
@@ -34,86 +25,77 @@ export interface Settings {
   readonly compression: number
 }
 
-export class Send {
+/** `cause` is the last error that was retried, if any. */
+export class MissedDeadline extends MoldauError {
+  readonly timeoutMs: number
+
+  constructor(timeoutMs: number, cause: Error | undefined) {
+    super('ERR_TIMEOUT', `no acknowledgement within ${timeoutMs} ms${cause ? `: ${cause.message}` : ''}`, { cause })
+    this.timeoutMs = timeoutMs
+  }
+}
+
+/** An interface extends this class to receive the outcome. */
+export abstract class Send {
   readonly settings: Settings
   /** On the clock of `OpenSends`. */
   readonly calledMs: number
-  readonly outcome: Promise<RecordMetadata[]>
-  bytes = 0
+  reservedBytes = 0
   hasEnded = false
-  /** A partition of this send that has failed. While it does, the progress of others does not extend the deadline. */
-  blockedBy: { readonly isFailing: boolean; readonly progressMs: number } | undefined
   /** Its neighbours among the open sends. */
   earlier: Send | undefined
   later: Send | undefined
+  /** Opens when this send and all earlier ones have ended. */
+  drained: Latch | undefined
+  protected partCount = 0
   readonly #owner: OpenSends
-  #results: RecordMetadata[] | undefined
-  #parts = 0
   #openParts = 0
   #error: Error | undefined
-  #resolve!: (results: RecordMetadata[]) => void
-  #reject!: (error: unknown) => void
 
   constructor(owner: OpenSends, settings: Settings) {
     this.#owner = owner
     this.calledMs = owner.nowMs()
     this.settings = settings
-    this.outcome = new Promise((resolve, reject) => {
-      this.#resolve = resolve
-      this.#reject = reject
-    })
+    owner.add(this)
   }
+
+  /** Called for each part, except with acks 0. `offset` is that of its first record. */
+  onStored?(index: number, topic: string, response: PartitionResponse, offset: number): void
+  protected abstract onSuccess(): void
+  protected abstract onFailure(error: unknown): void
 
   /** A send has one part for each of its partitions, and ends when all of them have ended. */
   expectParts(count: number): void {
-    this.#parts = count
-    this.#setOpenParts(count)
+    this.partCount = this.#openParts = count
+    if (count === 0) this.#end()
   }
 
   /** For an open part that is divided. Returns the index of the new part. */
   addPart(): number {
     this.#openParts++
-    return this.#parts++
+    return this.partCount++
   }
 
-  #setOpenParts(count: number): void {
-    this.#openParts = count
-    if (count > 0) return
-    if (this.#error !== undefined) {
-      this.fail(this.#error)
-      return
-    }
-    this.#owner.remove(this)
-    this.#resolve(this.#results ?? [])
-  }
-
-  /** There is no result with acks 0. */
-  confirmPart(index: number, result: RecordMetadata | undefined): void {
-    if (result !== undefined) {
-      this.#results ??= new Array(this.#parts)
-      this.#results[index] = result
-    }
-    this.#setOpenParts(this.#openParts - 1)
-  }
-
-  failPart(error: Error): void {
+  endPart(error?: Error): void {
     this.#error ??= error
-    this.#setOpenParts(this.#openParts - 1)
+    if (--this.#openParts === 0) this.#end()
+  }
+
+  #end(): void {
+    if (this.#error !== undefined) this.fail(this.#error)
+    else if (this.#owner.remove(this)) this.onSuccess()
   }
 
   fail(error: unknown): void {
-    if (this.hasEnded) return
-    this.#owner.listener.onRejected(this.#error ?? error)
-    this.#owner.remove(this)
-    this.#reject(this.#error ?? error)
+    if (this.#owner.remove(this)) this.onFailure(this.#error ?? error)
   }
 }
 
 export class OpenSends {
-  readonly listener: Listener
   /** The latest error that was retried, to explain a missed deadline. */
-  #lastFailure: { error: Failure; ms: number } | undefined
+  #lastFailure: { error: Error; ms: number } | undefined
   readonly #limits: Limits
+  readonly #onExpiry: (error: Error) => void
   /** A linked list, in the order of the calls. The replaced tables of a long-lived Set would keep ended sends alive until
    *  a full garbage collection. */
   #first: Send | undefined
@@ -124,13 +106,16 @@ export class OpenSends {
   #suspendedMs = 0
   /** The time of the last acknowledgement, or the end of the pause that its quota has demanded. */
   #progressMs = 0
+  /** When the requests that were written can have crossed the slowest link. */
+  #transferEndMs = 0
   #busySinceMs = 0
   #unmeasuredBytes = Number.POSITIVE_INFINITY
   #isMemoryLow = false
 
-  constructor(limits: Limits, listener: Listener) {
+  /** `onExpiry` is called after sends have missed their deadlines. */
+  constructor(limits: Limits, onExpiry: (error: Error) => void) {
     this.#limits = limits
-    this.listener = listener
+    this.#onExpiry = onExpiry
   }
 
   /** Without a hard timeout, this clock stops while the check is overdue: the process is then suspended or blocked. */
@@ -143,8 +128,11 @@ export class OpenSends {
     this.#progressMs = Math.max(this.#progressMs, this.nowMs() + throttleMs)
   }
 
-  add(settings: Settings): Send {
-    const send = new Send(this, settings)
+  noteTransfer(ms: number): void {
+    this.#transferEndMs = Math.max(this.#transferEndMs, this.nowMs() + ms)
+  }
+
+  add(send: Send): void {
     if (this.#last === undefined) {
       this.#first = send
       this.#busySinceMs = send.calledMs
@@ -152,7 +140,6 @@ export class OpenSends {
     send.earlier = this.#last
     this.#last = send
     if (this.#timer === undefined) this.#checkIn(this.#limits.timeoutMs)
-    return send
   }
 
   /** Returns an error if the send exceeds the limit. A send of any size is accepted if it is the only one. */
@@ -160,11 +147,12 @@ export class OpenSends {
     const bytes = messageBytes + SEND_OVERHEAD_BYTES
     const { maxBytes } = this.#limits
     if (this.#bytes > 0 && this.#bytes + bytes > maxBytes && !this.#mayExceedLimit(send, bytes)) {
-      return new kafkajs.KafkaJSError(
+      return new MoldauError(
+        'ERR_LIMIT',
         `The producer's buffer is full: ${this.#bytes} bytes wait for acknowledgement, and maxBufferedBytes is ${maxBytes}. Nothing of this send was written`
       )
     }
-    send.bytes = bytes
+    send.reservedBytes = bytes
     this.#bytes += bytes
     return undefined
   }
@@ -180,35 +168,40 @@ export class OpenSends {
     return !this.#isMemoryLow
   }
 
-  remove(send: Send): void {
-    if (send.hasEnded) return
+  /** Returns false if the send had ended before. */
+  remove(send: Send): boolean {
+    if (send.hasEnded) return false
     send.hasEnded = true
-    this.#bytes -= send.bytes
+    this.#bytes -= send.reservedBytes
     const { earlier, later } = send
     if (earlier === undefined) this.#first = later
     else earlier.later = later
     if (later === undefined) this.#last = earlier
     else later.earlier = earlier
     send.earlier = send.later = undefined
+    if (send.drained !== undefined) void this.#drainedUpTo(earlier).then(() => send.drained!.open())
+    return true
   }
 
-  /** The caller may remove the send that it has just got. */
-  *#all(): Generator<Send> {
-    for (let send = this.#first; send !== undefined; ) {
-      const { later } = send
-      yield send
-      send = later
-    }
+  /** In the order of their calls. */
+  *all(): Generator<Send> {
+    for (let send = this.#first; send !== undefined; send = send.later) yield send
   }
 
-  noteFailure(error: Failure): void {
+  noteFailure(error: Error): void {
     this.#lastFailure = { error, ms: this.nowMs() }
   }
 
   /** Resolves when the sends that were called until now have ended. */
   async idle(): Promise<void> {
-    await Promise.allSettled(Array.from(this.#all(), each => each.outcome))
+    await this.#drainedUpTo(this.#last)
     if (this.#first === undefined) this.#endTimer()
+  }
+
+  async #drainedUpTo(send: Send | undefined): Promise<void> {
+    if (send === undefined) return
+    send.drained ??= new Latch()
+    await send.drained.opened
   }
 
   get isEmpty(): boolean {
@@ -232,30 +225,15 @@ export class OpenSends {
     this.#endTimer()
     const { timeoutMs, isTimeoutHard } = this.#limits
     const expiredMs = this.nowMs() - timeoutMs
-    let nextMs = LONGEST_CHECK_MS
+    const isStalled = isTimeoutHard || Math.max(this.#progressMs, this.#transferEndMs) <= expiredMs
     let error: Error | undefined
-    for (const send of this.#all()) {
-      if (send.calledMs > expiredMs) {
-        if (isTimeoutHard) nextMs = Math.ceil(send.calledMs - expiredMs)
-        break
-      }
-      const { blockedBy } = send
-      const progressMs = blockedBy?.isFailing ? Math.min(blockedBy.progressMs, this.#progressMs) : this.#progressMs
-      if (!isTimeoutHard && progressMs > expiredMs) continue
-      error ??= this.#timeoutOf(send)
-      send.fail(error)
+    while (isStalled && this.#first !== undefined && this.#first.calledMs <= expiredMs) {
+      const last = this.#lastFailure
+      error ??= new MissedDeadline(timeoutMs, last && last.ms >= this.#first.calledMs ? last.error : undefined)
+      this.#first.fail(error)
     }
-    if (this.#first !== undefined) this.#checkIn(nextMs)
-    if (error !== undefined) this.listener.onExpiry(error)
-  }
-
-  /** Of the class with which kafkajs ends a send in an outage, so that applications treat both alike. */
-  #timeoutOf({ calledMs }: Send): Error {
-    const last = this.#lastFailure
-    const reason = last !== undefined && last.ms >= calledMs ? `. The last error was: ${last.error.message}` : ''
-    const timeout = new kafkajs.KafkaJSRequestTimeoutError(
-      `The send was not acknowledged within the deliveryTimeout of ${this.#limits.timeoutMs} ms${reason}`
-    )
-    return new kafkajs.KafkaJSNumberOfRetriesExceeded(timeout, { retryCount: 0, retryTime: 0 })
+    if (this.#first !== undefined && this.#timer === undefined)
+      this.#checkIn(isTimeoutHard ? Math.ceil(this.#first.calledMs - expiredMs) : LONGEST_CHECK_MS)
+    if (error !== undefined) this.#onExpiry(error)
   }
 }

@@ -1,14 +1,11 @@
 // The batches that wait for one partition, in the order of their sends. Sends that wait together share a batch.
-import { REMEMBERED_BATCHES } from '../../../protocol/constants.ts'
-import type { produce } from '../../../protocol/messages/produce.ts'
-import type { ResponseOf } from '../../../protocol/schema.ts'
-import { bytesOf, type CheckedMessage } from '../../kafkajs/producer/messages.ts'
-import type { Place } from '../by-topic.ts'
-import { Batch } from './batch.ts'
-import type { Send } from './open-sends.ts'
-import { Sequences } from './sequences.ts'
 
-export type PartitionResponse = ResponseOf<typeof produce>['responses'][number]['partitionResponses'][number]
+import { REMEMBERED_BATCHES } from '../../../protocol/constants.ts'
+import type { TopicPartition } from '../../../protocol/types.ts'
+import { Batch } from './batch.ts'
+import { bytesOf, type ProducerContext, type ProducerRecord } from './context.ts'
+import type { PartitionResponse, Send } from './open-sends.ts'
+import { Sequences } from './sequences.ts'
 
 export const SHARED_BYTES = 256 * 1024
 /** For a backlog behind the batches that may be in flight. It fits the default limits of a request and of a topic. */
@@ -16,7 +13,7 @@ const BACKLOG_BYTES = 960_000
 /** The sends of a batch exhaust their retries together, so they must be of about the same age. */
 const SHARED_MS = 1000
 
-export class PartitionQueue implements Place {
+export class PartitionQueue implements TopicPartition {
   readonly topic: string
   readonly partition: number
   readonly sequences: Sequences
@@ -28,26 +25,25 @@ export class PartitionQueue implements Place {
   isBackingOff = false
   /** True from a failure until a success. */
   isFailing = false
-  /** The last acknowledgement, or the start of a later request that followed neither a failure nor an open request. */
-  progressMs = 0
   readonly #isSequential: boolean
   readonly #isSequenced: (batch: Batch) => boolean
   /** True if the batches in flight have sequence numbers. */
   #isSendingSequenced = false
   #parts = 0
   /** Lowered when the partition rejects a batch as too large. */
-  #limitBytes = Number.POSITIVE_INFINITY
+  #limitBytes: number
   /** The size of the last batch predicts that of the next, which saves growing its buffer. */
   #lastBytes = 0
   /** The size of the largest batch that the partition has stored. */
   #acceptedBytes = 0
-  /** True if the last batch taken may be rejected only because sends were combined. */
-  #mayBeTooLarge = false
+  /** True if the last batch taken may be refused, and some of its sends then be stored in a later attempt. */
+  #mayBeSplit = false
 
-  constructor({ topic, partition }: Place, isSequential: boolean, isSequenced: (batch: Batch) => boolean) {
+  constructor({ topic, partition }: TopicPartition, context: ProducerContext, isSequenced: (batch: Batch) => boolean) {
     this.topic = topic
     this.partition = partition
-    this.#isSequential = isSequential
+    this.#isSequential = context.isSequential
+    this.#limitBytes = context.maxBatchBytes ?? Number.POSITIVE_INFINITY
     this.#isSequenced = isSequenced
     this.sequences = new Sequences(this)
   }
@@ -57,24 +53,24 @@ export class PartitionQueue implements Place {
     return this.#isSequenced(batch) ? REMEMBERED_BATCHES : Number.POSITIVE_INFINITY
   }
 
-  /** The messages stay in one batch, so that the partition stores all or none of them. */
-  add(send: Send, index: number, messages: readonly CheckedMessage[]): void {
-    const bytes = bytesOf(messages)
+  /** The records stay in one batch, so that the partition stores all or none of them. */
+  add(send: Send, index: number, records: readonly ProducerRecord[]): void {
+    const bytes = bytesOf(records)
     let batch = this.waiting.at(-1)
     if (batch === undefined || !this.#mayShare(batch, send, bytes)) {
       batch = new Batch(send, this.#parts, Math.max(bytes, Math.min(Math.ceil(1.5 * this.#lastBytes), SHARED_BYTES)))
       this.waiting.push(batch)
     }
-    batch.append(send, index, messages)
+    batch.append(send, index, records)
     this.#parts++
     this.#lastBytes = batch.bytes
-    if (this.isFailing) send.blockedBy = this
   }
 
   #mayShare(batch: Batch, send: Send, bytes: number): boolean {
     const sharedBytes = this.waiting.length > this.#maxInFlightWith(batch) ? BACKLOG_BYTES : SHARED_BYTES
     return (
       batch.isOpen &&
+      !batch.firstSend.hasEnded &&
       batch.bytes + bytes <= Math.min(sharedBytes, this.#limitBytes) &&
       batch.hasSettings(send.settings) &&
       send.calledMs < batch.firstSend.calledMs + SHARED_MS
@@ -88,14 +84,7 @@ export class PartitionQueue implements Place {
     const next = this.waiting[0]!
     if (this.inFlight >= this.#maxInFlightWith(next) || this.isFailing || this.leader !== leader) return false
     if (this.#isSequenced(next) !== this.#isSendingSequenced) return false
-    return this.#isSendingSequenced ? this.sequences.mayFollow(next) : !this.#mayBeTooLarge
-  }
-
-  noteFailure(batch: Batch): void {
-    for (const { parts } of this.isFailing ? [batch] : [batch, ...this.waiting]) {
-      for (const { send } of parts) send.blockedBy = this
-    }
-    this.isFailing = true
+    return this.#isSendingSequenced ? this.sequences.mayFollow(next) : !this.#mayBeSplit
   }
 
   /** The first waiting batch, which is divided while it combines sends beyond `maxBytes`. */
@@ -103,20 +92,20 @@ export class PartitionQueue implements Place {
     for (;;) {
       const batch = this.waiting[0]!
       if (batch.bytes <= Math.min(maxBytes, this.#limitBytes) || !this.mayDivide(batch)) return batch
-      this.waiting.splice(0, 1, ...batch.split(Math.ceil(batch.parts.length / 2)))
+      this.waiting.splice(0, 1, ...batch.halves())
     }
   }
 
   mayDivide(batch: Batch): boolean {
-    return batch.parts.length > 1 && !batch.isIsolated && !this.sequences.isOvertaken(batch)
+    return batch.parts.length > 1 && !batch.isReunited && !this.sequences.isOvertaken(batch)
   }
 
   take(leader: number | undefined): Batch {
     const batch = this.waiting.shift()!
     batch.isOpen = false
-    this.#mayBeTooLarge = batch.parts.length > 1 && batch.bytes > this.#acceptedBytes
+    this.#mayBeSplit = batch.parts.length > 1 && (batch.isSuspect || batch.bytes > this.#acceptedBytes)
     this.#isSendingSequenced = this.#isSequenced(batch)
-    batch.isFollower = this.inFlight++ > 0
+    batch.isPipelined = this.inFlight++ > 0
     this.leader = leader
     return batch
   }
@@ -126,17 +115,12 @@ export class PartitionQueue implements Place {
     this.waiting.splice(later < 0 ? this.waiting.length : later, 0, ...batches)
   }
 
-  /** For a batch that is too large. It is divided when its turn comes. */
-  lowerLimit(batch: Batch): void {
-    this.#limitBytes = Math.min(this.#limitBytes, batch.bytes / 2)
-    this.putBack(batch)
-  }
-
-  /** Gives each send of a rejected batch its own request, so that only the one at fault fails. */
-  isolate(batch: Batch): void {
-    const singles = batch.parts.length === 1 ? [batch] : batch.split(1)
-    for (const each of singles) each.isIsolated = true
-    this.putBack(...singles)
+  /** For a batch whose records were refused. Repeated halving leaves only the sends at fault to fail. */
+  split(batch: Batch, isTooLarge: boolean): void {
+    const halves = batch.halves()
+    if (isTooLarge) this.#limitBytes = Math.min(this.#limitBytes, batch.bytes / 2)
+    for (const each of halves) each.isSuspect = true
+    this.putBack(...halves)
   }
 
   /** The leader has refused the sequence number of a piece, so it may have the whole batch. It recognises only that. */
@@ -144,7 +128,7 @@ export class PartitionQueue implements Place {
     const isPiece = (batch: Batch): boolean =>
       batch.whole === whole || (batch.whole !== undefined && isPiece(batch.whole))
     this.waiting = this.waiting.filter(each => !isPiece(each))
-    whole.isIsolated = true
+    whole.isReunited = true
     this.putBack(whole)
   }
 
@@ -156,18 +140,11 @@ export class PartitionQueue implements Place {
   /** There is no response with acks 0. */
   confirm(batch: Batch, response: PartitionResponse | undefined): void {
     const { parts, bytes, whole } = batch
-    const { topic: topicName, partition } = this
-    const logAppendTime = String(response?.logAppendTimeMs)
-    const logStartOffset = String(response?.logStartOffset)
     let offset = response?.baseOffset ?? -1
-    for (const { send, index, count, hasFailed } of parts) {
-      const baseOffset = String(offset)
-      if (!hasFailed)
-        send.confirmPart(
-          index,
-          response && { topicName, partition, errorCode: 0, baseOffset, logAppendTime, logStartOffset }
-        )
-      if (offset >= 0) offset += count
+    for (const { send, index, records, hasFailed } of parts) {
+      if (!hasFailed && response !== undefined) send.onStored?.(index, this.topic, response, offset)
+      if (!hasFailed) send.endPart()
+      if (offset >= 0) offset += records.length
     }
     if (this.isFailing || whole !== undefined) {
       for (const each of this.waiting) {
@@ -177,6 +154,6 @@ export class PartitionQueue implements Place {
     }
     this.isFailing = false
     this.#acceptedBytes = Math.max(this.#acceptedBytes, bytes)
-    if (batch.stamp !== undefined) this.sequences.noteStored(batch)
+    if (batch.sequence !== undefined) this.sequences.noteStored(batch)
   }
 }

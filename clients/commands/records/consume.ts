@@ -161,7 +161,8 @@ async function consume(topics: readonly string[], flags: Flags): Promise<void> {
       await readAsMember(remote, member, { spans, deleted, isEndless, isolation, delivery, signal }, printer)
     } else {
       delivery.noteDeleted(deleted)
-      for await (const read of readSpans(remote, spans, { isolation, signal, onGap })) {
+      const readsAddedPartitions = isEndless && flags.partition === undefined
+      for await (const read of readSpans(remote, spans, { isolation, signal, onGap, readsAddedPartitions })) {
         if (!(await printer.print(read))) break
       }
     }
@@ -207,7 +208,7 @@ async function chosenSpans(
   if (!isEndless) return { spans, deleted }
   const older = flags.from === undefined && flags.group === undefined ? '; --from start prints old records' : ''
   hint(`waiting for new records${older} (Ctrl-C ends)`)
-  return { spans: spans.map(each => ({ ...each, to: null, log: undefined })), deleted }
+  return { spans: spans.map(each => ({ ...each, to: null })), deleted }
 }
 
 interface Selection extends Forms, Search, Pick<Flags, 'number' | 'output' | 'decode'> {

@@ -1,6 +1,6 @@
 // The pauses and seeks that the application has asked for. They last from run() to stop(), through restarts.
 import type { TopicPartitions } from 'kafkajs'
-import type { Place } from '../../cluster/by-topic.ts'
+import type { TopicPartition } from '../../../protocol/types.ts'
 import { ignore } from '../../cluster/waiting.ts'
 import type { AssignedPartition, Seek } from './group/assigned-partition.ts'
 
@@ -40,7 +40,7 @@ export class Controls {
     this.onPausesChanged()
   }
 
-  isPaused({ topic, partition }: Place): boolean {
+  isPaused({ topic, partition }: TopicPartition): boolean {
     const state = this.#topics.get(topic)
     return state?.partitions.get(partition) ?? state?.isPaused ?? false
   }

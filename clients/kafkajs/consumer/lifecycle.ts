@@ -1,6 +1,6 @@
 // Starts and stops a consumer, and restarts it after a crash, with the events and log messages of kafkajs.
 import type { ConsumerRunConfig, Logger, TopicPartitions } from 'kafkajs'
-import type { Place } from '../../cluster/by-topic.ts'
+import type { TopicPartition } from '../../../protocol/types.ts'
 import { keyOf } from '../../cluster/by-topic.ts'
 import { Latch, within } from '../../cluster/waiting.ts'
 import type { Failure } from '../errors.ts'
@@ -96,7 +96,7 @@ export class Lifecycle {
     return this.#controls?.pausedAmong(this.member?.assignment ?? this.#run!.assignment) ?? []
   }
 
-  seek(place: Place, offset: number): void {
+  seek(place: TopicPartition, offset: number): void {
     if (this.member === undefined) this.#controls?.seeks.set(keyOf(place), { offset })
     else this.member.seek(place, offset)
   }

@@ -1,18 +1,19 @@
 // A running consumer, from its first join until it stops or crashes: one generation of the group after another.
 import type { Logger, TopicOffsets, TopicPartitions } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { byTopic, flatten, keyOf, type Place } from '../../cluster/by-topic.ts'
+import type { TopicPartition } from '../../../protocol/types.ts'
+import { byTopic, flatten, keyOf } from '../../cluster/by-topic.ts'
 import { Coordinator } from '../../cluster/coordinator.ts'
-import { Fetcher } from '../../cluster/fetch/fetcher.ts'
 import { pause } from '../../cluster/pause.ts'
 import { ignore, Latch, pauseMsAfter, SILENCE_MS, within } from '../../cluster/waiting.ts'
 import type { Failure } from '../errors.ts'
 import { errorOf, isRetriable, kafkajsErrorOf } from '../errors.ts'
+import { Fetcher } from '../fetcher.ts'
 import { findAwaiters } from '../hooks/awaiters.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import type { ConsumerStatus } from '../options.ts'
 import { withoutRepeats } from '../quiet-logger.ts'
-import { ENDING_MS, Patience } from '../retry-policy.ts'
+import { ENDING_MS, RetryPolicy } from '../retry-policy.ts'
 import type { Claim } from '../siblings.ts'
 import type { Controls, Selection } from './controls.ts'
 import type { AssignedPartition } from './group/assigned-partition.ts'
@@ -45,7 +46,7 @@ export class Member implements GenerationOwner {
   /** Resolves when the member has left the group, with the error if it has crashed. */
   readonly ended: Promise<Failure | undefined>
   readonly #subscription: Subscription
-  readonly #patience: Patience
+  readonly #retryPolicy: RetryPolicy
   readonly #fetcher: Fetcher
   readonly #runner: Runner
   readonly #logger: Logger
@@ -79,8 +80,8 @@ export class Member implements GenerationOwner {
     this.positions = positions
     this.#subscription = subscription
     this.#logger = settings.logger.namespace('ConsumerGroup')
-    this.#patience = new Patience(settings.retry, this.#logger)
-    this.coordinator = new Coordinator(settings.cluster, 'group', settings.groupId, this.#patience.repeat)
+    this.#retryPolicy = new RetryPolicy(settings.retry, this.#logger)
+    this.coordinator = new Coordinator(settings.cluster, 'group', settings.groupId, this.#retryPolicy.repeat)
     this.coordinator.assume(subscription.takeCoordinator())
     this.#fetcher = new Fetcher({
       ...settings,
@@ -111,7 +112,7 @@ export class Member implements GenerationOwner {
     return this.joined.isOpen && !this.#handover?.isChanging && this.#fetcher.isIdle && this.#runner.running.size === 0
   }
 
-  claimOf(place: Place): Claim | undefined {
+  claimOf(place: TopicPartition): Claim | undefined {
     const key = keyOf(place)
     const task = this.#runner.running.get(key)?.task
     const generation = task?.generation ?? this.#generation
@@ -215,13 +216,13 @@ export class Member implements GenerationOwner {
     if (this.#isEnding) return
     this.#ending.open()
     this.#wait = { sinceMs: performance.now(), reason: 'stop' }
-    this.#patience.setEnding(true)
+    this.#retryPolicy.setEnding(true)
     if (this.#generation?.isEnding !== false) return
     this.#generation.isLeaving = this.settings.isIncremental && this.settings.groupInstanceId === null
     this.#generation.end()
   }
 
-  seek(place: Place, offset: number): void {
+  seek(place: TopicPartition, offset: number): void {
     const partition = this.#generation?.byKey.get(keyOf(place))
     if (partition === undefined || this.#generation!.heartbeats.isStopped) {
       this.#controls.seeks.set(keyOf(place), { offset })
@@ -266,7 +267,7 @@ export class Member implements GenerationOwner {
     const mayRewind = (key: string): boolean => this.#runner.running.has(key) && !byKey.has(key)
     // A handler that has outlasted its generation must not rewind the partition's new owner.
     if (flatten(topics).map(keyOf).some(mayRewind)) throw errorOf(ErrorCode.ILLEGAL_GENERATION)
-    const hasMoved = (place: Place): boolean =>
+    const hasMoved = (place: TopicPartition): boolean =>
       this.#identity.everAssigned.has(keyOf(place)) && !byKey.has(keyOf(place))
     const moved = this.settings.isIncremental ? flatten(topics).filter(hasMoved).map(keyOf) : []
     if (moved.length === 0) return await this.#generation.commit(topics)
@@ -289,7 +290,7 @@ export class Member implements GenerationOwner {
     const { settings, coordinator } = this
     const membership: Membership = settings.isIncremental
       ? new IncrementalMembership(settings, coordinator, this.#subscription, this.#identity)
-      : new ClassicMembership(settings, coordinator, this.#subscription, this.#identity, this.#patience)
+      : new ClassicMembership(settings, coordinator, this.#subscription, this.#identity, this.#retryPolicy)
     const timer = realTimers.setInterval(() => this.#check(), CHECK_MS)
     const { consumers } = this.settings.cluster.siblings
     consumers.add(this)

@@ -1,7 +1,7 @@
 // The partitions in `consumer.status()`.
 import { LATEST, READ_COMMITTED } from '../../../protocol/constants.ts'
-import { listOffsets } from '../../cluster/fetch/list-offsets.ts'
 import { ignore } from '../../cluster/waiting.ts'
+import { listOffsets } from '../list-offsets.ts'
 import type { PartitionStatus } from '../options.ts'
 import type { AssignedPartition } from './group/assigned-partition.ts'
 import type { Settings } from './settings.ts'

@@ -9,9 +9,9 @@ import {
   sizeInBytes
 } from '../../../protocol/records/batch.ts'
 import { CommittedBatches } from '../../../protocol/records/committed-batches.ts'
-import { corruptionAt, endOffsetOf, type PartitionBuffer } from '../../cluster/fetch/partition-buffer.ts'
+import { CorruptBatch, endOffsetOf, type PartitionBuffer } from '../../cluster/fetch/partition-buffer.ts'
 import { decompressed } from '../codecs.ts'
-import type { Failure } from '../errors.ts'
+import { type Failure, kafkajsErrorOf } from '../errors.ts'
 import { decodeMessageSet } from '../hooks/internals.ts'
 import { decodeBatch } from './messages.ts'
 
@@ -72,7 +72,9 @@ export async function read(buffer: PartitionBuffer, position: number, limits: Re
 
 /** A codec that is not installed has an error of its own. */
 export function decodingFailure(buffer: PartitionBuffer, offset: number, error: unknown): unknown {
-  return (error as Failure).retriable === false ? error : corruptionAt(buffer, offset, (error as Error).message)
+  return (error as Failure).retriable === false
+    ? error
+    : kafkajsErrorOf(new CorruptBatch(buffer, offset, (error as Error).message))
 }
 
 export async function decodeAnyBatch(batch: Buffer, messages: KafkaMessage[]): Promise<void> {

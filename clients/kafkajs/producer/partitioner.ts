@@ -1,28 +1,32 @@
 // Chooses the partition of a message. The default makes the same choices as that of kafkajs, which hashes with BigInt
 // and copies the list of partitions for each message.
-import type { ICustomPartitioner, PartitionMetadata } from 'kafkajs'
+
+import type { ICustomPartitioner } from 'kafkajs'
 import { partitionOfKey } from '../../../protocol/records/partitioner.ts'
+import { ledPartitionFrom } from '../../cluster/produce/context.ts'
+import type { TopicMetadata } from '../../cluster/topics.ts'
+import { partitionMetadataOf } from '../cluster.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import type { CheckedMessage } from './messages.ts'
 
-export type Partitioner = (topic: string, partitions: PartitionMetadata[], message: CheckedMessage) => number
+type Partitioner = (topic: TopicMetadata, message: CheckedMessage) => number
 
 export function partitionerOf(create: ICustomPartitioner | undefined): Partitioner {
   if (!create || create === kafkajs.Partitioners.DefaultPartitioner) return defaultPartitioner()
   const custom = create()
-  return (topic, partitionMetadata, { original: message }) => checked(custom({ topic, partitionMetadata, message }))
+  return (topic, { original: message }) =>
+    checked(custom({ topic: topic.name!, partitionMetadata: partitionMetadataOf(topic), message }))
 }
 
 function defaultPartitioner(): Partitioner {
-  const lastIndexes = new Map<string, number>()
-  return (topic, partitions, { partition, key }) => {
-    const { length } = partitions
+  const lastIndexes = new Map<string | null, number>()
+  return (topic, { partition, key }) => {
+    const { length } = topic.partitions
     if (partition != null) return checked(partition)
     if (key != null) return partitionOfKey(key, length)
-    let index = ((lastIndexes.get(topic) ?? Math.floor(Math.random() * length)) + 1) % length
-    for (let left = length; left > 0 && partitions[index]!.leader < 0; left--) index = (index + 1) % length
-    lastIndexes.set(topic, index)
-    return partitions[index]!.partitionId
+    const index = ledPartitionFrom(topic, (lastIndexes.get(topic.name) ?? Math.floor(Math.random() * length)) + 1)
+    lastIndexes.set(topic.name, index)
+    return topic.partitions[index]!.partitionIndex
   }
 }
 

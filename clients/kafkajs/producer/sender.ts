@@ -1,57 +1,80 @@
-// send() and sendBatch(): checks the messages, and chooses the partition of each once. kafkajs chooses again at every
-// retry, which loses some records without a key and duplicates others.
-import type { Producer, ProducerBatch, RecordMetadata, TopicMessages } from 'kafkajs'
+// send() and sendBatch(): checks the arguments for the producer of clients/cluster, and converts its results and errors.
+
+import type { Logger, Producer, ProducerBatch, RecordMetadata, TopicMessages } from 'kafkajs'
+import { isFailure } from '../../../protocol/failure.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
-import type { Place } from '../../cluster/by-topic.ts'
-import { Delivery, type Surroundings } from '../../cluster/produce/delivery.ts'
-import { MetadataWait } from '../../cluster/produce/metadata-wait.ts'
-import { type Limits, OpenSends, type Send, type Settings } from '../../cluster/produce/open-sends.ts'
-import type { Identities } from '../../cluster/produce/producer-id.ts'
+import type { ProducerContext } from '../../cluster/produce/context.ts'
+import { type PartitionResponse, Send, type Settings } from '../../cluster/produce/open-sends.ts'
+import { Producer as BaseProducer, type TopicRecords } from '../../cluster/produce/producer.ts'
+import type { ProducerIdSource } from '../../cluster/produce/producer-id.ts'
 import { ignore } from '../../cluster/waiting.ts'
+import type { Cluster } from '../cluster.ts'
 import { kafkajsErrorOf } from '../errors.ts'
 import { plainSender } from '../hooks/internals.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import { type Call, warnOfMisplaced } from '../misplaced-options.ts'
 import { numberOf } from '../option-reading.ts'
-import { bytesOf, type CheckedMessage, checkMessage } from './messages.ts'
-import type { Partitioner } from './partitioner.ts'
+import { checkMessage } from './messages.ts'
 
-export interface SenderOptions extends Surroundings {
-  readonly partitioner: Partitioner
-  readonly limits: Limits
+export interface SenderOptions extends ProducerContext {
+  readonly cluster: Cluster
+  readonly logger: Logger
   getConnectionStatus(): string
-}
-
-interface TopicContent {
-  readonly topic: string
-  readonly messages: readonly CheckedMessage[]
 }
 
 /** The default of kafkajs. */
 const ACK_TIMEOUT_MS = 30_000
 
+class PromisedSend extends Send {
+  #resolve!: (results: RecordMetadata[]) => void
+  #reject!: (error: unknown) => void
+  #results: RecordMetadata[] | undefined
+  readonly #producerIds: ProducerIdSource | undefined
+  readonly outcome = new Promise<RecordMetadata[]>((resolve, reject) => {
+    this.#resolve = resolve
+    this.#reject = reject
+  })
+
+  constructor({ sends }: BaseProducer, settings: Settings, producerIds: ProducerIdSource | undefined) {
+    super(sends, settings)
+    this.#producerIds = producerIds
+  }
+
+  override onStored(index: number, topicName: string, response: PartitionResponse, offset: number): void {
+    this.#results ??= new Array(this.partCount)
+    this.#results[index] = {
+      topicName,
+      partition: response.index,
+      errorCode: 0,
+      baseOffset: String(offset),
+      logAppendTime: String(response.logAppendTimeMs),
+      logStartOffset: String(response.logStartOffset)
+    }
+  }
+
+  protected onSuccess(): void {
+    this.#resolve(this.#results ?? [])
+  }
+
+  protected onFailure(thrown: unknown): void {
+    const error = kafkajsErrorOf(thrown)
+    this.#producerIds?.noteRejected?.(error)
+    this.#reject(isFailure(thrown) ? error : thrown)
+  }
+}
+
 export class Sender {
   readonly #options: SenderOptions
-  readonly #identities: Identities | undefined
-  readonly #sends: OpenSends
-  readonly #delivery: Delivery
-  readonly #metadataWait: MetadataWait
+  readonly #producerIds: ProducerIdSource | undefined
+  readonly #producer: BaseProducer
   readonly #stock: Pick<Producer, 'sendBatch'>
 
-  constructor(options: SenderOptions, identities?: Identities) {
+  constructor(options: SenderOptions, producerIds?: ProducerIdSource) {
     this.#options = options
-    this.#identities = identities
-    this.#sends = new OpenSends(options.limits, {
-      onRejected: error => identities?.noteRejected?.(kafkajsErrorOf(error)),
-      onExpiry: error => {
-        this.#delivery.dropAbandoned(error)
-        this.#metadataWait.release()
-      }
-    })
-    this.#delivery = new Delivery(options, this.#sends, identities)
-    this.#metadataWait = new MetadataWait(options, this.#sends)
+    this.#producerIds = producerIds
+    this.#producer = new BaseProducer(options, producerIds)
     // With a retrier that makes no attempt, kafkajs checks the arguments and sends nothing.
-    this.#stock = plainSender({ ...options, idempotent: identities?.isRequired, retrier: ignore })
+    this.#stock = plainSender({ ...options, idempotent: producerIds?.isRequired, retrier: ignore })
   }
 
   readonly send: Producer['send'] = record => this.#start('send()', record ?? {}, [record])
@@ -61,11 +84,11 @@ export class Sender {
 
   /** Resolves when the sends that were called until now have ended. */
   idle(): Promise<void> {
-    return this.#sends.idle()
+    return this.#producer.idle()
   }
 
   get isIdle(): boolean {
-    return this.#sends.isEmpty
+    return this.#producer.sends.isEmpty
   }
 
   #start(call: Call, given: ProducerBatch, topicMessages: TopicMessages[]): Promise<RecordMetadata[]> {
@@ -73,13 +96,14 @@ export class Sender {
     const timeout = numberOf(given.timeout) ?? ACK_TIMEOUT_MS
     // Other Kafka clients spell -1 as 'all'.
     const acks = (given.acks as unknown) === 'all' ? -1 : (given.acks ?? -1)
-    const send = this.#sends.add({ acks: Number(acks), timeout, compression: Number(given.compression ?? 0) })
+    const settings = { acks: Number(acks), timeout, compression: Number(given.compression ?? 0) }
+    const send = new PromisedSend(this.#producer, settings, this.#producerIds)
     try {
       const isConnected = this.#options.getConnectionStatus() === 'connected'
-      const isAllowed = isConnected && (acks === -1 || !this.#identities?.isRequired)
+      const isAllowed = isConnected && (acks === -1 || !this.#producerIds?.isRequired)
       if (!isAllowed) throw new kafkajs.KafkaJSNonRetriableError('The producer cannot send')
-      checkSettings(send.settings)
-      this.#accept(send, contentsOf(topicMessages))
+      checkSettings(settings)
+      this.#producer.accept(send, contentsOf(topicMessages))
       this.#warnOfMisplacedIn(call, topicMessages)
     } catch (error) {
       // Applications compare errors, so that of kafkajs takes precedence. The send stays open for that moment, which lets
@@ -100,51 +124,6 @@ export class Sender {
       warnOfMisplaced(logger, 'each message', each?.messages?.[0])
     }
   }
-
-  #accept(send: Send, contents: TopicContent[]): void {
-    let bytes = 0
-    let mustWait = false
-    for (const { topic, messages } of contents) {
-      bytes += bytesOf(messages)
-      mustWait ||= this.#metadataWait.isNeededFor(topic)
-    }
-    const overflow = this.#sends.reserve(send, bytes)
-    if (overflow !== undefined) send.fail(overflow)
-    else if (mustWait) this.#enqueueLater(send, contents)
-    else this.#enqueue(send, contents)
-  }
-
-  #enqueueLater(send: Send, contents: TopicContent[]): void {
-    const topics = contents.map(each => each.topic)
-    if (this.#identities?.appliesTo(send.settings.acks)) this.#identities.prepare?.()
-    this.#metadataWait.add(send, topics, () => {
-      try {
-        this.#enqueue(send, contents)
-      } catch (error) {
-        send.fail(error)
-      }
-    })
-  }
-
-  /** Chooses all partitions first, because a partitioner can throw. */
-  #enqueue(send: Send, contents: TopicContent[]): void {
-    const { cluster, partitioner } = this.#options
-    const parts: (Place & TopicContent)[] = []
-    for (const { topic, messages } of contents) {
-      const partitions = cluster.partitionsOf(topic)
-      if (partitions.length === 0) throw new kafkajs.KafkaJSTopicMetadataNotLoaded('The topic is gone', { topic })
-      if (messages.length === 1) {
-        parts.push({ topic, partition: partitioner(topic, partitions, messages[0]!), messages })
-        continue
-      }
-      const groups = groupedBy(messages, each => partitioner(topic, partitions, each))
-      for (const partition of [...groups.keys()].sort((one, other) => one - other))
-        parts.push({ topic, partition, messages: groups.get(partition)! })
-    }
-    send.expectParts(parts.length)
-    let index = 0
-    for (const part of parts) this.#delivery.add(part, send, index++, part.messages)
-  }
 }
 
 /** Text or a fraction would be encoded as 0, which for `acks` means that nothing is acknowledged. */
@@ -155,12 +134,12 @@ function checkSettings({ acks, compression }: Settings): void {
 }
 
 /** One entry for each topic. */
-function contentsOf(topicMessages: TopicMessages[]): TopicContent[] {
+function contentsOf(topicMessages: TopicMessages[]): TopicRecords[] {
   const contents = topicMessages.map(({ topic, messages }) => {
     if (!topic || typeof topic !== 'string') throw new kafkajs.KafkaJSNonRetriableError('The topic must be a string')
-    return { topic, messages: [...messages].map(checkMessage) }
+    return { topic, records: [...messages].map(checkMessage) }
   })
   if (contents.length === 1) return contents
   const groups = groupedBy(contents, each => each.topic)
-  return Array.from(groups, ([topic, lists]) => ({ topic, messages: lists.flatMap(each => each.messages) }))
+  return Array.from(groups, ([topic, lists]) => ({ topic, records: lists.flatMap(each => each.records) }))
 }

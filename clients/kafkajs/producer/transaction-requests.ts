@@ -6,17 +6,17 @@ import { addPartitionsToTxn } from '../../../protocol/messages/add-partitions-to
 import { describeTransactions } from '../../../protocol/messages/describe-transactions.ts'
 import { endTxn } from '../../../protocol/messages/end-txn.ts'
 import { txnOffsetCommit } from '../../../protocol/messages/txn-offset-commit.ts'
+import type { TopicPartition } from '../../../protocol/types.ts'
 import { withBigint } from '../../cluster/bigints.ts'
-import type { Place } from '../../cluster/by-topic.ts'
 import { byTopic } from '../../cluster/by-topic.ts'
 import type { Connection } from '../../cluster/connection.ts'
 import { Coordinator } from '../../cluster/coordinator.ts'
 import { decisiveCode, isLost } from '../../cluster/errors.ts'
-import type { Identity } from '../../cluster/produce/producer-id.ts'
+import type { ProducerIdAndEpoch } from '../../cluster/produce/producer-id.ts'
 import { INIT_PRODUCER_ID, TRANSACTION_TIMEOUT_MS } from '../../cluster/produce/producer-id.ts'
 import type { Cluster } from '../cluster.ts'
 import { type CommittedOffset, codeOfCommit, committedTopics } from '../committed-offsets.ts'
-import type { Patience } from '../retry-policy.ts'
+import type { RetryPolicy } from '../retry-policy.ts'
 import type { MemberIdentity } from '../siblings.ts'
 
 const ADD_PARTITIONS = withBigint(addPartitionsToTxn, 'v3AndBelowProducerId')
@@ -29,7 +29,7 @@ const VERSIONS = { 1: { upTo: 3 }, 2: { from: 5, upTo: 5 } }
 
 export interface RequestOptions {
   readonly cluster: Cluster
-  readonly patience: Patience
+  readonly retryPolicy: RetryPolicy
   readonly transactionalId: string
   readonly transactionTimeout: number | undefined
 }
@@ -58,10 +58,10 @@ export class TransactionRequests {
     groupId: string | null,
     request: (connection: Connection) => Promise<T>
   ): Promise<T> {
-    const { cluster, patience, transactionalId } = this.#options
+    const { cluster, retryPolicy, transactionalId } = this.#options
     const kind = groupId === null ? 'transactional id' : 'group'
     const coordinator =
-      this.#coordinators.get(groupId) ?? new Coordinator(cluster, kind, groupId ?? transactionalId, patience.repeat)
+      this.#coordinators.get(groupId) ?? new Coordinator(cluster, kind, groupId ?? transactionalId, retryPolicy.repeat)
     this.#coordinators.set(groupId, coordinator)
     return coordinator.ask(async connection => {
       const response = await request(connection).catch(error => {
@@ -74,7 +74,7 @@ export class TransactionRequests {
     })
   }
 
-  async init(previous: Identity | undefined): Promise<Identity> {
+  async init(previous: ProducerIdAndEpoch | undefined): Promise<ProducerIdAndEpoch> {
     const { transactionalId, transactionTimeout } = this.#options
     const request = {
       ...previous,
@@ -96,7 +96,7 @@ export class TransactionRequests {
     return found.transactionState === 'Ongoing' ? found.transactionStartTimeMs : -1
   }
 
-  async addPartitions({ producerId, producerEpoch }: Identity, places: Place[]): Promise<void> {
+  async addPartitions({ producerId, producerEpoch }: ProducerIdAndEpoch, places: TopicPartition[]): Promise<void> {
     const request = {
       v3AndBelowTransactionalId: this.#options.transactionalId,
       v3AndBelowProducerId: producerId,
@@ -113,20 +113,20 @@ export class TransactionRequests {
     })
   }
 
-  async addGroup(identity: Identity, groupId: string): Promise<void> {
-    const request = { ...identity, transactionalId: this.#options.transactionalId, groupId }
+  async addGroup(idAndEpoch: ProducerIdAndEpoch, groupId: string): Promise<void> {
+    const request = { ...idAndEpoch, transactionalId: this.#options.transactionalId, groupId }
     await this.#ask(null, connection => connection.send(ADD_OFFSETS, request, VERSIONS[1]))
   }
 
   /** The group checks that `member` is in its current generation (KIP-447). */
   async commitOffsets(
-    identity: Identity,
+    idAndEpoch: ProducerIdAndEpoch,
     groupId: string,
     member: MemberIdentity | undefined,
     offsets: CommittedOffset[]
   ): Promise<void> {
     const request = {
-      ...identity,
+      ...idAndEpoch,
       transactionalId: this.#options.transactionalId,
       groupId,
       memberId: member?.memberId,
@@ -134,16 +134,16 @@ export class TransactionRequests {
       topics: committedTopics(offsets)
     }
     await this.#ask(groupId, async connection => ({
-      errorCode: codeOfCommit(await connection.send(COMMIT_OFFSETS, request, VERSIONS[identity.transactionVersion!]))
+      errorCode: codeOfCommit(await connection.send(COMMIT_OFFSETS, request, VERSIONS[idAndEpoch.transactionVersion!]))
     }))
   }
 
-  /** A commit with KIP-890 returns the next identity. An abort always uses the older version, which requires the current
+  /** A commit with KIP-890 returns the next producer id. An abort always uses the older version, which requires the current
    *  epoch. The newer one takes the previous epoch for a retry, and would give a fenced producer that of its successor. */
-  async end(identity: Identity, committed: boolean): Promise<Identity | undefined> {
-    const version = committed ? identity.transactionVersion! : 1
-    const request = { ...identity, transactionalId: this.#options.transactionalId, committed }
+  async end(idAndEpoch: ProducerIdAndEpoch, committed: boolean): Promise<ProducerIdAndEpoch | undefined> {
+    const version = committed ? idAndEpoch.transactionVersion! : 1
+    const request = { ...idAndEpoch, transactionalId: this.#options.transactionalId, committed }
     const { producerId, producerEpoch } = await this.#ask(null, each => each.send(END, request, VERSIONS[version]))
-    return version === 2 ? { ...identity, producerId, producerEpoch } : undefined
+    return version === 2 ? { ...idAndEpoch, producerId, producerEpoch } : undefined
   }
 }

@@ -2,13 +2,13 @@
 import assert from 'node:assert'
 import type { Transaction } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import type { Place } from '../../cluster/by-topic.ts'
+import type { TopicPartition } from '../../../protocol/types.ts'
 import { flatten, keyOf } from '../../cluster/by-topic.ts'
-import type { Identities, Identity } from '../../cluster/produce/producer-id.ts'
+import type { ProducerIdAndEpoch, ProducerIdSource } from '../../cluster/produce/producer-id.ts'
 import { ignore, Shared } from '../../cluster/waiting.ts'
 import type { Cluster } from '../cluster.ts'
 import type { Failure } from '../errors.ts'
-import { errorOf, means } from '../errors.ts'
+import { errorOf, kafkajsErrorOf, means } from '../errors.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import { type Claim, oldestFirst } from '../siblings.ts'
 import { Sender, type SenderOptions } from './sender.ts'
@@ -21,7 +21,7 @@ const ABANDONED_MS = 2000
 
 const refusal = (message: string): Error => new kafkajs.KafkaJSNonRetriableError(message)
 
-export class Transactions implements Identities {
+export class Transactions implements ProducerIdSource {
   readonly transactionalId: string
   readonly isRequired = true
   readonly #sender: Sender
@@ -33,15 +33,15 @@ export class Transactions implements Identities {
   readonly #preparing = new Shared<'epoch' | 'predecessor', void>()
   /** Without KIP-890, the partitions of the current transaction. */
   readonly #added = new Set<string>()
-  #adding: { places: Place[]; done: Promise<void> } | undefined
+  #adding: { places: TopicPartition[]; done: Promise<void> } | undefined
   /** The end of the last request to a coordinator. They are sent one at a time, in the order of their calls. */
   #last: Promise<unknown> = Promise.resolve()
   #closing: Promise<unknown> | undefined
-  /** Set if the current transaction has found its identity expired. */
+  /** Set if the current transaction has found its producer id expired. */
   #replacing: Promise<void> | undefined
   #current: Transaction | undefined
   /** The offsets of the current transaction. */
-  #sent: (Place & { offset: string; claim: Claim | undefined })[] = []
+  #sent: (TopicPartition & { offset: string; claim: Claim | undefined })[] = []
   /** The open transaction of another instance, and when it was first seen. */
   #foreign: { startedAt: number; seenMs: number } | undefined
   #state: State = INITIAL
@@ -87,7 +87,7 @@ export class Transactions implements Identities {
    *  producer may be its standby. */
   replacePredecessor(): Promise<void> {
     return this.#preparing.run('predecessor', async () => {
-      if (this.#state.identity !== undefined) return
+      if (this.#state.idAndEpoch !== undefined) return
       const startedAt = await this.#requests.startOfOpenTransaction()
       if (startedAt !== this.#foreign?.startedAt) this.#foreign = { startedAt, seenMs: performance.now() }
       else if (startedAt >= 0 && performance.now() > this.#foreign.seenMs + ABANDONED_MS) await this.#initialize()
@@ -102,11 +102,11 @@ export class Transactions implements Identities {
     this.#failIfFenced()
     if (this.#state.due === 'abort') await this.#end(false)
     if (this.#state.due !== 'init') return
-    const identity = await this.#requests.init(this.#state.identity).catch(error => {
+    const idAndEpoch = await this.#requests.init(this.#state.idAndEpoch).catch(error => {
       this.#step({ kind: 'init-failed' })
       return this.#noteFencing(error)
     })
-    this.#step({ kind: 'initialized', identity })
+    this.#step({ kind: 'initialized', idAndEpoch })
   }
 
   begin(): Promise<Transaction> {
@@ -154,11 +154,11 @@ export class Transactions implements Identities {
   }
 
   /** The partitions of all leaders are added in one request, because a coordinator refuses a second one meanwhile. */
-  async writingTo(places: Place[]): Promise<Identity> {
+  async writingTo(places: TopicPartition[]): Promise<ProducerIdAndEpoch> {
     if (this.#replacing !== undefined) await this.#replacing
-    const identity = this.#write()
-    const missing = identity.transactionVersion === 2 ? [] : places.filter(each => !this.#added.has(keyOf(each)))
-    if (missing.length === 0) return identity
+    const idAndEpoch = this.#write()
+    const missing = idAndEpoch.transactionVersion === 2 ? [] : places.filter(each => !this.#added.has(keyOf(each)))
+    if (missing.length === 0) return idAndEpoch
     const add = async (): Promise<void> => {
       const all = this.#adding!.places
       this.#adding = undefined
@@ -170,46 +170,49 @@ export class Transactions implements Identities {
     this.#adding ??= { places: [], done: this.#inOrder(add) }
     this.#adding.places.push(...missing)
     await this.#adding.done
-    return this.#state.identity!
+    return this.#state.idAndEpoch!
   }
 
   /** For the writes to coordinators. */
-  async #store(request: (identity: Identity) => Promise<void>): Promise<void> {
+  async #store(request: (idAndEpoch: ProducerIdAndEpoch) => Promise<void>): Promise<void> {
     if (this.#replacing !== undefined) await this.#replacing
-    const identity = this.#write()
+    const idAndEpoch = this.#write()
     try {
-      await request(identity)
+      await request(idAndEpoch)
     } catch (error) {
-      if (!this.replaceIfExpired(identity, error as Failure)) throw error
+      if (!this.mayReplace(idAndEpoch, (error as Failure).code)) throw error
+      this.replace(idAndEpoch)
       return await this.#store(request)
     }
-    this.noteStored(identity)
+    this.noteStored(idAndEpoch)
   }
 
-  noteStored(identity: Identity): void {
-    this.#step({ kind: 'stored', identity })
+  noteStored(idAndEpoch: ProducerIdAndEpoch): void {
+    this.#step({ kind: 'stored', idAndEpoch })
   }
 
-  replaceIfExpired(identity: Identity, { code }: Failure): boolean {
-    if (code !== ErrorCode.INVALID_PRODUCER_ID_MAPPING || !mayReplace(this.#state, identity)) return false
-    this.#step({ kind: 'expired', identity })
-    this.#replacing ??= this.#replace(identity)
+  mayReplace(idAndEpoch: ProducerIdAndEpoch, errorCode: unknown): boolean {
+    return errorCode === ErrorCode.INVALID_PRODUCER_ID_MAPPING && mayReplace(this.#state, idAndEpoch)
+  }
+
+  replace(idAndEpoch: ProducerIdAndEpoch): void {
+    this.#step({ kind: 'expired', idAndEpoch })
+    this.#replacing ??= this.#replace(idAndEpoch)
     this.#replacing.catch(ignore)
-    return true
   }
 
-  async #replace(expired: Identity): Promise<void> {
+  async #replace(expired: ProducerIdAndEpoch): Promise<void> {
     await this.#requestEnd(false)
-    this.#step({ kind: 'replaced', identity: await this.#requests.init(expired).catch(this.#noteFencing) })
+    this.#step({ kind: 'replaced', idAndEpoch: await this.#requests.init(expired).catch(this.#noteFencing) })
   }
 
-  retire(identity: Identity, cause: Error): void {
-    if (identity === this.#state.identity) this.noteRejected(cause)
+  retire(idAndEpoch: ProducerIdAndEpoch, cause: Error): void {
+    if (idAndEpoch === this.#state.idAndEpoch) this.noteRejected(kafkajsErrorOf(cause))
   }
 
   /** With KIP-890, a late write would open a transaction. Otherwise the leader rejects it. */
-  noteLost(identity: Identity): void {
-    if (identity === this.#state.identity && identity.transactionVersion === 2) this.#step({ kind: 'doubted' })
+  noteLost(idAndEpoch: ProducerIdAndEpoch): void {
+    if (idAndEpoch === this.#state.idAndEpoch && idAndEpoch.transactionVersion === 2) this.#step({ kind: 'doubted' })
   }
 
   noteRejected(error: Error): void {
@@ -236,11 +239,12 @@ export class Transactions implements Identities {
         return { ...each, claim, leaderEpoch: claim?.epochBefore(Number(each.offset)) ?? -1 }
       })
       const claims = oldestFirst(offsets.flatMap(each => each.claim ?? []))
-      const send = async (identity: Identity): Promise<void> => {
-        if (identity.transactionVersion === 1) await this.#requests.addGroup(identity, groupId).catch(this.#noteFencing)
+      const send = async (idAndEpoch: ProducerIdAndEpoch): Promise<void> => {
+        if (idAndEpoch.transactionVersion === 1)
+          await this.#requests.addGroup(idAndEpoch, groupId).catch(this.#noteFencing)
         const commit = async (): Promise<void> => {
           failIfReleased(claims)
-          await this.#requests.commitOffsets(identity, groupId, claims[0]?.member, offsets)
+          await this.#requests.commitOffsets(idAndEpoch, groupId, claims[0]?.member, offsets)
         }
         await (claims[0]?.withCurrentEpoch(commit, this.#cluster) ?? commit())
         // A member that has got the partition again meanwhile may have fetched the old offset, and is not fenced (KIP-1251).
@@ -272,15 +276,15 @@ export class Transactions implements Identities {
       this.#step({ kind: 'closed' })
     }
     // A transaction that a late write opens would time out, and so fence this producer. A failure is left to `begin`.
-    if (this.#state.identity!.transactionVersion === 2) await this.#initialize().catch(ignore)
+    if (this.#state.idAndEpoch!.transactionVersion === 2) await this.#initialize().catch(ignore)
   }
 
   async #end(committed: boolean): Promise<void> {
     this.#step({ kind: 'ended', next: await this.#requestEnd(committed) })
   }
 
-  #requestEnd(committed: boolean): Promise<Identity | undefined> {
-    return this.#requests.end(this.#state.identity!, committed).catch((error: Failure) => {
+  #requestEnd(committed: boolean): Promise<ProducerIdAndEpoch | undefined> {
+    return this.#requests.end(this.#state.idAndEpoch!, committed).catch((error: Failure) => {
       this.#step({ kind: 'doubted' })
       return !committed && isNothingToAbort(error.code) ? undefined : this.#noteFencing(error)
     })
@@ -292,11 +296,11 @@ export class Transactions implements Identities {
     return done
   }
 
-  #write(): Identity {
+  #write(): ProducerIdAndEpoch {
     this.#failIfFenced()
     if (!mayWrite(this.#state)) throw this.#whyNotWritable()
     this.#step({ kind: 'writing' })
-    return this.#state.identity!
+    return this.#state.idAndEpoch!
   }
 
   #whyNotWritable(): Error {
@@ -313,7 +317,7 @@ export class Transactions implements Identities {
 
   /** Only for the errors of the transaction's coordinator. An outdated leader can be wrong. */
   readonly #noteFencing = (error: Failure): never => {
-    if (means(error, 'fenced') && this.#state.identity !== undefined) this.#step({ kind: 'fenced' })
+    if (means(error, 'fenced') && this.#state.idAndEpoch !== undefined) this.#step({ kind: 'fenced' })
     throw error
   }
 }

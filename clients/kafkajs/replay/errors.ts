@@ -1,13 +1,13 @@
 // The errors that are specific to a replay. Applications distinguish them by `code`.
 import { andMore } from '../../../protocol/listing.ts'
-import type { Place } from '../../cluster/by-topic.ts'
+import type { TopicPartition } from '../../../protocol/types.ts'
 import type { DeletedRange } from '../../operations/ranges.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import type { MissingRange } from '../replay-types.ts'
 
 const LISTED_MAX = 5
 
-export const nameOf = ({ topic, partition }: Place): string => `topic ${topic}, partition ${partition}`
+export const nameOf = ({ topic, partition }: TopicPartition): string => `topic ${topic}, partition ${partition}`
 
 export function listOf(items: readonly string[]): string {
   const more = items.length > LISTED_MAX ? `; ${andMore(items.length - LISTED_MAX)}` : ''
@@ -36,12 +36,12 @@ export function missingError(ranges: readonly DeletedRange[]): Error {
   return Object.assign(replayError('ERR_REPLAY_MISSING', message), { missing: ranges.map(missingOf) })
 }
 
-export function beyondEndError(place: Place, offset: number, end: number): Error {
+export function beyondEndError(place: TopicPartition, offset: number, end: number): Error {
   const message = `The offset ${offset} is beyond the end of ${nameOf(place)}, which is ${end}`
   return replayError('ERR_REPLAY_LOG_CHANGED', `${message}. The log may have been truncated or replaced`)
 }
 
-export function truncatedError(place: Place, truncatedAt: number): Error {
+export function truncatedError(place: TopicPartition, truncatedAt: number): Error {
   const message = `The log of ${nameOf(place)} was truncated at offset ${truncatedAt}, and has lost records of the replay`
   return replayError('ERR_REPLAY_LOG_CHANGED', message)
 }

@@ -1,6 +1,7 @@
 // Parses the options `from` and `to` of a replay.
 import { types } from 'node:util'
-import { keyOf, type Place } from '../../cluster/by-topic.ts'
+import type { TopicPartition } from '../../../protocol/types.ts'
+import { keyOf } from '../../cluster/by-topic.ts'
 import { type Place as Limit, parseIsoTime } from '../../operations/ranges.ts'
 import { invalidOption } from '../option-checks.ts'
 import { parseOffset } from './position.ts'
@@ -75,7 +76,7 @@ function committedIn(all: readonly Entry[], topics: readonly string[]): Entry[] 
     .flatMap(({ topic, partitions = [] }) => partitions.map(each => ({ ...each, topic })))
 }
 
-export function byPartition(named: readonly NamedLimit[]): (place: Place) => Limit | undefined {
+export function byPartition(named: readonly NamedLimit[]): (place: TopicPartition) => Limit | undefined {
   const limits = new Map(named.map(({ topic = '', partition, limit }) => [keyOf({ topic, partition }), limit]))
   return place => limits.get(keyOf(place)) ?? limits.get(keyOf({ topic: '', partition: place.partition }))
 }

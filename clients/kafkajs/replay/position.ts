@@ -1,11 +1,13 @@
 // Converts between the position that an application stores and the coverage of each partition.
-import { type ByKey, keyOf, type Place } from '../../cluster/by-topic.ts'
+
+import type { TopicPartition } from '../../../protocol/types.ts'
+import { type ByKey, keyOf } from '../../cluster/by-topic.ts'
 import { invalidOption } from '../option-checks.ts'
 import type { ReplayPosition } from '../replay-types.ts'
 import type { Coverage } from './coverage.ts'
 
 export interface Position {
-  readonly partitions: ByKey<Place & Coverage & { readonly leaderEpoch: number }>
+  readonly partitions: ByKey<TopicPartition & Coverage & { readonly leaderEpoch: number }>
   readonly since: number
   readonly topicIds: ReadonlyMap<string, string>
   readonly partitionCounts: ReadonlyMap<string, number>

@@ -2,7 +2,8 @@
 import type { Logger } from 'kafkajs'
 import { EARLIEST, LATEST } from '../../../protocol/constants.ts'
 import { isFailure } from '../../../protocol/failure.ts'
-import { keyOf, type Place } from '../../cluster/by-topic.ts'
+import type { TopicPartition } from '../../../protocol/types.ts'
+import { keyOf } from '../../cluster/by-topic.ts'
 import { type Bounds, highestEnd, type Resolved, resolveRanges } from '../../operations/ranges.ts'
 import type { Cluster } from '../cluster.ts'
 import { kafkajs } from '../hooks/stock.ts'
@@ -11,7 +12,7 @@ import { beyondEndError } from './errors.ts'
 import type { Lookups } from './lookups.ts'
 import type { Settings } from './settings.ts'
 
-export function selectedPartitions(cluster: Cluster, { topics, chosen }: Settings): Place[] {
+export function selectedPartitions(cluster: Cluster, { topics, chosen }: Settings): TopicPartition[] {
   return topics.flatMap(topic => {
     const numbers = chosen.get(topic) ?? cluster.partitionsOf(topic).map(each => each.partitionId)
     return numbers.toSorted((one, other) => one - other).map(partition => ({ topic, partition }))
@@ -58,7 +59,7 @@ function checkStart(bounds: Bounds, lastEnd: number, { from, commonFrom, follow 
 }
 
 /** Without its topic id, a position is meant for a copy of the topic, which has other epochs. */
-function markOf(place: Place, { resumed }: Settings) {
+function markOf(place: TopicPartition, { resumed }: Settings) {
   const covered = resumed?.topicIds.has(place.topic) ? resumed.partitions.get(keyOf(place)) : undefined
   if (covered === undefined || covered.leaderEpoch < 0) return []
   return { ...covered, offset: startFor(covered, Number.NEGATIVE_INFINITY) }

@@ -1,6 +1,6 @@
 // Validates the options of a replay, and applies their defaults.
 
-import type { Place } from '../../cluster/by-topic.ts'
+import type { TopicPartition } from '../../../protocol/types.ts'
 import { isReversed, type Place as Limit, type RangeRequest, timesOf } from '../../operations/ranges.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import { checkPositive, invalidOption } from '../option-checks.ts'
@@ -61,7 +61,7 @@ export function settingsOf(options: ReplayOptions): Settings {
   const namedFrom = byPartition(resumed ? covered : from.named)
   const namedTo = byPartition(to.named)
   // All records of a partition that was added after the position belong to the replay.
-  const isAdded = ({ topic, partition }: Place): boolean =>
+  const isAdded = ({ topic, partition }: TopicPartition): boolean =>
     since === undefined && partition >= (resumed?.partitionCounts.get(topic) ?? Number.POSITIVE_INFINITY)
   return {
     ...given,

@@ -1,10 +1,10 @@
 // The connection of a replay to the cluster: looks up the range, keeps the partitions fetched, and handles their errors.
+
 import type { Logger, RetryOptions } from 'kafkajs'
 import { EARLIEST, LATEST, READ_COMMITTED } from '../../../protocol/constants.ts'
 import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
 import { keyOf } from '../../cluster/by-topic.ts'
-import { Fetcher } from '../../cluster/fetch/fetcher.ts'
 import { EMPTY_BATCH_OFFSETS, type PartitionBuffer } from '../../cluster/fetch/partition-buffer.ts'
 import { LONGEST_WAIT_MS } from '../../cluster/fetch/plan.ts'
 import { leaderEpochOf } from '../../cluster/fetch/truncation.ts'
@@ -12,6 +12,8 @@ import { pause } from '../../cluster/pause.ts'
 import { afterIo, ignore, Latch, pauseMsAfter } from '../../cluster/waiting.ts'
 import type { DeletedRange, ResolvedRange } from '../../operations/ranges.ts'
 import type { Cluster } from '../cluster.ts'
+import { kafkajsErrorOf } from '../errors.ts'
+import { Fetcher } from '../fetcher.ts'
 import type { Emitter } from '../hooks/internals.ts'
 import { withoutRepeats } from '../quiet-logger.ts'
 import type { MissingRange } from '../replay-types.ts'
@@ -178,7 +180,7 @@ export class Source implements OrderOwner {
   #tick(): void {
     if (++this.#ticks % TICKS_PER_METADATA === 0 && this.#settings.follow) this.#parts.cluster.refresh().catch(ignore)
     const awaited = this.#isWaiting ? this.#awaited() : []
-    if (awaited.length > 0) this.#stalledMs += TICK_MS
+    if (awaited.length > 0 && !this.#fetcher!.isReceiving) this.#stalledMs += TICK_MS
     if (this.#stalledMs < this.#settings.stallTimeout + TICK_MS) return
     const list = listOf(awaited.map(each => `${nameOf(each.buffer)}, offset ${each.decodedTo}`))
     const message = `No broker has delivered these records within ${this.#settings.stallTimeout} ms (stallTimeout): ${list}`
@@ -225,9 +227,10 @@ export class Source implements OrderOwner {
 
   async recover(reader: PartitionReader): Promise<void> {
     const { buffer } = reader
-    const failure = buffer.failure!
+    const { truncatedAt } = buffer.failure!
+    const failure = kafkajsErrorOf(buffer.failure)
     const offset = buffer.fetchOffset!
-    if (failure.truncatedAt !== undefined) throw truncatedError(buffer, failure.truncatedAt)
+    if (truncatedAt !== undefined) throw truncatedError(buffer, truncatedAt)
     const isOutOfRange = failure.type === 'OFFSET_OUT_OF_RANGE'
     const start = isOutOfRange ? await this.#startOf(buffer, offset) : offset
     if (start > offset) {

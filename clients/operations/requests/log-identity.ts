@@ -2,7 +2,6 @@
 // again, and the leader epoch a truncation (KIP-320).
 import { isDeepStrictEqual } from 'node:util'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { MoldauError } from '../../../protocol/failure.ts'
 import { offsetForLeaderEpoch } from '../../../protocol/messages/offset-for-leader-epoch.ts'
 import {
   type BrokerId,
@@ -55,26 +54,6 @@ export function logsOf<T>(
     if (isDeepStrictEqual(logs, logsIn(await remote.metadata(names)))) return { logs, result }
     throw new ResponseError(ErrorCode.FENCED_LEADER_EPOCH, `topic ${partitions[0]?.topic}`)
   })
-}
-
-/** One attempt. Rejects with ERR_REQUEST_FAILED unless the present leader has the records of `known` below `end`. */
-export async function continuedLog(
-  remote: Remote,
-  place: TopicPartition,
-  known: LogIdentity,
-  end: Offset
-): Promise<LogIdentity> {
-  const { topic, partition } = place
-  const current = logsIn(await remote.metadata([topic])).get(keyOf(place)) ?? known
-  if (current.topicId !== known.topicId)
-    throw new MoldauError('ERR_REQUEST_FAILED', `topic ${topic} was deleted or replaced while it was read`)
-  if (current.leaderEpoch <= known.leaderEpoch || current.leaderId < 0) return known
-  const endOffset = await endOfEpoch(remote, place, current, known.leaderEpoch)
-  if (endOffset >= end) return current
-  throw new MoldauError(
-    'ERR_REQUEST_FAILED',
-    `topic ${topic}, partition ${partition}: the log was truncated at offset ${endOffset} while it was read`
-  )
 }
 
 /** One attempt. The offset up to which the present log has the records of an earlier leader; infinite if not known. */

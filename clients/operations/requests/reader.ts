@@ -1,31 +1,33 @@
-// Reads ranges of partitions from their leaders, without a consumer group. `consume` and `replay` use this file,
-// because they need exact offsets, binary headers and every codec. Each leader has at most one fetch in flight, and at
-// most one response per leader is buffered for the caller. So memory does not grow if the caller is slow.
+// Reads ranges of partitions with the fetcher of clients/cluster, without a consumer group. It decodes the records with
+// exact offsets and binary headers, and decides which errors end the reading.
+import { READ_COMMITTED, READ_UNCOMMITTED } from '../../../protocol/constants.ts'
 import { waysPast } from '../../../protocol/damage-advice.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import { groupedBy } from '../../../protocol/grouped.ts'
-import { fetch } from '../../../protocol/messages/fetch.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
 import {
-  BATCH_HEADER_BYTES,
   baseOffset,
   batchesOf,
   type Codec,
   compressionOf,
   lastOffset,
-  sizeInBytes,
-  soundBytes
+  MAGIC,
+  magic,
+  recordCount,
+  sizeInBytes
 } from '../../../protocol/records/batch.ts'
 import { CommittedBatches } from '../../../protocol/records/committed-batches.ts'
 import { decodeRecords, type LogRecord } from '../../../protocol/records/records.ts'
-import type { ResponseOf } from '../../../protocol/schema.ts'
-import { type BrokerId, type Offset, type TopicPartition, type Uuid, ZERO_UUID } from '../../../protocol/types.ts'
-import { FetchSize } from '../../cluster/fetch/gaps.ts'
-import { pause } from '../../cluster/pause.ts'
+import { type Offset, type TopicPartition, ZERO_UUID } from '../../../protocol/types.ts'
+import { keyOf } from '../../cluster/by-topic.ts'
+import type { FetchObserver, FetchRetry } from '../../cluster/fetch/broker-loop.ts'
+import { Fetcher } from '../../cluster/fetch/fetcher.ts'
+import { type Chunk, CorruptBatch, PartitionBuffer } from '../../cluster/fetch/partition-buffer.ts'
+import { LONGEST_WAIT_MS } from '../../cluster/fetch/plan.ts'
+import { ignore, Latch, within } from '../../cluster/waiting.ts'
 import { afterGap, type Gap, isWithin, type Times } from '../ranges.ts'
-import { continuedLog, type LogIdentity } from './log-identity.ts'
-import { hasErrorCode, mayPass, type Remote, ResponseError } from './remote.ts'
-import { type Isolation, leaderOf, offsetsAt, START, topicsOf } from './topics.ts'
+import type { LogIdentity } from './log-identity.ts'
+import { hasErrorCode, type Remote, ResponseError } from './remote.ts'
+import { type Isolation, offsetsAt, partitionOf, START, topicsOf } from './topics.ts'
 
 export interface Span extends TopicPartition {
   readonly from: Offset
@@ -35,7 +37,8 @@ export interface Span extends TopicPartition {
   readonly times?: Times | undefined
   /** Parts that need not be read. */
   readonly skipped?: readonly Gap[] | undefined
-  /** The reader fails if the partition has another log by then, or has lost offsets below `to`. */
+  /** The log in which the offsets were looked up; by default, the present one. The reader fails if that is replaced or
+   *  truncated. */
   readonly log?: LogIdentity | undefined
 }
 
@@ -47,6 +50,8 @@ export interface ReadOptions {
   readonly signal?: AbortSignal
   /** Called for offsets whose records were deleted before they could be read. */
   readonly onGap?: (gap: TopicPartition & { readonly from: Offset; readonly to: Offset }) => void
+  /** Partitions that are added to the topics are read too, from their start and without an end. */
+  readonly readsAddedPartitions?: boolean
   /** How long to keep trying while a broker cannot read the records from its storage. Default: for ever. */
   readonly storageWaitMs?: number
 }
@@ -60,94 +65,32 @@ export interface ReadRecords extends TopicPartition {
   readonly compression: Codec
 }
 
-type Fetched = ResponseOf<typeof fetch>['responses'][number]['partitions'][number]
-
-interface Progress extends TopicPartition {
-  offset: Offset
-  readonly to: Offset | null
-  readonly key: Uint8Array | undefined
-  readonly times: Times | undefined
-  readonly skipped: readonly Gap[]
-  log: LogIdentity | undefined
-  isAsked: boolean
-  readonly size: FetchSize
-  /** The size limit that the last response has shown to be suitable. */
-  maxBytes: number
-  /** Since when an open transaction hides `offset`. */
-  hiddenSinceMs?: number | undefined
-  /** When the broker first failed to read `offset`. */
-  unreadableSinceMs?: number | undefined
-}
-
-const MAX_WAIT_MS = 500
+/** Decoded records can need many times the memory of their batches, so the caller gets this much at a time. */
 const PARTITION_BYTES = 1024 * 1024
 const RESPONSE_BYTES = 16 * 1024 * 1024
-/** A limit above PARTITION_BYTES is only as large as the link has delivered in this time, which is far below a timeout. */
-const TRANSFER_MS = 1000
-const PAUSE_MS = 100
+const BUFFERED_BYTES = 48 * 1024 * 1024
+const CHECK_MS = 500
+const ADDED_PARTITIONS_MS = 5000
 /** A disk that fails is replaced by another replica sooner. */
 const STORAGE_NOTED_MS = 1000
 /** A transaction whose producer has died is aborted after 60 s by default, in a check that runs every 10 s. */
 const TRANSACTION_WAIT_MS = 75_000
 const TRANSACTION_NOTED_MS = 1000
-const CHANGES_OF_LOG = [
-  ErrorCode.FENCED_LEADER_EPOCH,
-  ErrorCode.UNKNOWN_LEADER_EPOCH,
-  ErrorCode.UNKNOWN_TOPIC_ID,
-  ErrorCode.INCONSISTENT_TOPIC_ID
-]
 const UNREADABLE = 'the broker cannot read the records from its disk or object store'
-/** The newest version of Fetch that contains topic names. Later versions contain topic ids. */
-export const FETCH_BY_NAME = 12
-const FETCH_BY_ID = 13
 
 export async function* readSpans(
   remote: Remote,
   spans: readonly Span[],
   options: ReadOptions = {}
 ): AsyncGenerator<ReadRecords, void, undefined> {
-  const { signal, key } = options
-  const isAborted = (): boolean => signal?.aborted === true
-  const left = new Set<Progress>()
-  for (const { topic, partition, from, to, times, skipped = [], log } of spans) {
-    const offset = afterGap(skipped, from)
-    const unread = { size: new FetchSize(), maxBytes: PARTITION_BYTES, isAsked: false }
-    if (to === null || offset < to) left.add({ topic, partition, offset, to, key, times, skipped, log, ...unread })
-  }
-  const fetches = new Fetches(remote, left, options)
-  const stop = (): void => fetches.wake()
-  signal?.addEventListener('abort', stop, { once: true })
+  const unread = spans.filter(({ from, to, skipped = [] }) => to === null || afterGap(skipped, from) < to)
+  if (unread.length === 0 || options.signal?.aborted) return
+  await learnTopics(remote, unread)
+  const reading = new Reading(remote, unread, options)
   try {
-    while (left.size > 0 && !isAborted()) {
-      await fetches.send(left)
-      const answered = await fetches.next()
-      const read: Iterable<ReadRecords>[] = []
-      for (const { progress, result, error, isHidden } of answered) {
-        if (error !== null) {
-          await recover(remote, progress, error, options)
-          advance(left, progress, progress.offset)
-          fetches.forgetLeaders()
-        } else if (result !== null) {
-          if (isHidden) awaitTransaction(remote, progress)
-          if (result.sound.length > 0) read.push(recordsOf({ ...progress }, result))
-          advance(left, progress, afterGap(progress.skipped, result.nextOffset))
-        }
-      }
-      if (answered.some(each => mayPass(each.error))) await pause(PAUSE_MS)
-      // Sends the next fetch before yielding the current records, so that the fetch is in flight while the caller
-      // works.
-      if (read.length > 0 && left.size > 0) await fetches.send(left)
-      for (const results of read) {
-        for (const result of results) {
-          // The caller may have aborted the signal while it handled the previous result.
-          if (isAborted()) return
-          yield result
-        }
-      }
-      fetches.mayGrow = true
-    }
+    yield* reading.records()
   } finally {
-    signal?.removeEventListener('abort', stop)
+    reading.close()
   }
 }
 
@@ -157,305 +100,242 @@ export async function hasRecords(remote: Remote, span: Span): Promise<boolean> {
   return false
 }
 
-/** A partition that has advanced goes to the end of the next fetch, because only the first one with records may have a
- *  batch above the size limit (KIP-74). */
-function advance(left: Set<Progress>, progress: Progress, offset: Offset): void {
-  if (offset > progress.offset) {
-    progress.unreadableSinceMs = undefined
-    progress.hiddenSinceMs = undefined
-    left.delete(progress)
-    left.add(progress)
+/** The lookup of a range has usually loaded the metadata already. */
+async function learnTopics(remote: Remote, spans: readonly Span[]): Promise<void> {
+  const names = [...new Set(spans.map(each => each.topic))]
+  const isKnown = (span: Span): boolean =>
+    span.log !== undefined && remote.cluster.topics.partition(span)?.leaderEpoch === span.log.leaderEpoch
+  if (!spans.every(isKnown)) {
+    const topics = new Map((await topicsOf(remote, names)).map(each => [each.name, each]))
+    for (const { topic, partition } of spans) partitionOf(topics.get(topic)!, partition)
   }
-  progress.offset = offset
-  if (progress.to !== null && offset >= progress.to) left.delete(progress)
+  remote.cluster.track(names)
 }
 
-function awaitTransaction(remote: Remote, progress: Progress): void {
-  const { topic, partition, offset, to } = progress
-  if (to === null) return
-  progress.hiddenSinceMs ??= performance.now()
-  const waitedMs = performance.now() - progress.hiddenSinceMs
-  const what = `topic ${topic}, partition ${partition}: an open transaction hides the records from offset ${offset} on`
-  if (waitedMs >= TRANSACTION_WAIT_MS)
-    throw new MoldauError('ERR_REQUEST_FAILED', `${what}; to end before it, add --open-transactions stop`)
-  if (waitedMs >= TRANSACTION_NOTED_MS) remote.noteWait(what)
+class SpanBuffer extends PartitionBuffer {
+  readonly times: Times | undefined
+  /** The next offset for the caller. */
+  offset: Offset
+  /** Since when an open transaction hides this offset. */
+  hidden: { readonly offset: Offset; readonly sinceMs: number } | undefined
+
+  constructor(span: Span, topicId: string | undefined) {
+    const { from, to, log, skipped = [] } = span
+    super({ ...span, topicId: log?.topicId ?? topicId })
+    this.times = span.times
+    this.skipped = skipped
+    this.fetchEnd = to ?? Number.POSITIVE_INFINITY
+    this.required = log && { offset: to ?? from, leaderEpoch: log.leaderEpoch }
+    this.offset = afterGap(skipped, from)
+    this.moveTo(this.offset)
+  }
 }
 
-interface Answer {
-  readonly leader: BrokerId
-  readonly asked: readonly Progress[]
-  readonly partitions: readonly ReadPartition[]
-  readonly elapsedMs: number
-}
-
-/** Keeps at most one fetch open for each leader, and returns the responses in the order of arrival. */
-class Fetches {
-  /** False until the caller has taken a whole response, because many callers want only the first records. */
-  mayGrow = false
+class Reading implements FetchObserver {
   readonly #remote: Remote
   readonly #o: ReadOptions
-  /** Leaders with a fetch in flight, or with a response that `next` has not returned yet. */
-  readonly #busy = new Set<BrokerId>()
-  readonly #answered: Answer[] = []
-  #leaders: ReadonlyMap<Progress, BrokerId> | null
-  #failure: unknown = null
-  #wake: (() => void) | null = null
+  readonly #fetcher: Fetcher
+  /** The partitions that have not reached their end. */
+  readonly #buffers = new Map<string, SpanBuffer>()
+  /** Those with records or a failure, in the order of their turns. */
+  readonly #ready = new Set<SpanBuffer>()
+  #changed = new Latch()
+  #failure: unknown
+  #checkedMs = performance.now()
+  /** Many callers want only the first records, so the fetches grow only after a whole response was taken. */
+  #hasTakenResponse = false
 
-  constructor(remote: Remote, left: ReadonlySet<Progress>, options: ReadOptions) {
+  constructor(remote: Remote, spans: readonly Span[], options: ReadOptions) {
+    const { cluster } = remote
+    const fillsResponses = (): boolean => this.#hasTakenResponse
     this.#remote = remote
     this.#o = options
-    const leaders = new Map([...left].map(each => [each, each.log?.leaderId ?? -1]))
-    this.#leaders = [...leaders.values()].includes(-1) ? null : leaders
-  }
-
-  forgetLeaders(): void {
-    this.#leaders = null
-  }
-
-  /** Sends a fetch to each leader that has no open fetch. */
-  async send(left: ReadonlySet<Progress>): Promise<void> {
-    this.#leaders ??= await leadersOf(this.#remote, left)
-    for (const [leader, asked] of unaskedByLeader(left, this.#leaders)) {
-      if (this.#busy.has(leader)) continue
-      this.#busy.add(leader)
-      for (const each of asked) each.isAsked = true
-      const sentMs = performance.now()
-      void fetchFrom(this.#remote, leader, asked, this.#o.isolation)
-        .then(
-          partitions => this.#answered.push({ leader, asked, partitions, elapsedMs: performance.now() - sentMs }),
-          error => {
-            this.#failure ??= error
-          }
-        )
-        .finally(() => this.wake())
-    }
-  }
-
-  /** Returns the partitions in the next response. Returns an empty list after a call of `wake`. */
-  async next(): Promise<readonly ReadPartition[]> {
-    if (this.#answered.length === 0 && this.#failure === null && this.#o.signal?.aborted !== true) {
-      await new Promise<void>(resolve => {
-        this.#wake = resolve
-      })
-    }
-    if (this.#failure !== null) throw this.#failure
-    const answer = this.#answered.shift()
-    if (answer === undefined) return []
-    this.#busy.delete(answer.leader)
-    for (const each of answer.asked) each.isAsked = false
-    if (this.mayGrow) resize(answer)
-    return answer.partitions
-  }
-
-  wake(): void {
-    this.#wake?.()
-    this.#wake = null
-  }
-}
-
-/** Divides the next response among the partitions that are behind, in proportion to their bytes in this one. */
-function resize({ partitions, elapsedMs }: Answer): void {
-  const total = partitions.reduce((sum, each) => sum + (each.result?.sound.length ?? 0), 0)
-  const growth = Math.min(RESPONSE_BYTES / total, TRANSFER_MS / elapsedMs)
-  for (const { progress, result } of partitions) {
-    progress.maxBytes = PARTITION_BYTES
-    if (result === null || result.nextOffset === progress.offset) continue
-    const { sound, nextOffset, fetched } = result
-    const responsesLeft = ((progress.to ?? fetched.highWatermark) - nextOffset) / (nextOffset - progress.offset)
-    // The sizes of records vary, so the estimate of the rest has a margin.
-    const bytes = Math.floor(sound.length * Math.min(growth, responsesLeft + 1))
-    if (bytes > PARTITION_BYTES) progress.maxBytes = bytes
-  }
-}
-
-function unaskedByLeader(
-  left: ReadonlySet<Progress>,
-  leaders: ReadonlyMap<Progress, BrokerId>
-): Map<BrokerId, Progress[]> {
-  // After a leader change, a fetch for a partition may still be in flight to the previous leader.
-  const unasked = [...left].filter(each => !each.isAsked)
-  return groupedBy(unasked, each => leaders.get(each) as BrokerId)
-}
-
-async function leadersOf(remote: Remote, left: ReadonlySet<Progress>): Promise<ReadonlyMap<Progress, BrokerId>> {
-  return await remote.persist(async () => {
-    const topics = await topicsOf(remote, [...new Set([...left].map(each => each.topic))])
-    const infos = new Map(topics.map(each => [each.name, each]))
-    return new Map([...left].map(each => [each, leaderOf(infos, each)]))
-  })
-}
-
-interface Received {
-  readonly fetched: Fetched
-  /** The batches before the first incomplete or corrupt one. */
-  readonly sound: Buffer
-  readonly nextOffset: Offset
-}
-
-interface ReadPartition {
-  readonly progress: Progress
-  readonly result: Received | null
-  readonly error: Error | null
-  /** Whether an open transaction has kept the records back. */
-  readonly isHidden?: boolean
-}
-
-async function fetchFrom(
-  remote: Remote,
-  leader: BrokerId,
-  asked: readonly Progress[],
-  isolation: Isolation = 'read_committed'
-): Promise<readonly ReadPartition[]> {
-  const request = {
-    maxWaitMs: MAX_WAIT_MS,
-    minBytes: 1,
-    maxBytes: RESPONSE_BYTES,
-    isolationLevel: isolation === 'read_committed' ? 1 : 0,
-    topics: asked.map(({ topic, partition, offset: fetchOffset, log, skipped, size, maxBytes }) => {
-      const wanted = {
-        partition,
-        fetchOffset,
-        partitionMaxBytes: Math.min(maxBytes, size.before(skipped, fetchOffset)),
-        currentLeaderEpoch: log?.leaderEpoch ?? -1
+    const fetchOptions = {
+      cluster,
+      isolationLevel: options.isolation === 'read_uncommitted' ? READ_UNCOMMITTED : READ_COMMITTED,
+      rackId: '',
+      minBytes: 1,
+      maxBytes: RESPONSE_BYTES,
+      maxBytesPerPartition: PARTITION_BYTES,
+      maxWaitMs: LONGEST_WAIT_MS,
+      maxBufferedBytes: BUFFERED_BYTES,
+      timeoutMs: cluster.transport.requestTimeoutMs,
+      sharesConnections: true,
+      get fillsResponses() {
+        return fillsResponses()
       }
-      return { topic, topicId: log?.topicId ?? ZERO_UUID, partitions: [wanted] }
-    })
+    }
+    this.#fetcher = new Fetcher(fetchOptions, this)
+    this.#add(spans)
+    options.signal?.addEventListener('abort', this.#wake)
   }
-  const upTo = asked.every(each => each.log !== undefined) ? FETCH_BY_ID : FETCH_BY_NAME
-  let response: ResponseOf<typeof fetch>
-  let topicIds: ReadonlyMap<string | null, Uuid>
-  try {
-    response = await remote.to(leader, fetch, request, { upTo, partitions: asked, waitMs: MAX_WAIT_MS })
-    if (response.errorCode !== ErrorCode.NONE) throw new ResponseError(response.errorCode, `broker ${leader}`)
-    topicIds = await idsOfDamaged(remote, response)
-  } catch (error) {
-    if (!isFailure(error)) throw error
-    return asked.map(progress => ({ progress, result: null, error }))
+
+  readonly #wake = (): void => this.#changed.open()
+
+  #add(spans: readonly Span[]): void {
+    for (const each of spans)
+      this.#buffers.set(keyOf(each), new SpanBuffer(each, this.#remote.cluster.topicIdOf(each.topic)))
+    this.#fetcher.assign([...this.#buffers.values()])
   }
-  return response.responses.flatMap(({ topic, topicId, partitions }) =>
-    partitions.flatMap(fetched => {
-      const progress = asked.find(
-        each => each.partition === fetched.partitionIndex && (each.topic === topic || each.log?.topicId === topicId)
-      )
-      return progress === undefined ? [] : [partitionOf(progress, fetched, leader, topicIds.get(topic) ?? topicId)]
-    })
-  )
+
+  close(): void {
+    this.#o.signal?.removeEventListener('abort', this.#wake)
+    this.#fetcher.close()
+  }
+
+  async *records(): AsyncGenerator<ReadRecords, void, undefined> {
+    const { signal, key } = this.#o
+    while (this.#buffers.size > 0 && !signal?.aborted) {
+      const [buffer] = this.#ready
+      // The records that have arrived come before a failure.
+      if (buffer === undefined && this.#failure !== undefined) throw this.#failure
+      if (performance.now() > this.#checkedMs + CHECK_MS) this.#check()
+      if (buffer === undefined) {
+        this.#changed = new Latch()
+        await within(CHECK_MS, this.#changed.opened)
+        continue
+      }
+      const [chunk] = buffer.chunks
+      for (const each of chunk === undefined ? [] : recordsOf(buffer, chunk, key)) {
+        yield each
+        if (signal?.aborted) return
+      }
+      this.#hasTakenResponse = true
+      this.#advance(buffer, chunk?.endOffset ?? (await this.#offsetAfterFailure(buffer)))
+    }
+  }
+
+  #advance(buffer: SpanBuffer, offset: Offset): void {
+    buffer.offset = offset
+    buffer.moveTo(offset)
+    this.#ready.delete(buffer)
+    if (offset >= buffer.fetchEnd) {
+      this.#buffers.delete(buffer.key)
+      this.#fetcher.remove(buffer)
+      return
+    }
+    if (buffer.chunks.length > 0 || buffer.failure !== undefined) this.#ready.add(buffer)
+    this.#fetcher.wake(buffer)
+  }
+
+  /** Throws unless the records at the offset were deleted. */
+  async #offsetAfterFailure({ topic, partition, offset, failure, fetchEnd, skipped }: SpanBuffer): Promise<Offset> {
+    if (failure instanceof CorruptBatch && failure.nextOffset !== undefined) {
+      const leader = this.#remote.cluster.leaderOf({ topic, partition })
+      const what = `topic ${topic}, partition ${partition}: broker ${leader} has sent a corrupt batch for offset ${offset}`
+      const advice = `If its header is intact, a reader can continue at offset ${Math.max(offset + 1, failure.nextOffset)}`
+      throw new MoldauError('ERR_CORRUPT_BATCH', `${what}. ${advice}`)
+    }
+    if (!hasErrorCode(failure, ErrorCode.OFFSET_OUT_OF_RANGE) || failure?.truncatedAt !== undefined) throw failure
+    const [start] = await offsetsAt(this.#remote, [{ topic, partition, timestamp: START }])
+    if (start === undefined || start.offset <= offset) throw failure
+    this.#o.onGap?.({ topic, partition, from: offset, to: Math.min(start.offset, fetchEnd) })
+    return afterGap(skipped, start.offset)
+  }
+
+  #check(): void {
+    this.#checkedMs = performance.now()
+    for (const each of this.#buffers.values()) this.#checkTransaction(each)
+    if (!this.#o.readsAddedPartitions) return
+    const { cluster } = this.#remote
+    cluster.refreshIfOlder(ADDED_PARTITIONS_MS).catch(ignore)
+    const names = new Set(Array.from(this.#buffers.values(), each => each.topic))
+    const spans = [...names].flatMap(topic =>
+      Array.from({ length: cluster.partitionCount(topic) }, (_, partition) => ({ topic, partition, from: 0, to: null }))
+    )
+    this.#add(spans.filter(each => !this.#buffers.has(keyOf(each))))
+  }
+
+  #checkTransaction(buffer: SpanBuffer): void {
+    const { topic, partition, offset, readableEnd, highWatermark, fetchEnd } = buffer
+    if (offset < readableEnd || offset >= highWatermark || !Number.isFinite(fetchEnd)) return
+    if (buffer.hidden?.offset !== offset) buffer.hidden = { offset, sinceMs: performance.now() }
+    const waitedMs = performance.now() - buffer.hidden.sinceMs
+    const what = `topic ${topic}, partition ${partition}: an open transaction hides the records from offset ${offset} on`
+    if (waitedMs >= TRANSACTION_WAIT_MS)
+      throw new MoldauError('ERR_REQUEST_FAILED', `${what}; to end before it, add --open-transactions stop`)
+    if (waitedMs >= TRANSACTION_NOTED_MS) this.#remote.noteWait(what)
+  }
+
+  onFetched(buffer: PartitionBuffer): void {
+    this.#ready.add(buffer as SpanBuffer)
+    this.#wake()
+  }
+
+  onFailure(error: unknown): void {
+    this.#failure ??= error
+    this.#fetcher.close()
+    this.#wake()
+  }
+
+  onRetry(retry: FetchRetry): void {
+    for (const buffer of retry.buffers) {
+      const failure = this.#finalErrorOf(buffer, retry)
+      if (failure !== undefined) this.onFailure(failure)
+    }
+  }
+
+  /** Undefined while the partition is to be fetched again. A span without an end outlasts any outage. */
+  #finalErrorOf(buffer: PartitionBuffer, { error, nodeId, response }: FetchRetry): Error | undefined {
+    const { cluster } = this.#remote
+    const { topic, partition, failingSinceMs } = buffer
+    const where = `topic ${topic}, partition ${partition}`
+    const topicId = cluster.topicIdOf(topic)
+    if (cluster.lacks(topic) || (buffer.topicId !== undefined && (topicId ?? buffer.topicId) !== buffer.topicId))
+      return new MoldauError('ERR_REQUEST_FAILED', `topic ${topic} was deleted or replaced while it was read`)
+    if (response !== undefined && response.damageEndOffset >= 0) {
+      const { damageStartOffset: firstOffset, damageEndOffset } = response
+      const range = { topic, topicId: topicId ?? ZERO_UUID, partition, firstOffset, lastOffset: damageEndOffset - 1 }
+      const what = `offsets ${firstOffset} to ${range.lastOffset} are corrupt on broker ${nodeId}, which has found no intact copy`
+      return new MoldauError('ERR_CORRUPT_BATCH', `${where}: ${what}. ${waysPast(nodeId, range)}`)
+    }
+    const failingMs = performance.now() - failingSinceMs!
+    if (hasErrorCode(error, ErrorCode.KAFKA_STORAGE_ERROR)) {
+      if (failingMs >= (this.#o.storageWaitMs ?? Number.POSITIVE_INFINITY))
+        return new ResponseError(ErrorCode.KAFKA_STORAGE_ERROR, where, UNREADABLE)
+      if (failingMs >= STORAGE_NOTED_MS) this.#remote.noteWait(`topic ${topic}: ${UNREADABLE}`)
+      return undefined
+    }
+    const cause = nodeId < 0 ? new ResponseError(ErrorCode.LEADER_NOT_AVAILABLE, where) : error
+    const last = this.#remote.lastErrorAfter(failingMs, cause)
+    return Number.isFinite(buffer.fetchEnd) ? last : undefined
+  }
 }
 
-/** The advice about damaged records has the id of their topic. */
-async function idsOfDamaged(
-  remote: Remote,
-  { responses }: ResponseOf<typeof fetch>
-): Promise<Map<string | null, Uuid>> {
-  const damaged = responses.filter(
-    ({ topic, partitions }) => topic && partitions.some(each => each.damageEndOffset >= 0)
-  )
-  if (damaged.length === 0) return new Map()
-  const { topics } = await remote.metadata(damaged.map(each => each.topic))
-  return new Map(topics.map(({ name, topicId }) => [name, topicId]))
-}
-
-function partitionOf(progress: Progress, fetched: Fetched, leader: BrokerId, topicId: Uuid): ReadPartition {
-  const { topic, partition } = progress
-  const sound = fetched.records?.subarray(0, soundBytes(fetched.records)) ?? Buffer.alloc(0)
-  const damage = sound.length > 0 ? null : damageIn(progress, fetched, leader, topicId)
-  if (damage !== null) return { progress, result: null, error: damage }
-  if (fetched.errorCode !== ErrorCode.NONE) {
-    const why = fetched.errorCode === ErrorCode.KAFKA_STORAGE_ERROR ? UNREADABLE : null
-    const error = new ResponseError(fetched.errorCode, `topic ${topic}, partition ${partition}`, why, 'READ')
-    return { progress, result: null, error }
-  }
-  const isHidden =
-    sound.length === 0 && fetched.lastStableOffset <= progress.offset && progress.offset < fetched.highWatermark
-  const result = { fetched, sound, nextOffset: offsetAfter(progress, sound) }
-  progress.size.noteResponse(sound.length, result.nextOffset - progress.offset)
-  return { progress, result, error: null, isHidden }
-}
-
-/** The failure if the records at the fetch offset are damaged: the broker has found no good copy, or has sent a batch with
- *  a wrong checksum. Apache Kafka checks none. */
-function damageIn(
-  { topic, partition, offset }: Progress,
-  fetched: Fetched,
-  leader: BrokerId,
-  topicId: Uuid
-): MoldauError | null {
-  const where = `topic ${topic}, partition ${partition}`
-  const { damageStartOffset: firstOffset, damageEndOffset, records } = fetched
-  if (damageEndOffset >= 0) {
-    const range = { topic, topicId, partition, firstOffset, lastOffset: damageEndOffset - 1 }
-    const what = `offsets ${firstOffset} to ${range.lastOffset} are corrupt on broker ${leader}, which has found no intact copy`
-    return new MoldauError('ERR_CORRUPT_BATCH', `${where}: ${what}. ${waysPast(leader, range)}`)
-  }
-  // Apache Kafka may cut off even the first batch of a partition.
-  if (!records || records.length < BATCH_HEADER_BYTES || sizeInBytes(records, 0) > records.length) return null
-  const last = Math.max(offset, lastOffset(records, 0))
-  return new MoldauError(
-    'ERR_CORRUPT_BATCH',
-    `${where}: broker ${leader} has sent a corrupt batch for offset ${offset}. If its header is intact, a reader can continue at offset ${last + 1}`
-  )
-}
-
-/** The offset after the batches of a response. They may go beyond `to`. The result is then at least `to`, even if
- *  compaction has removed the last records of the span. */
-function offsetAfter({ offset, to }: Progress, buffer: Buffer): Offset {
-  let next = offset
-  for (const position of batchesOf(buffer)) {
-    if (to !== null && baseOffset(buffer, position) >= to) return Math.max(next, to)
-    next = Math.max(next, lastOffset(buffer, position) + 1)
-  }
-  return next
-}
-
-/** Yields the records from `offset` on, without control records and records of aborted transactions. Decoded records
- *  can need many times the memory of their batches, so it decodes PARTITION_BYTES at a time. */
+/** Yields the records of the span, without control records and records of aborted transactions. */
 function* recordsOf(
-  { topic, partition, offset, to, key, times }: Progress,
-  { fetched, sound, nextOffset }: Received
+  { topic, partition, offset: fromOffset, fetchEnd, times }: SpanBuffer,
+  { records: batches, aborted }: Chunk,
+  key: Uint8Array | undefined
 ): Generator<ReadRecords, void, undefined> {
-  const filter = new CommittedBatches(fetched.abortedTransactions)
+  const filter = new CommittedBatches(aborted)
   let records: LogRecord[] = []
   let compression: Codec = 'none'
   let partStart = 0
-  for (const position of batchesOf(sound)) {
-    const firstOffset = baseOffset(sound, position)
-    if (firstOffset >= nextOffset) break
-    if (position + sizeInBytes(sound, position) - partStart > PARTITION_BYTES) {
+  let nextOffset = fromOffset
+  for (const position of batchesOf(batches)) {
+    const firstOffset = baseOffset(batches, position)
+    if (magic(batches, position) !== MAGIC) {
+      const what = `topic ${topic}, partition ${partition}: offset ${firstOffset} has a format before Apache Kafka 0.11`
+      throw new MoldauError('ERR_UNSUPPORTED_VERSION', what)
+    }
+    // Compaction may have removed the last records of the span.
+    if (firstOffset >= fetchEnd) {
+      nextOffset = Math.max(nextOffset, fetchEnd)
+      break
+    }
+    if (position + sizeInBytes(batches, position) - partStart > PARTITION_BYTES) {
       if (records.length > 0) yield { topic, partition, records, nextOffset: firstOffset, compression }
       records = []
       partStart = position
     }
-    if (!filter.includes(sound, position)) continue
-    compression = compressionOf(sound, position)
-    for (const record of decodeRecords(sound, position, { fromOffset: offset, key })) {
-      if (to !== null && record.offset >= to) break
+    nextOffset = Math.max(nextOffset, lastOffset(batches, position) + 1)
+    if (!filter.includes(batches, position) || recordCount(batches, position) === 0) continue
+    compression = compressionOf(batches, position)
+    for (const record of decodeRecords(batches, position, { fromOffset, key })) {
+      if (record.offset >= fetchEnd) break
       if (times === undefined || isWithin(times, record.timestamp)) records.push(record)
     }
   }
   if (records.length > 0) yield { topic, partition, records, nextOffset, compression }
-}
-
-/** Prepares the next attempt. Throws if that cannot help. */
-async function recover(remote: Remote, progress: Progress, error: Error, options: ReadOptions): Promise<void> {
-  const { onGap, storageWaitMs = Number.POSITIVE_INFINITY } = options
-  if (hasErrorCode(error, ErrorCode.KAFKA_STORAGE_ERROR)) {
-    progress.unreadableSinceMs ??= performance.now()
-    const waitedMs = performance.now() - progress.unreadableSinceMs
-    if (waitedMs >= storageWaitMs) throw error
-    if (waitedMs >= STORAGE_NOTED_MS) remote.noteWait(`topic ${progress.topic}: ${UNREADABLE}`)
-  }
-  if (error instanceof ResponseError && error.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
-    const { topic, partition, offset } = progress
-    const [start] = await offsetsAt(remote, [{ topic, partition, timestamp: START }])
-    if (start === undefined || start.offset <= offset) throw error
-    onGap?.({ topic, partition, from: offset, to: Math.min(start.offset, progress.to ?? start.offset) })
-    progress.offset = start.offset
-    return
-  }
-  if (!mayPass(error)) throw error
-  const { log, to, offset } = progress
-  if (log !== undefined && CHANGES_OF_LOG.some(code => hasErrorCode(error, code)))
-    progress.log = await remote.persist(() => continuedLog(remote, progress, log, to ?? offset))
-  // The reader retries without a time limit, and this error need not end by itself.
-  if (hasErrorCode(error, ErrorCode.UNKNOWN_SERVER_ERROR)) remote.noteWait(error.message)
 }

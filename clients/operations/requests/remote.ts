@@ -60,7 +60,12 @@ export class Remote extends ClusterRequests {
       }
     }
     const seeds = async () => options.addresses
-    const cluster = new Cluster({ transport, seeds, metadataMaxAgeMs: 0, mayCreateTopics: false })
+    const cluster = new Cluster({
+      transport,
+      seeds,
+      metadataMaxAgeMs: Number.POSITIVE_INFINITY,
+      mayCreateTopics: false
+    })
     super(cluster, operation => this.#retry(() => this.#explained(operation), mayPass))
     this.#o = options
     if (options.signal?.aborted) this.close()
@@ -180,35 +185,48 @@ export class Remote extends ClusterRequests {
     }
   }
 
+  get apiTimeoutMs(): number {
+    return this.#o.apiTimeoutMs ?? API_TIMEOUT_MS
+  }
+
+  /** For an operation that has been failing for this long. Returns the error for the user if its time is up. */
+  lastErrorAfter(failingMs: number, cause: Error): Error | undefined {
+    const error = this.explain(cause) as Error
+    if (failingMs > WAIT_NOTED_MS) this.noteWait(error.message)
+    return failingMs + RETRY_MS > this.apiTimeoutMs ? error : undefined
+  }
+
   /** Rejects with the last failure when the timeout expires. */
   async #retry<T>(operation: () => Promise<T>, isRetried: (error: unknown) => boolean): Promise<T> {
     const startMs = performance.now()
-    const endMs = startMs + (this.#o.apiTimeoutMs ?? API_TIMEOUT_MS)
     for (;;) {
       try {
         return await operation()
       } catch (error) {
-        if (!isRetried(error) || performance.now() + RETRY_MS > endMs) throw error
-        if (performance.now() - startMs > WAIT_NOTED_MS) this.noteWait((error as Error).message)
+        if (!isRetried(error) || this.lastErrorAfter(performance.now() - startMs, error as Error)) throw error
         await pause(RETRY_MS)
       }
     }
   }
 
-  /** Adds the broker and its address to the failure of a connection. */
   async #explained<T>(operation: () => Promise<T>, knownId?: BrokerId): Promise<T> {
     try {
       return await operation()
     } catch (cause) {
-      if (!(cause instanceof ConnectionFailure)) throw cause
-      if (this.cluster.brokers.isClosed) throw closedError()
-      const address = addressText(cause.address)
-      const nodeId = knownId ?? this.#idAt(cause.address)
-      if (this.#isExcluded(cause.address)) throw excludedError(nodeId)
-      const who = nodeId < 0 ? `the broker at ${address}` : `broker ${nodeId} advertises ${address}`
-      const why = cause.code === 'ERR_REFUSED' ? listenerProblem('refused') : cause.message
-      throw new MoldauError(cause.code, `${who}: ${why}`, { cause })
+      throw this.explain(cause, knownId)
     }
+  }
+
+  /** Adds the broker and its address to the failure of a connection. */
+  explain(cause: unknown, knownId?: BrokerId): unknown {
+    if (!(cause instanceof ConnectionFailure)) return cause
+    if (this.cluster.brokers.isClosed) return closedError()
+    const address = addressText(cause.address)
+    const nodeId = knownId ?? this.#idAt(cause.address)
+    if (this.#isExcluded(cause.address)) return excludedError(nodeId)
+    const who = nodeId < 0 ? `the broker at ${address}` : `broker ${nodeId} advertises ${address}`
+    const why = cause.code === 'ERR_REFUSED' ? listenerProblem('refused') : cause.message
+    return new MoldauError(cause.code, `${who}: ${why}`, { cause })
   }
 
   /** -1 if no broker advertises the address. */

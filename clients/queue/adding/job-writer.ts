@@ -1,26 +1,28 @@
-// Adds jobs to a queue, in the order of the calls. The calls that arrive while a write is in flight share the next one.
+// Adds jobs to a queue. Calls are checked and sent in their order, and each then waits only for its own partitions.
 // The connections stay open for further calls, but do not keep the process alive.
 import type { Socket } from 'node:net'
 import type { Address, Network } from '../../../broker/net/network.ts'
 import { keepingAlive } from '../../../broker/runtime/clock.ts'
+import { hasMeaning } from '../../cluster/errors.ts'
+import { ignore } from '../../cluster/waiting.ts'
+import { type OutgoingRecord, type Recipient, RecordSender } from '../../operations/requests/record-sender.ts'
 import { Remote } from '../../operations/requests/remote.ts'
-import { type OutgoingRecord, RecordWriter } from '../../operations/requests/writer.ts'
+import { topicsOf } from '../../operations/requests/topics.ts'
 import type { QueueOptions } from '../options.ts'
 import { connectionOf } from '../preparation.ts'
 import { DelayCheck } from './delay-check.ts'
 
-interface Call {
+interface Call extends Recipient {
   readonly records: readonly OutgoingRecord[]
-  unacknowledged: number
-  readonly resolve: () => void
   readonly reject: (error: unknown) => void
 }
 
-interface Producer {
+interface Client {
   readonly remote: Remote
-  readonly writer: RecordWriter
-  describedMs: number
+  readonly sender: RecordSender
   readonly delays: DelayCheck
+  /** When the partitions of each topic were last asked for. */
+  readonly describedMs: Map<string, number>
 }
 
 /** After partitions were added, writers disagree about the partition of a key for this long. */
@@ -30,13 +32,14 @@ const BATCH_BYTES = 32 * 1024
 
 export class JobWriter {
   readonly #o: QueueOptions
-  readonly #waiting: Call[] = []
-  /** The calls whose records are being written. A record's origin is the index of its call. */
-  #writing: readonly Call[] = []
+  /** The calls whose jobs the producer has not got yet. */
+  readonly #unsent = new Set<Call>()
+  #isScheduled = false
   #lastWork: Promise<void> = Promise.resolve()
-  #producer: Producer | null = null
-  /** The brokers that the previous producer knew, in case the bootstrap broker has failed. */
+  #client: Client | undefined
+  /** The brokers that the previous client knew, in case the bootstrap broker has failed. */
   #knownAddresses: readonly Address[] = []
+  #hasFailed = false
 
   constructor(options: QueueOptions) {
     this.#o = options
@@ -45,8 +48,17 @@ export class JobWriter {
   async add(records: readonly OutgoingRecord[]): Promise<void> {
     if (records.length === 0) return
     await new Promise<void>((resolve, reject) => {
-      this.#waiting.push({ records, unacknowledged: records.length, resolve, reject })
-      if (this.#waiting.length === 1) this.#lastWork = keepingAlive(this.#lastWork.then(() => this.#writeWaiting()))
+      let unacknowledged = records.length
+      const onStored = (): void => {
+        if (--unacknowledged === 0) resolve()
+      }
+      const onRefused = ({ topic }: OutgoingRecord, error: Error): void => {
+        reject(error)
+        if (!hasMeaning(error, 'too-large')) this.#failUnsent(error, topic)
+      }
+      this.#unsent.add({ records, reject, onStored, onRefused })
+      if (!this.#isScheduled) this.#lastWork = keepingAlive(this.#lastWork.then(() => this.#sendCalls()))
+      this.#isScheduled = true
     })
   }
 
@@ -56,68 +68,78 @@ export class JobWriter {
     return this.#lastWork
   }
 
-  async #writeWaiting(): Promise<void> {
-    this.#writing = this.#waiting.splice(0)
-    if (this.#writing.length === 0) return
+  async #sendCalls(): Promise<void> {
+    this.#isScheduled = false
+    const calls = [...this.#unsent]
     try {
-      this.#producer ??= await this.#connect()
-      await this.#refuseUnkeptDelays(this.#producer)
-      await this.#write(this.#producer)
+      // A new client fails at once if no broker responds.
+      if (this.#hasFailed && !this.#client?.remote.cluster.isConnected()) await this.#disconnect()
+      this.#hasFailed = false
+      if (calls.length === 0) return
+      this.#client ??= await this.#connect()
     } catch (error) {
-      // The waiting calls fail too, because their jobs would otherwise be stored without the earlier jobs of their keys.
-      for (const call of [...this.#writing, ...this.#waiting.splice(0)]) call.reject(error)
-      this.#disconnect()
+      return this.#failUnsent(error)
     }
-    this.#writing = []
+    const { sender, delays } = this.#client
+    await this.#describeTopics(this.#client, calls)
+    const refusals = await delays.refusals(calls)
+    for (const call of calls.filter(each => this.#unsent.delete(each))) {
+      if (refusals.has(call)) call.reject(refusals.get(call))
+      else for (const record of call.records) sender.send(record, call)
+    }
+    sender.endTurn()
+    // The producer's timer keeps the process alive until then.
+    void sender.producer.idle()
   }
 
-  async #write(producer: Producer): Promise<void> {
-    const { writer } = producer
-    if (performance.now() - producer.describedMs > METADATA_AGE_MS) {
-      producer.describedMs = performance.now()
-      writer.forgetTopics()
-    }
-    try {
-      for (const [origin, { records }] of this.#writing.entries()) {
-        for (const record of records) await writer.write({ ...record, origin })
-      }
-    } finally {
-      await writer.flush()
+  /** Their jobs would otherwise be stored without the earlier jobs of their keys. */
+  #failUnsent(error: unknown, topic?: string): void {
+    this.#hasFailed = true
+    for (const call of this.#unsent) {
+      if (topic !== undefined && !call.records.some(each => each.topic === topic)) continue
+      this.#unsent.delete(call)
+      call.reject(error)
     }
   }
 
-  async #refuseUnkeptDelays(producer: Producer): Promise<void> {
-    const refusals = await producer.delays.refusals(this.#writing)
-    for (const [call, error] of refusals) call.reject(error)
-    this.#writing = this.#writing.filter(call => !refusals.has(call))
+  /** Only a job with a key waits for the present number of partitions. */
+  async #describeTopics({ remote, describedMs }: Client, calls: readonly Call[]): Promise<void> {
+    const { cluster } = remote
+    const startMs = performance.now()
+    const awaited = new Set<string>()
+    for (const { topic, key } of calls.flatMap(each => each.records)) {
+      if (!cluster.knows(topic) || (key !== null && startMs > describedMs.get(topic)! + METADATA_AGE_MS))
+        awaited.add(topic)
+    }
+    if (awaited.size === 0) cluster.refreshIfOlder(METADATA_AGE_MS).catch(ignore)
+    const describe = async (topic: string): Promise<void> => {
+      await topicsOf(remote, [topic])
+      cluster.track([topic])
+      describedMs.set(topic, startMs)
+    }
+    await Promise.all(Array.from(awaited, topic => describe(topic).catch(error => this.#failUnsent(error, topic))))
   }
 
-  async #connect(): Promise<Producer> {
+  async #disconnect(): Promise<void> {
+    if (this.#client === undefined) return
+    const { remote, sender } = this.#client
+    await sender.producer.idle()
+    this.#knownAddresses = remote.cluster.latest?.brokers ?? this.#knownAddresses
+    remote.close()
+    this.#client = undefined
+  }
+
+  async #connect(): Promise<Client> {
     const connection = await connectionOf(this.#o)
     const addresses = [...connection.addresses, ...this.#knownAddresses]
     const remote = await Remote.connect({ ...connection, addresses, network: unreferenced(connection.network) })
     try {
-      const writer = await RecordWriter.open(remote, {
-        batchBytes: BATCH_BYTES,
-        onAcknowledged: (_total, _topic, origins) => {
-          for (const origin of origins) {
-            const call = this.#writing[origin as number] as Call
-            if (--call.unacknowledged === 0) call.resolve()
-          }
-        },
-        onTooLarge: error => this.#writing[error.origin as number]?.reject(error)
-      })
-      return { remote, writer, describedMs: performance.now(), delays: new DelayCheck(remote, this.#o) }
+      const sender = await RecordSender.open(remote, { batchBytes: BATCH_BYTES, skipsTooLarge: true })
+      return { remote, sender, describedMs: new Map(), delays: new DelayCheck(remote, this.#o) }
     } catch (error) {
       remote.close()
       throw error
     }
-  }
-
-  #disconnect(): void {
-    this.#knownAddresses = this.#producer?.remote.cluster.latest?.brokers ?? this.#knownAddresses
-    this.#producer?.remote.close()
-    this.#producer = null
   }
 }
 

@@ -1,4 +1,5 @@
 // The parts of the fetch path that need no broker: buffers, decoding, sessions and the memory limit.
+
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { test } from 'tap'
@@ -7,11 +8,17 @@ import { PartitionBuffer } from '../../../clients/cluster/fetch/partition-buffer
 import { planFetch, type Target } from '../../../clients/cluster/fetch/plan.ts'
 import { FetchSession } from '../../../clients/cluster/fetch/session.ts'
 import { read } from '../../../clients/kafkajs/decoding/read.ts'
+import { kafkajsErrorOf } from '../../../clients/kafkajs/errors.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 
 const ALL = { maxBytes: Number.POSITIVE_INFINITY, maxMessages: Number.POSITIVE_INFINITY }
 const SIZES = { minBytes: 1, maxBytes: 10_000, maxBytesPerPartition: 1000, fillsResponses: false, maxWaitMs: 5000 }
-const budgetOf = (memoryBytes: number, linkBytes = 0) => ({ memoryBytes, linkBytes, waitMs: 500 })
+const budgetOf = (memoryBytes: number, linkBytes = 0) => ({
+  memoryBytes,
+  linkBytes,
+  responseBytes: Number.POSITIVE_INFINITY,
+  waitMs: 500
+})
 
 /** A batch of four offsets, of which compaction has left these. */
 const batchAt = (baseOffset: number, deltas = [0, 1, 2, 3], bytes = 1): Buffer =>
@@ -61,7 +68,7 @@ test('after any fetches and moves, a read returns exactly the records from the p
 test('the batches before a corrupt one are delivered', async t => {
   const buffer = bufferOf(0, batchAt(0), batchAt(4).fill(7, 65, 66), batchAt(8))
   t.equal((await read(buffer, 0, ALL)).endOffset, 4)
-  t.match(buffer.failure, { type: 'CORRUPT_MESSAGE', message: /offset 4 of topic orders, partition 0/ })
+  t.match(kafkajsErrorOf(buffer.failure), { type: 'CORRUPT_MESSAGE', message: /offset 4 of topic orders, partition 0/ })
 })
 
 test('a log may begin with messages of format 0', async t => {

@@ -1,6 +1,6 @@
 // The deadline and the memory limit of sends, on a clock that the test moves.
 import { type Test, test } from 'tap'
-import { OpenSends } from '../../../clients/cluster/produce/open-sends.ts'
+import { OpenSends, Send } from '../../../clients/cluster/produce/open-sends.ts'
 import { ignore } from '../../../clients/cluster/waiting.ts'
 
 /** The tests are synchronous, so nothing else sees the replaced clock. */
@@ -15,6 +15,11 @@ function withClock(name: string, isHard: boolean, run: (t: Test, scene: ReturnTy
   })
 }
 
+class IgnoredSend extends Send {
+  protected onSuccess = ignore
+  protected onFailure = ignore
+}
+
 function prepare(t: Test, isHard: boolean) {
   let nowMs = 0
   let check: () => void = ignore
@@ -23,12 +28,8 @@ function prepare(t: Test, isHard: boolean) {
   }
   const replaced = [t.capture(performance, 'now', () => nowMs), t.capture(globalThis, 'setTimeout', setTimer)]
   const limits = { timeoutMs: 45_000, maxBytes: 1000, isTimeoutHard: isHard, isSizeHard: isHard }
-  const sends = new OpenSends(limits, { onRejected: ignore, onExpiry: ignore })
-  const add = () => {
-    const send = sends.add({ acks: -1, timeout: 0, compression: 0 })
-    send.outcome.catch(ignore)
-    return send
-  }
+  const sends = new OpenSends(limits, ignore)
+  const add = () => new IgnoredSend(sends, { acks: -1, timeout: 0, compression: 0 })
   const suspend = (seconds: number): void => {
     nowMs += 1000 * seconds
     check()
@@ -42,12 +43,10 @@ function prepare(t: Test, isHard: boolean) {
 for (const isHard of [false, true]) {
   withClock('acknowledgements and the deadline', isHard, (t, { sends, add, wait }) => {
     const healthy = add()
-    const blocked = add()
-    blocked.blockedBy = { isFailing: true, progressMs: 0 }
     wait(40)
     sends.noteProgress(10_000)
     wait(54)
-    t.strictSame([healthy.hasEnded, blocked.hasEnded], [isHard, true])
+    t.equal(healthy.hasEnded, isHard)
     wait(1)
     t.ok(healthy.hasEnded)
   })
@@ -71,10 +70,16 @@ for (const isHard of [false, true]) {
   })
 }
 
-withClock("a partition's late first request does not extend the deadline", false, (t, { add, wait }) => {
+withClock('the transfer of a large request extends the deadline, but not the memory', false, (t, scene) => {
+  const { sends, add, wait } = scene
   const send = add()
-  send.blockedBy = { isFailing: true, progressMs: 30_000 }
-  wait(45)
+  sends.reserve(send, 2000)
+  sends.noteTransfer(20_000)
+  wait(6)
+  t.ok(sends.reserve(add(), 2000))
+  wait(58)
+  t.notOk(send.hasEnded)
+  wait(1)
   t.ok(send.hasEnded)
 })
 

@@ -5,7 +5,7 @@ import type { Send } from '../../../clients/cluster/produce/open-sends.ts'
 import { Sequences } from '../../../clients/cluster/produce/sequences.ts'
 
 let partitions = 0
-/** The numbers of an identity last for as long as it does, so each test has its own partition. */
+/** The numbers of a producer id last for as long as it does, so each test has its own partition. */
 const nextPlace = () => ({ topic: 'orders', partition: partitions++ })
 const FIRST = { producerId: 1n, producerEpoch: 0 }
 const SECOND = { producerId: 2n, producerEpoch: 0 }
@@ -18,38 +18,38 @@ function pipeline() {
   const sequences = new Sequences(nextPlace())
   const stored = batchOf(0)
   const head = batchOf(1)
-  const follower = batchOf(2, { isFollower: true })
-  sequences.stamp(stored, FIRST)
+  const follower = batchOf(2, { isPipelined: true })
+  sequences.assign(stored, FIRST)
   sequences.noteStored(stored)
-  sequences.stamp(head, FIRST)
-  sequences.stamp(follower, FIRST)
+  sequences.assign(head, FIRST)
+  sequences.assign(follower, FIRST)
   return { sequences, head, follower }
 }
 
-test('no batch follows the first one of an identity, which the leader may not know', async t => {
+test('no batch follows the first one of a producer id, which the leader may not know', async t => {
   const sequences = new Sequences(nextPlace())
-  sequences.stamp(batchOf(0), FIRST)
+  sequences.assign(batchOf(0), FIRST)
   t.notOk(sequences.mayFollow(batchOf(1)))
 })
 
-test('no batch follows after a failure, behind a repeated batch, or with an earlier stamp', async t => {
+test('no batch follows after a failure, behind a repeated batch, or with an earlier sequence', async t => {
   const { sequences, head, follower } = pipeline()
   t.strictSame([sequences.mayFollow(batchOf(3)), sequences.mayFollow(follower)], [true, false])
   sequences.noteFailure(head)
   t.notOk(sequences.mayFollow(batchOf(3)))
-  sequences.stamp(head, FIRST)
+  sequences.assign(head, FIRST)
   t.notOk(sequences.mayFollow(batchOf(3)))
 })
 
-test('a batch under a new identity waits for those in flight', async t => {
-  t.notOk(pipeline().sequences.stamp(batchOf(3, { isFollower: true }), SECOND))
+test('a batch under a new producer id waits for those in flight', async t => {
+  t.notOk(pipeline().sequences.assign(batchOf(3, { isPipelined: true }), SECOND))
 })
 
 test('a piece of a batch in doubt does not take the numbers of a predecessor that was given up', async t => {
   const { sequences, follower } = pipeline()
   const piece = batchOf(2, { whole: follower })
-  sequences.stamp(piece, FIRST)
-  t.equal(piece.stamp?.sequence, 20)
+  sequences.assign(piece, FIRST)
+  t.equal(piece.sequence?.baseSequence, 20)
 })
 
 test('a batch is certainly not stored only if its predecessor is not in doubt', async t => {
@@ -59,7 +59,7 @@ test('a batch is certainly not stored only if its predecessor is not in doubt', 
   sequences.noteFailure(Object.assign(head, { isInDoubt: true }))
   t.notOk(sequences.isBehindGap(follower))
   const piece = batchOf(1, { whole: head, recordCount: 4 })
-  sequences.stamp(piece, FIRST)
+  sequences.assign(piece, FIRST)
   sequences.noteStored(piece)
   t.ok(sequences.isBehindGap(follower), 'a stored piece proves that the whole is not stored')
 })
@@ -70,6 +70,6 @@ test('a late acknowledgement does not take back the next sequence number', async
   sequences.noteStored(follower)
   t.ok(sequences.isOvertaken(head))
   sequences.noteStored(head)
-  sequences.stamp(next, FIRST)
-  t.equal(next.stamp?.sequence, 30)
+  sequences.assign(next, FIRST)
+  t.equal(next.sequence?.baseSequence, 30)
 })

@@ -222,8 +222,8 @@ test('after a failed write, the next redrive continues with the failed step', t 
       values.map(offset => ({ offset }))
     )
     broker.faults.delay('Produce', 0)
-    broker.faults.fail('Produce', 'INVALID_RECORD')
-    await t.rejects(redrive(stage.remote, 'orders', {}), /INVALID_RECORD/)
+    broker.faults.fail('Produce', 'TOPIC_AUTHORIZATION_FAILED')
+    await t.rejects(redrive(stage.remote, 'orders', {}), /TOPIC_AUTHORIZATION_FAILED/)
     shows(t, await redrive(stage.remote, 'orders', {}), { sent: 3 })
     t.strictSame(
       (await broker.records('orders')).map(each => each.text),

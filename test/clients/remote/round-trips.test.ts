@@ -1,19 +1,25 @@
 // The round trips of the commands and the queue at their start, and the batches that the writer has in flight.
+
 import { type Test, test } from 'tap'
+import { Latch } from '../../../clients/cluster/waiting.ts'
 import { alterSettings, ofTopic } from '../../../clients/operations/requests/configs.ts'
 import { readSpans } from '../../../clients/operations/requests/reader.ts'
+import { RecordSender } from '../../../clients/operations/requests/record-sender.ts'
 import type { Remote } from '../../../clients/operations/requests/remote.ts'
 import { spansOf } from '../../../clients/operations/requests/spans.ts'
 import { topicsOf } from '../../../clients/operations/requests/topics.ts'
-import { RecordWriter, type WriterOptions } from '../../../clients/operations/requests/writer.ts'
+import { RecordWriter } from '../../../clients/operations/requests/writer.ts'
 import { prepareGroup } from '../../../clients/queue/preparation.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
+import { fetch } from '../../../protocol/messages/fetch.ts'
 import { initProducerId } from '../../../protocol/messages/init-producer-id.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
+import { produce } from '../../../protocol/messages/produce.ts'
 import { TcpProxy } from '../../../scripts/harness/proxy.ts'
 import { brokerWith, run } from '../commands/command-process.ts'
 import { QUEUE_SETTINGS } from '../queue/stage.ts'
+import { interceptAtLeaders } from './interception.ts'
 
 const ORDERS = { topic: 'orders', partition: 0 }
 const RECORDS = Array.from({ length: 21 }, (_, index) => index)
@@ -29,14 +35,14 @@ function intercept(remote: Remote, method: keyof Remote, around: (send: () => Pr
 /** Counts the longest chain of requests of which each was sent after the response to the previous one. */
 function countTrips(remote: Remote): { trips: number } {
   const counter = { trips: 0 }
-  for (const method of ['any', 'to', 'metadata', 'toCoordinator'] as const) {
-    intercept(remote, method, send => {
-      const trip = counter.trips + 1
-      return send().finally(() => {
-        counter.trips = Math.max(counter.trips, trip)
-      })
+  const count = <T>(send: () => Promise<T>): Promise<T> => {
+    const trip = counter.trips + 1
+    return send().finally(() => {
+      counter.trips = Math.max(counter.trips, trip)
     })
   }
+  for (const method of ['any', 'to', 'metadata', 'toCoordinator'] as const) intercept(remote, method, count)
+  interceptAtLeaders(remote, fetch, count)
   return counter
 }
 
@@ -49,20 +55,21 @@ async function stored(remote: Remote, topic = 'orders'): Promise<number[]> {
 }
 
 /** Each record is a batch. The record `large` exceeds the limit of the topic orders. */
-async function writing(t: Test, large = -1, options: WriterOptions = {}) {
+async function writing(t: Test, large = -1) {
   const { remote } = await brokerWith(t, { orders: 1, other: 1 })
   await alterSettings(remote, ofTopic('orders'), [{ name: 'max.message.bytes', value: String(LIMIT_BYTES) }], [])
   const client = await remote.another()
   t.teardown(() => client.close())
-  const writer = await RecordWriter.open(client, { batchBytes: 1, ...options })
-  const writeAll = async (topic = 'orders'): Promise<void> => {
-    for (const origin of RECORDS) {
-      const value = Buffer.from(String(origin).padEnd(origin === large ? LIMIT_BYTES : 0))
-      await writer.write({ topic, key: null, value, origin })
-    }
+  const writer = await RecordWriter.open(client, { batchBytes: 1 })
+  const records = RECORDS.map(origin => {
+    const value = Buffer.from(String(origin).padEnd(origin === large ? LIMIT_BYTES : 0))
+    return { topic: 'orders', key: null, value, origin }
+  })
+  const writeAll = async (): Promise<void> => {
+    for (const each of records) await writer.write(each)
     await writer.flush()
   }
-  return { remote, client, writer, writeAll }
+  return { remote, client, writer, records, writeAll }
 }
 
 test('a range is read with one request for metadata after the one that has found the partitions', async t => {
@@ -116,10 +123,13 @@ for (const [args, second] of [
 test('the writer sends the first batch alone, and then has five in flight', async t => {
   const { remote, client, writeAll } = await writing(t)
   const inFlightAtSend: number[] = []
+  const filled = new Latch()
   let inFlight = 0
-  intercept(client, 'to', send => {
+  interceptAtLeaders(client, produce, send => {
     inFlightAtSend.push(++inFlight)
-    return send().finally(() => inFlight--)
+    if (inFlight === 5) filled.open()
+    const response = inFlightAtSend.length === 1 ? send() : send().finally(() => filled.opened)
+    return response.finally(() => inFlight--)
   })
   await writeAll()
   t.strictSame(inFlightAtSend.slice(0, 6), [1, 1, 2, 3, 4, 5])
@@ -131,7 +141,7 @@ for (const lost of ['request', 'response'] as const) {
   test(`records are stored once and in order if a ${lost} among those in flight is lost`, async t => {
     const { remote, client, writer, writeAll } = await writing(t)
     let count = 0
-    intercept(client, 'to', async send => {
+    interceptAtLeaders(client, produce, async send => {
       if (![3, 4, 8, 15, 22].includes(++count)) return await send()
       if (lost === 'response') await send()
       throw new MoldauError('ERR_DISCONNECTED', 'lost')
@@ -150,12 +160,23 @@ for (const large of [0, 7]) {
 
   test(`only record ${large} is left out if the caller allows that`, async t => {
     const refused: unknown[] = []
-    const { remote, client, writeAll } = await writing(t, large, { onTooLarge: error => refused.push(error.origin) })
+    const { remote, client, records } = await writing(t, large)
+    const sender = await RecordSender.open(client, { batchBytes: 1, skipsTooLarge: true })
     let requests = 0
-    intercept(client, 'to', send => send().finally(() => requests++))
-    await writeAll()
+    interceptAtLeaders(client, produce, send => send().finally(() => requests++))
+    for (const each of records) sender.send(each, { onStored() {}, onRefused: ({ origin }) => refused.push(origin) })
+    await sender.producer.idle()
     t.ok(requests <= RECORDS.length + 5, 'only the batches in flight are repeated')
     t.strictSame([refused, await stored(remote)], [[large], RECORDS.toSpliced(large, 1)])
+  })
+
+  test(`record ${large} keeps its place if it fits only with its other headers`, async t => {
+    const { remote, writer, records } = await writing(t)
+    const headers = [{ key: 'origin', value: Buffer.alloc(LIMIT_BYTES) }]
+    for (const each of records)
+      await writer.write(each.origin === large ? { ...each, headers, fallbackHeaders: [] } : each)
+    await writer.flush()
+    t.strictSame([writer.acknowledged, await stored(remote)], [RECORDS.length, RECORDS])
   })
 }
 

@@ -1,5 +1,8 @@
 // The state of a partition from its assignment until the member gives it up.
-import { keyOf, type Place } from '../../../cluster/by-topic.ts'
+import { ErrorCode } from '../../../../protocol/errors.ts'
+import type { TopicPartition } from '../../../../protocol/types.ts'
+import { keyOf } from '../../../cluster/by-topic.ts'
+import { hasErrorCode } from '../../../cluster/errors.ts'
 import { PartitionBuffer } from '../../../cluster/fetch/partition-buffer.ts'
 import type { Sought } from './start.ts'
 
@@ -10,7 +13,7 @@ export interface Seek {
   readonly epoch?: number
 }
 
-export class AssignedPartition implements Place {
+export class AssignedPartition implements TopicPartition {
   readonly topic: string
   readonly partition: number
   /** Brokers before Apache Kafka 2.8 have none. */
@@ -45,7 +48,7 @@ export class AssignedPartition implements Place {
   /** When a handler last advanced the position, in milliseconds since 1970. */
   progressAt: number | null = null
 
-  constructor(place: Place & { topicId?: string | undefined }) {
+  constructor(place: TopicPartition & { topicId?: string | undefined }) {
     this.topicId = place.topicId
     this.topic = place.topic
     this.partition = place.partition
@@ -53,7 +56,7 @@ export class AssignedPartition implements Place {
     this.buffer = new PartitionBuffer(place)
   }
 
-  at(offset: number): Place & { offset: number } {
+  at(offset: number): TopicPartition & { offset: number } {
     return { topic: this.topic, partition: this.partition, offset }
   }
 
@@ -62,7 +65,7 @@ export class AssignedPartition implements Place {
   }
 
   get isOutOfRange(): boolean {
-    return this.buffer.chunks.length === 0 && this.buffer.failure?.type === 'OFFSET_OUT_OF_RANGE'
+    return this.buffer.chunks.length === 0 && hasErrorCode(this.buffer.failure, ErrorCode.OFFSET_OUT_OF_RANGE)
   }
 
   get needsPosition(): boolean {

@@ -4,10 +4,10 @@ import { LATEST, READ_COMMITTED } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { offsetCommit } from '../../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
-import type { Uuid } from '../../../../protocol/types.ts'
+import type { TopicPartition, Uuid } from '../../../../protocol/types.ts'
 import { withBigint } from '../../../cluster/bigints.ts'
 import type { ByKey } from '../../../cluster/by-topic.ts'
-import { byTopic, flatten, keyOf, type Place } from '../../../cluster/by-topic.ts'
+import { byTopic, flatten, keyOf } from '../../../cluster/by-topic.ts'
 import type { Connection } from '../../../cluster/connection.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
 import { isLost } from '../../../cluster/errors.ts'
@@ -23,7 +23,7 @@ const BY_ID = 10
 const COMMIT = withBigint(offsetCommit, 'committedOffset')
 const FETCH = withBigint(offsetFetch, 'committedOffset')
 
-export interface Position extends Place {
+export interface Position extends TopicPartition {
   readonly offset: number
   readonly metadata?: string | null
   readonly leaderEpoch?: number
@@ -70,11 +70,11 @@ export class Commits {
   }
 
   /** The committed offset, or the position at which reading has started. */
-  baseOf({ topic, partition }: Place): number {
+  baseOf({ topic, partition }: TopicPartition): number {
     return Number(this.#committed[topic]?.[partition])
   }
 
-  setBase({ topic, partition, offset }: Place & { offset: number | string }): void {
+  setBase({ topic, partition, offset }: TopicPartition & { offset: number | string }): void {
     this.#settings.cluster.markOffsetAsCommitted({
       groupId: this.#owner.member.groupId,
       topic,
@@ -200,7 +200,7 @@ export class Commits {
 
   /** The result omits the partitions for which an open transaction has an offset (KIP-447). */
   async fetch(
-    places: Place[],
+    places: TopicPartition[],
     requireStable = this.#settings.isolationLevel === READ_COMMITTED
   ): Promise<ByKey<Position>> {
     if (places.length === 0) return new Map()

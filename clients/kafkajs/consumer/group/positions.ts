@@ -3,10 +3,10 @@
 import { EARLIEST, LATEST, READ_UNCOMMITTED } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
-import type { Place } from '../../../cluster/by-topic.ts'
+import type { TopicPartition } from '../../../../protocol/types.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
-import { listOffsets } from '../../../cluster/fetch/list-offsets.ts'
 import { ignore } from '../../../cluster/waiting.ts'
+import { listOffsets } from '../../list-offsets.ts'
 import type { RunSettings } from '../settings.ts'
 import type { AssignedPartition } from './assigned-partition.ts'
 import type { Commits } from './commits.ts'
@@ -62,7 +62,7 @@ export class Positions {
   }
 
   /** With KIP-848, the partitions of a topic can arrive after run() has resolved, and must not start later than that. */
-  async awaitPartitions(owned: readonly Place[]): Promise<void> {
+  async awaitPartitions(owned: readonly TopicPartition[]): Promise<void> {
     const { cluster, isolationLevel, rebalanceTimeout } = this.#settings
     const places = [...this.#subscription.shapes()]
       .filter(([topic]) => !this.#isFromBeginning(topic) && !owned.some(each => each.topic === topic))

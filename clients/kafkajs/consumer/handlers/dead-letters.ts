@@ -1,6 +1,6 @@
 // Writes the records for which a handler keeps failing to the dead-letter topic, with the headers of KIP-1191.
 import type { KafkaMessage, Producer } from 'kafkajs'
-import type { Place } from '../../../cluster/by-topic.ts'
+import type { TopicPartition } from '../../../../protocol/types.ts'
 import type { Cluster } from '../../cluster.ts'
 import type { Failure } from '../../errors.ts'
 import { means } from '../../errors.ts'
@@ -21,7 +21,12 @@ export class DeadLetters {
     this.#settings = settings
   }
 
-  async write({ topic, partition }: Place, message: KafkaMessage, attempts: number, cause: Failure): Promise<void> {
+  async write(
+    { topic, partition }: TopicPartition,
+    message: KafkaMessage,
+    attempts: number,
+    cause: Failure
+  ): Promise<void> {
     const { cluster, logger, groupId, deadLetter } = this.#settings
     const { key, value, offset } = message
     const target = deadLetter!.topic

@@ -1,11 +1,13 @@
 // Schedules the handlers. Partitions with buffered records take turns, at most `concurrency` at a time, and each has at
 // most one task, also across generations. A partition that waits for a retry does not count towards the concurrency.
+
 import { AsyncResource } from 'node:async_hooks'
 import type { Logger } from 'kafkajs'
-import type { Fetcher } from '../../../cluster/fetch/fetcher.ts'
 import { Latch } from '../../../cluster/waiting.ts'
 import { read } from '../../decoding/read.ts'
 import type { Failure } from '../../errors.ts'
+import { kafkajsErrorOf } from '../../errors.ts'
+import type { Fetcher } from '../../fetcher.ts'
 import type { Marker } from '../../hooks/awaiters.ts'
 import { createMarker, findCallers, markerByHeartbeat } from '../../hooks/awaiters.ts'
 import type { Selection } from '../controls.ts'
@@ -156,7 +158,7 @@ export class Runner implements TaskOwner {
   async #attempt(task: Task): Promise<void> {
     const { partition } = task
     const { buffer, position, key } = partition
-    if (buffer.chunks.length === 0 && buffer.failure) throw buffer.failure
+    if (buffer.chunks.length === 0 && buffer.failure) throw kafkajsErrorOf(buffer.failure)
     const earlier = this.#attempts.get(key)
     if (earlier?.finalError) return await this.#writeDeadLetter(partition, earlier, earlier.finalError)
     const { eachMessage, maxBatchRecords } = this.settings

@@ -7,7 +7,7 @@ import {
 } from '../../../../protocol/cluster/consumer-protocol.ts'
 import { ignoreFailure } from '../../../../protocol/failure.ts'
 import type { Cluster } from '../../cluster.ts'
-import type { Patience } from '../../retry-policy.ts'
+import type { RetryPolicy } from '../../retry-policy.ts'
 import { assignRanges, assignRoundRobin, type Subscriber } from './assignment.ts'
 
 const STRATEGIES = { RoundRobinAssigner: assignRoundRobin, roundrobin: assignRoundRobin, range: assignRanges }
@@ -18,7 +18,7 @@ export interface Previous {
 
 type Member = GroupMember & { readonly groupInstanceId?: string | null }
 
-export function defaultAssigners(cluster: Cluster, patience: Patience, previous: () => Previous): Assigner[] {
+export function defaultAssigners(cluster: Cluster, retryPolicy: RetryPolicy, previous: () => Previous): Assigner[] {
   return Object.entries(STRATEGIES).map(([name, strategy]) => ({
     name,
     version: 0,
@@ -29,7 +29,7 @@ export function defaultAssigners(cluster: Cluster, patience: Patience, previous:
       const subscribers = sorted.map(each => subscriberOf(each, own))
       const topics = [...new Set([...own, ...subscribers.flatMap(each => [...each.topics])])]
       const others = topics.filter(each => !own.includes(each))
-      if (others.length > 0) await patience.repeat(() => cluster.load(others))
+      if (others.length > 0) await retryPolicy.repeat(() => cluster.load(others))
       const owners = strategy(subscribers, new Map(topics.map(each => [each, cluster.partitionCount(each)])))
       return sorted.map(({ memberId }, index) => {
         const assignedPartitions = Array.from(owners, ([topic, list]) => ({

@@ -11,7 +11,7 @@ import type { Coordinator } from '../../../cluster/coordinator.ts'
 import { ignore, SILENCE_MS } from '../../../cluster/waiting.ts'
 import type { Failure } from '../../errors.ts'
 import { kafkajs } from '../../hooks/stock.ts'
-import type { Patience } from '../../retry-policy.ts'
+import type { RetryPolicy } from '../../retry-policy.ts'
 import { describeMembers, type Membership, requiresRejoin, type Session } from '../group/membership.ts'
 import type { Subscription } from '../group/subscription.ts'
 import type { Identity } from '../identity.ts'
@@ -55,9 +55,9 @@ export class ClassicMembership implements Membership {
     coordinator: Coordinator,
     subscription: Subscription,
     identity: Identity,
-    patience: Patience
+    retryPolicy: RetryPolicy
   ) {
-    const defaults = defaultAssigners(settings.cluster, patience, () => this.#previous)
+    const defaults = defaultAssigners(settings.cluster, retryPolicy, () => this.#previous)
     const isFree = ({ name }: Assigner): boolean => !settings.assigners.some(each => each?.name === name)
     this.#assigners = settings.assigners.flatMap(each => each ?? defaults.filter(isFree))
     this.#settings = settings

@@ -1,14 +1,15 @@
 // Asks the leaders of partitions for offsets.
 
-import { ErrorCode } from '../../../protocol/errors.ts'
-import { groupedBy } from '../../../protocol/grouped.ts'
-import { listOffsets as api } from '../../../protocol/messages/list-offsets.ts'
-import type { RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
-import type { Cluster } from '../../kafkajs/cluster.ts'
-import { kafkajsErrorOf } from '../../kafkajs/errors.ts'
-import { withBigint } from '../bigints.ts'
-import { type ByKey, byTopic, keyOf, type Place } from '../by-topic.ts'
-import { decisiveCode, mayPass, ResponseError } from '../errors.ts'
+import { ErrorCode } from '../../protocol/errors.ts'
+import { groupedBy } from '../../protocol/grouped.ts'
+import { listOffsets as api } from '../../protocol/messages/list-offsets.ts'
+import type { RequestDraft, ResponseOf } from '../../protocol/schema.ts'
+import type { TopicPartition } from '../../protocol/types.ts'
+import { withBigint } from '../cluster/bigints.ts'
+import { type ByKey, byTopic, keyOf } from '../cluster/by-topic.ts'
+import { decisiveCode, mayPass, ResponseError } from '../cluster/errors.ts'
+import type { Cluster } from './cluster.ts'
+import { kafkajsErrorOf } from './errors.ts'
 
 export type Fields = Pick<RequestDraft<typeof api>, 'isolationLevel' | 'timeRange'>
 export type Listed = Pick<ResponseOf<typeof api>['topics'][number]['partitions'][number], 'offset' | 'timeRanges'>
@@ -18,7 +19,7 @@ const LIST_OFFSETS = withBigint(api, 'timestamp')
 /** One attempt. The result omits the partitions whose leaders could not respond. `timestamp` may be LATEST or EARLIEST. */
 export async function listOffsets(
   cluster: Cluster,
-  places: Place[],
+  places: TopicPartition[],
   timestamp: number,
   isolationLevel: number
 ): Promise<ByKey<number>> {
@@ -29,7 +30,7 @@ export async function listOffsets(
 /** Like `listOffsets`, with whole results. */
 export async function askLeaders(
   cluster: Cluster,
-  places: Place[],
+  places: TopicPartition[],
   timestamp: number,
   fields: Fields
 ): Promise<ByKey<Listed>> {
@@ -37,7 +38,7 @@ export async function askLeaders(
   // Tagged fields need version 6.
   const upTo = fields.timeRange ? 6 : 5
   const byLeader = groupedBy(places, each => cluster.leaderOf(each) ?? -1)
-  const queryOf = (place: Place) => ({
+  const queryOf = (place: TopicPartition) => ({
     partitionIndex: place.partition,
     currentLeaderEpoch: cluster.topics.partition(place)?.leaderEpoch,
     timestamp: BigInt(Math.trunc(timestamp))
