@@ -2,6 +2,7 @@
 import type { KafkaConfig } from 'kafkajs'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { type Address, messageOf } from '../../cluster/transport.ts'
+import { parseAddresses } from '../../operations/requests/addresses.ts'
 import { kafkajs } from '../hooks/stock.ts'
 
 /** The functions that have returned a list. A discovery service can return none for a moment, as during a deploy. */
@@ -17,10 +18,13 @@ export async function seedsOf(brokers: KafkaConfig['brokers']): Promise<Address[
   if (!Array.isArray(list)) throw failure(list ? 'brokers must be an array' : 'brokers should not be null')
   if (list.length === 0) throw failure('brokers array is empty')
   if (typeof brokers === 'function') working.add(brokers)
-  return list.map((each, index) => {
+  return list.flatMap((each, index) => {
     if (typeof each !== 'string' || each === '') throw failure(`broker at index ${index} is invalid "${typeof each}"`)
-    const [host, port] = /^\[(.*)\]:(.*)$/.exec(each.trim())?.slice(1) ?? each.trim().split(':')
-    return { host: host!, port: Number(port) }
+    try {
+      return parseAddresses(each, `brokers[${index}]`)
+    } catch (error) {
+      throw failure(messageOf(error))
+    }
   })
 }
 

@@ -35,6 +35,18 @@ test('a seed can be an IPv6 address', async t => {
   ])
 })
 
+test('an entry can list several seeds, and an address that cannot work is refused without retries', async t => {
+  t.strictSame(await seedsOf(['a:1, b:2', 'c']), [
+    { host: 'a', port: 1 },
+    { host: 'b', port: 2 },
+    { host: 'c', port: 9092 }
+  ])
+  for (const bad of ['a:undefined', 'a:70000', 'a:1;b:2', '9092', 'http://a:1', ',']) {
+    const refusal = { name: 'KafkaJSNonRetriableError', retriable: false, message: /brokers\[1\]/ }
+    await t.rejects(seedsOf(['a:1', bad]), refusal, bad)
+  }
+})
+
 test('an empty list of seeds is retried once the function has returned some', async t => {
   const lists = [[], ['localhost:9092'], []]
   const brokers = () => lists.shift()!
