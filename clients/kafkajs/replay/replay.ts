@@ -37,7 +37,8 @@ export class ReplayIterator implements Replay<ReplayMessage | ReplayBatch> {
 
   next(): Promise<Result> {
     if (this.#closed !== undefined) return this.#end()
-    if (this.#turn?.count) return Promise.resolve(this.#take(this.#turn))
+    if (this.#turn?.count && this.#waiting.length === 0 && !this.#source.mustYield())
+      return Promise.resolve(this.#take(this.#turn))
     return new Promise(resolve => {
       if (this.#waiting.push(resolve) === 1) this.#load()
     })
@@ -75,7 +76,7 @@ export class ReplayIterator implements Replay<ReplayMessage | ReplayBatch> {
   }
 
   #load(): void {
-    this.#source.next().then(this.#deliver, this.#fail)
+    this.#source.next(this.#turn).then(this.#deliver, this.#fail)
   }
 
   readonly #deliver = (turn: Turn | undefined): void => {

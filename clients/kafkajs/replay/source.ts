@@ -29,6 +29,8 @@ import { TimestampOrder } from './timestamp-order.ts'
 const RESPONSE_BYTES = 10 * 1024 * 1024
 /** Timers and sockets get a turn after this long, even if the application never waits for I/O. */
 const BUSY_MS = 5
+/** While a loop is fast, the clock is not read for this many messages, because that would slow it down. */
+const UNTIMED_MESSAGES = 15
 /** Stalls are measured in ticks, so that the time in which the process was suspended does not count. */
 const TICK_MS = 250
 const TICKS_PER_METADATA = 20
@@ -65,6 +67,7 @@ export class Source implements OrderOwner {
   #ticks = 0
   #stalledMs = 0
   #busySinceMs = 0
+  #untimed = 0
 
   /** `fail` gets the errors that no call of `next` throws. */
   constructor(parts: ClientParts, settings: Settings, fail: (error: unknown) => void) {
@@ -147,14 +150,23 @@ export class Source implements OrderOwner {
     this.#fetched.open()
   }
 
+  /** Asked before each message. If true, the message must come from `next`. */
+  mustYield(): boolean {
+    if (this.#untimed-- > 0) return false
+    if (performance.now() > this.#busySinceMs + BUSY_MS) return true
+    this.#untimed = UNTIMED_MESSAGES
+    return false
+  }
+
   /** Undefined at the end. */
-  async next(): Promise<Turn | undefined> {
+  async next(current: Turn | undefined): Promise<Turn | undefined> {
     if (!this.#isWanted) await this.#start()
     while (!this.#isClosed) {
       if (performance.now() > this.#busySinceMs + BUSY_MS) {
         await new Promise<void>(resolve => afterIo(resolve))
         this.#busySinceMs = performance.now()
       }
+      if (current?.count) return current
       if (this.#fetched.isOpen) this.#fetched = new Latch()
       const turn = await this.#order.next()
       if (turn === undefined && !(await this.#waitForResponse())) break

@@ -271,3 +271,27 @@ test('Read on the topic is the only permission that a replay needs', async t => 
   await addAcls(allow('bob', 'READ', 'TOPIC', 'orders'))
   t.strictSame(await values(), ['a'])
 })
+
+test('loops that never wait for I/O let the event loop run between messages, and get them in order', async t => {
+  const { producer, replay } = await topicWith(t, [])
+  await producer.put(numbers(8))
+  const shared = replay()
+  const values: string[] = []
+  let hasTurned = true
+  let withoutTurn = 0
+  const loop = async () => {
+    for await (const { message } of shared) {
+      values.push(String(message.value))
+      if (!hasTurned) withoutTurn++
+      hasTurned = false
+      setImmediate(() => {
+        hasTurned = true
+      })
+      // Stands for a computation.
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
+    }
+  }
+  await Promise.all([loop(), loop()])
+  t.strictSame(values, numbers(8))
+  t.ok(withoutTurn <= 4, 'at most one message for each loop in a turn')
+})
