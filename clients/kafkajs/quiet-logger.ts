@@ -8,8 +8,9 @@ const QUIET_MS = 60_000
 const LASTING_FAILURES = 10
 
 /** Warns of a failure that lasts. `logger` must omit repeats. */
-export function logRetry(logger: Logger, failures: number, { message, type }: Failure, details?: object): void {
-  if (failures >= LASTING_FAILURES) logger.warn(`A request keeps failing: ${message}`, { ...details, type, failures })
+export function logRetry(logger: Logger, failures: number, error: Failure, details?: object, what = 'A request'): void {
+  if (failures < LASTING_FAILURES) return
+  logger.warn(`${what} keeps failing: ${error.message}`, { ...details, type: error.type, failures })
 }
 
 /** Logs a warning or error at the debug level if it was logged for the same broker and topic in the last minute. */

@@ -12,7 +12,7 @@ import { Fetcher } from '../fetcher.ts'
 import { findAwaiters } from '../hooks/awaiters.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import type { ConsumerStatus } from '../options.ts'
-import { withoutRepeats } from '../quiet-logger.ts'
+import { logRetry, withoutRepeats } from '../quiet-logger.ts'
 import { ENDING_MS, RetryPolicy } from '../retry-policy.ts'
 import type { Claim } from '../siblings.ts'
 import type { Controls, Selection } from './controls.ts'
@@ -294,6 +294,7 @@ export class Member implements GenerationOwner {
     const timer = realTimers.setInterval(() => this.#check(), CHECK_MS)
     const { consumers } = this.settings.cluster.siblings
     consumers.add(this)
+    const logger = withoutRepeats(this.#logger)
     let joining: Promise<Session | undefined> | undefined
     try {
       await Promise.race([this.#connect(), this.#ending.opened])
@@ -305,6 +306,8 @@ export class Member implements GenerationOwner {
         // A join can wait for the whole rebalance. A quick one is awaited, so that the member knows its id and can leave.
         const joined = await (this.#isEnding ? within(SILENCE_MS, joining) : joining)
         failures = joined === undefined ? failures + 1 : 0
+        if (membership.failure)
+          logRetry(logger, failures, membership.failure, { groupId: this.groupId }, 'Joining the group')
         await (joined === undefined ? pause(pauseMsAfter(failures)) : this.#consume(joined, startMs))
       }
     } catch (error) {

@@ -266,3 +266,68 @@ test('a handler can await disconnect() although a tracer listens to its promise'
   markHandlers(consumer)
   await Promise.all([nextEvent(consumer, 'consumer.end_batch_process'), run(() => consumer.disconnect())])
 })
+
+test('with maxBatchRecords, no partition waits for its turn with decoded messages', async t => {
+  const stage = await new Stage(t, broker).create(3)
+  await (await stage.producer()).put(numbers(36), 3)
+  const consumer = await stage.consumer({ maxBatchRecords: 3 })
+  await consumer.subscribe({ topic: stage.topic, fromBeginning: true })
+  const turns: number[] = []
+  await consumer.run({ eachBatch: async ({ batch }) => void turns.push(batch.partition) })
+  await broker.caughtUp(stage.topic)
+  t.strictSame(
+    turns,
+    [...new Set(turns)].flatMap(partition => Array(4).fill(partition))
+  )
+})
+
+for (const [groupProtocol, api, error] of [
+  ['classic', 'SyncGroup', 'REBALANCE_IN_PROGRESS'],
+  ['consumer', 'ConsumerGroupHeartbeat', 'FENCED_MEMBER_EPOCH']
+] as const) {
+  test(`${groupProtocol}: a join that keeps failing is logged once`, async t => {
+    const { stage, run } = await backlog(t, 1, 1, { groupProtocol })
+    broker.faults.fail(api, error, { times: 11 })
+    await run(() => {})
+    const warnings = stage.logs.filter(each => each.message.startsWith('Joining the group keeps failing'))
+    t.strictSame(
+      warnings.map(each => [each.groupId, each.type]),
+      [[stage.topic, error]]
+    )
+  })
+}
+
+test('a topic can be named like a property of every object', async t => {
+  const stage = new Stage(t, broker)
+  const topics = ['__proto__', 'constructor']
+  const producer = await stage.producer()
+  for (const topic of topics) {
+    await stage.create(1, topic)
+    await producer.send({ topic, messages: [{ value: topic }] })
+  }
+  for (const groupProtocol of ['classic', 'consumer'] as const) {
+    const groupId = `names-${groupProtocol}`
+    const consumer = stage.kafka.consumer({ groupId, groupProtocol })
+    t.teardown(() => consumer.disconnect())
+    await consumer.subscribe({ topics, fromBeginning: true })
+    await consumer.run({ eachMessage: stage.eachMessage })
+    await broker.caughtUp(groupId)
+    t.strictSame(stage.handled.splice(0).sort(), topics, groupProtocol)
+    for (const topic of topics) {
+      const selection = [{ topic, partitions: [0] }]
+      consumer.pause(selection)
+      t.strictSame(consumer.paused(), selection)
+      consumer.seek({ topic, partition: 0, offset: '0' })
+      consumer.resume(selection)
+      await stage.handledWith([topic])
+      await consumer.commitOffsets([{ topic, partition: 0, offset: '1' }])
+    }
+    await consumer.disconnect()
+    stage.handled.length = 0
+    const offsets = await stage.admin.fetchOffsets({ groupId, topics })
+    t.strictSame(
+      offsets.map(each => [each.topic, each.partitions[0]!.offset]).sort(),
+      topics.map(topic => [topic, '1'])
+    )
+  }
+})

@@ -29,7 +29,7 @@ export function stoppedClaim(siblings: Siblings, stopped: MemberIdentity): Claim
   return {
     ...UNUSED,
     noteCommitted({ topic, partition }, offset) {
-      known()[topic] = { ...known()[topic], [partition]: offset }
+      copy = { ...known(), [topic]: { ...known()[topic], [partition]: offset } }
     },
     member: { groupId, memberId: '', groupGenerationId: -1 },
     get isReleased() {

@@ -13,6 +13,8 @@ import type { Shapes } from './subscription.ts'
 export interface Membership {
   /** Undefined if the member has to try again. */
   join(): Promise<Session | undefined>
+  /** The first error of the latest join. Its retries often get only REBALANCE_IN_PROGRESS. */
+  readonly failure: Failure | undefined
   /** If this fails, the coordinator removes the member after its session timeout. With `keepsPartitions`, those of a
    *  static member stay reserved until then. */
   leave(keepsPartitions: boolean): Promise<void>

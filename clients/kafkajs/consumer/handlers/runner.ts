@@ -18,7 +18,7 @@ import type { Positions } from '../group/positions.ts'
 import type { RunSettings } from '../settings.ts'
 import { DeadLetters } from './dead-letters.ts'
 import { decideRetry } from './retries.ts'
-import { type HandlerFailure, Task, type TaskOwner } from './task.ts'
+import { type HandlerFailure, rests, Task, type TaskOwner } from './task.ts'
 
 /** A handler that resolves no offset gets the same batch again after this time. */
 const REDELIVERY_MS = 5
@@ -124,12 +124,16 @@ export class Runner implements TaskOwner {
     if (!isBusy && !buffer.isSuspended && (buffer.chunks.length > 0 || buffer.failure)) this.#ready.add(partition)
     else this.#ready.delete(partition)
     this.#fetcher.wake(buffer)
+    // No limit counts decoded messages, so only running partitions have any. Like Java's consumer with
+    // max.poll.records, a partition keeps its turn until it has delivered them.
+    if (rests.has(partition) && this.#ready.has(partition)) this.#startTasks([partition])
+    if (!this.running.has(key)) rests.delete(partition)
     this.#startTasks()
   }
 
-  #startTasks(): void {
+  #startTasks(partitions: Iterable<AssignedPartition> = this.#ready): void {
     const generation = this.#generation
-    for (const partition of this.#ready) {
+    for (const partition of partitions) {
       if (generation === undefined || generation.isEnding || this.running.size >= this.settings.concurrency) return
       this.#ready.delete(partition)
       void this.#context.runInAsyncScope(() => this.#execute(new Task(this, generation, partition)))

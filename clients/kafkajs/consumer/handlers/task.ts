@@ -42,7 +42,7 @@ export interface HandlerFailure {
 }
 
 /** The messages that a limit has left over, so that a large record batch is decoded only once. */
-const rests = new WeakMap<AssignedPartition, { position: number; seeks: number; decoded: Decoded }>()
+export const rests = new WeakMap<AssignedPartition, { position: number; seeks: number; decoded: Decoded }>()
 
 export class Task {
   readonly generation: Generation

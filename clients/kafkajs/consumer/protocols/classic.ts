@@ -1,5 +1,6 @@
 // Joins and leaves a classic consumer group, in which every rebalance stops all members. Other clients can be members too.
 import type { Assigner, GroupMember, GroupMemberAssignment, Logger } from 'kafkajs'
+import { decodeAssignment } from '../../../../protocol/cluster/consumer-protocol.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { heartbeat } from '../../../../protocol/messages/heartbeat.ts'
 import { joinGroup } from '../../../../protocol/messages/join-group.ts'
@@ -9,7 +10,7 @@ import { closedError } from '../../../cluster/brokers.ts'
 import type { Connection } from '../../../cluster/connection.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
 import { ignore, SILENCE_MS } from '../../../cluster/waiting.ts'
-import type { Failure } from '../../errors.ts'
+import { type Failure, kafkajsErrorOf } from '../../errors.ts'
 import { kafkajs } from '../../hooks/stock.ts'
 import type { RetryPolicy } from '../../retry-policy.ts'
 import { describeMembers, type Membership, requiresRejoin, type Session } from '../group/membership.ts'
@@ -34,9 +35,14 @@ const NOTHING: Previous = { generationId: -1 }
 /** The first version of JoinGroup with `groupInstanceId`. */
 const STATIC_FROM = 5
 
-const assignedIn = (bytes: Buffer) => kafkajs.AssignerProtocol.MemberAssignment.decode(bytes)?.assignment ?? {}
+/** By topic. The decoder of kafkajs returns an object, which loses a topic named `__proto__`. */
+function assignedIn(bytes: Buffer): Map<string, number[]> {
+  const topics = bytes.length === 0 ? [] : decodeAssignment(bytes).assignment.assignedPartitions
+  return new Map(topics.map(each => [each.topic, each.partitions]))
+}
 
 export class ClassicMembership implements Membership {
+  failure: Failure | undefined
   readonly #settings: Settings
   readonly #coordinator: Coordinator
   readonly #subscription: Subscription
@@ -68,6 +74,7 @@ export class ClassicMembership implements Membership {
   }
 
   async join(): Promise<Session | undefined> {
+    this.failure = undefined
     try {
       await this.#subscription.search()
       const isReturning = this.#settings.groupInstanceId !== null && this.#identity.memberId === ''
@@ -90,8 +97,8 @@ export class ClassicMembership implements Membership {
       isOwn: each.memberId === memberId,
       topics: assignedIn(each.memberAssignment)
     }))
-    const countOf = (topic: string) => assigned.reduce((sum, each) => sum + (each.topics[topic]?.length ?? 0), 0)
-    const own = Object.keys(assigned.find(each => each.isOwn)?.topics ?? {})
+    const countOf = (topic: string) => assigned.reduce((sum, each) => sum + (each.topics.get(topic)?.length ?? 0), 0)
+    const own = [...(assigned.find(each => each.isOwn)?.topics.keys() ?? [])]
     if (own.some(each => !this.#subscription.topics.has(each))) return true
     return [...this.#subscription.shapes()].some(([topic, { size }]) => countOf(topic) < size)
   }
@@ -116,6 +123,9 @@ export class ClassicMembership implements Membership {
       this.#joining = connection
       try {
         return await request(connection)
+      } catch (error) {
+        this.failure ??= kafkajsErrorOf(error)
+        throw error
       } finally {
         this.#joining = undefined
       }
@@ -197,12 +207,12 @@ export class ClassicMembership implements Membership {
       return synced.assignment
     })
     const assigned = assignedIn(memberAssignment)
-    const topics = this.#subscribedOf(Object.keys(assigned), response)
+    const topics = this.#subscribedOf([...assigned.keys()], response)
     // A topic that this member does not know yet changes the shapes when it appears, and so causes another join.
     const assignment = topics.map(topic => ({
       topic,
       topicId: shapes.get(topic)?.topicId,
-      partitions: assigned[topic]!
+      partitions: assigned.get(topic)!
     }))
     this.#previous = { generationId }
     return {

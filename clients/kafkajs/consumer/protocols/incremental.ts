@@ -11,7 +11,7 @@ import type { Connection } from '../../../cluster/connection.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
 import { meaningOf } from '../../../cluster/errors.ts'
 import { ignore } from '../../../cluster/waiting.ts'
-import { errorOf } from '../../errors.ts'
+import { errorOf, type Failure } from '../../errors.ts'
 import { kafkajs } from '../../hooks/stock.ts'
 import type { MemberIdentity } from '../../siblings.ts'
 import {
@@ -39,6 +39,7 @@ export class IncrementalMembership implements Membership {
   readonly settings: Settings
   readonly subscription: Subscription
   readonly memberId: string
+  failure: Failure | undefined
   readonly #identity: Identity
   readonly #coordinator: Coordinator
   #mayBeMember = false
@@ -60,6 +61,7 @@ export class IncrementalMembership implements Membership {
       await this.#coordinator.ask(each => session.heartbeat(each, { partitions: [], isLeaving: false, maxWaitMs: 0 }))
       return session
     } catch (error) {
+      this.failure = error as Failure
       if (requiresRejoin(error)) return undefined
       throw error
     }
