@@ -20,6 +20,7 @@ import { syncGroup } from '../../../protocol/messages/sync-group.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { Offset, TopicPartition } from '../../../protocol/types.ts'
 import { meaningOf } from '../../cluster/errors.ts'
+import { ignore } from '../../cluster/waiting.ts'
 import { groupInfo } from './groups.ts'
 import { type MemberAssignment, RawMember } from './raw-member.ts'
 import { type Remote, ResponseError } from './remote.ts'
@@ -35,6 +36,9 @@ const SESSION_TIMEOUT_MS = 30_000
 /** The rebalance timeout. It gives this member time to print its last records before it rejoins. */
 const REBALANCE_TIMEOUT_MS = 60_000
 const HEARTBEAT_MS = 1000
+const HEARTBEATS_PER_METADATA = 4
+/** Fewer failed joins in a row are routine while members come and go. */
+const JOINS_NOTED = 10
 /** Later versions of OffsetCommit contain topic ids instead of names, and later versions of OffsetFetch contain several
  *  groups. */
 const COMMIT_BY_NAME = 9
@@ -52,6 +56,8 @@ export class GroupMember {
   readonly #positions = new Map<string, TopicPartitionOffset>()
   #commits = Promise.resolve(true)
   #failure: unknown = null
+  /** The partition counts by topic with which this member has assigned the generation. Empty unless it is the leader. */
+  #assignedCounts = new Map<string, number>()
 
   private constructor(remote: Remote, groupId: string, topics: readonly string[]) {
     this.#remote = remote
@@ -73,15 +79,16 @@ export class GroupMember {
    *  rebalances, or when the session is lost. The caller must then stop reading and join again. */
   async join(): Promise<{ readonly partitions: readonly TopicPartition[]; readonly ended: AbortSignal }> {
     this.#stopBeating()
-    for (;;) {
+    for (let failures = 0; ; failures++) {
       if (this.#failure !== null) throw this.#failure
+      if (failures === JOINS_NOTED) this.#remote.noteWait(`group ${this.groupId} does not complete its rebalance`)
       if (!(await this.#requestJoin())) continue
       const request = this.#member.syncRequest(await this.#assign(this.#member.members))
       const synced = await this.#send(syncGroup, request, response => response.errorCode, REBALANCE_TIMEOUT_MS)
       if (this.#mustJoinAgain(synced.errorCode)) continue
       this.#positions.clear()
       this.#round = new AbortController()
-      this.#timer = setTimeout(() => void this.#beat(), HEARTBEAT_MS)
+      this.#timer = setTimeout(() => void this.#beat(1), HEARTBEAT_MS)
       const { assignedPartitions } =
         synced.assignment.length === 0 ? NOTHING : decodeAssignment(synced.assignment).assignment
       const partitions = assignedPartitions.flatMap(each =>
@@ -184,6 +191,7 @@ export class GroupMember {
   /** Divides the partitions of each topic among the members that subscribe to it. Each member gets a range of
    *  consecutive partitions. */
   async #assign(members: RawMember['members']): Promise<MemberAssignment[]> {
+    this.#assignedCounts = new Map()
     if (members.length === 0) return []
     const subscribed = members
       .map(({ memberId, metadata }) => ({ memberId, topics: decodeSubscription(metadata).subscription.topics }))
@@ -191,6 +199,7 @@ export class GroupMember {
     const { topics: known } = await this.#remote.metadata([...new Set(subscribed.flatMap(each => each.topics))])
     const assigned = new Map(members.map(each => [each.memberId, [] as { topic: string; partitions: number[] }[]]))
     for (const { name, partitions } of known) {
+      this.#assignedCounts.set(name ?? '', partitions.length)
       const numbers = partitions.map(each => each.partitionIndex).sort((a, b) => a - b)
       const subscribers = subscribed.filter(each => each.topics.includes(name ?? ''))
       for (const [index, { memberId }] of subscribers.entries()) {
@@ -205,15 +214,26 @@ export class GroupMember {
     })
   }
 
-  async #beat(): Promise<void> {
+  /** The coordinator of a classic group does not watch the topics. A join by the leader starts the rebalance. */
+  async #endRoundIfGrown(): Promise<void> {
+    const round = this.#round
+    const counts = this.#assignedCounts
+    if (counts.size === 0) return
+    const { topics } = await this.#remote.metadata([...counts.keys()])
+    if (topics.some(each => each.partitions.length > counts.get(each.name ?? '')!)) round.abort()
+  }
+
+  async #beat(count: number): Promise<void> {
     const timer = this.#timer
+    // Not awaited, so that a slow broker delays no heartbeat.
+    if (count % HEARTBEATS_PER_METADATA === 0) this.#endRoundIfGrown().catch(ignore)
     try {
       await this.commit()
       const { errorCode } = await this.#send(heartbeat, this.#member.identity, response => response.errorCode)
       // The member has left or joined again meanwhile.
       if (this.#timer !== timer) return
       if (!this.#mustJoinAgain(errorCode)) {
-        this.#timer = setTimeout(() => void this.#beat(), HEARTBEAT_MS)
+        this.#timer = setTimeout(() => void this.#beat(count + 1), HEARTBEAT_MS)
         return
       }
     } catch (error) {
