@@ -210,9 +210,7 @@ export async function resolveRanges(
   const stableEnds = knownStableEnds ?? (await lookups.stableEnds(bounds))
   const firstPlaceOf = (partition: TopicPartition, index: number): Place => {
     const place = request.from(partition)
-    if (!stops || (place.kind !== 'end' && place.kind !== 'last')) return place
-    const hidden = Math.max(0, bounds[index]!.end - stableEnds[index]!)
-    return { kind: 'last', count: hidden + (place.kind === 'last' ? place.count : 0) }
+    return stops && place.kind === 'end' ? { kind: 'last', count: bounds[index]!.end - stableEnds[index]! } : place
   }
   const starts = await resolvePlaces(bounds, firstPlaceOf, lookups)
   const facts = await searchedFacts(bounds, request, lookups)

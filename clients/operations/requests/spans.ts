@@ -13,6 +13,7 @@ import {
   resolveRanges,
   timesOf
 } from '../ranges.ts'
+import { countedInRecords } from './last-records.ts'
 import { findLateRecord, lateWarning } from './late-records.ts'
 import { logsOf } from './log-identity.ts'
 import { boundsOf, lookupsOf } from './places.ts'
@@ -62,8 +63,11 @@ export async function spansOf(
   const times = timesOf(from, to)
   const { logs, result } = await logsOf(remote, partitions, async requests => {
     const bounds = await boundsOf(requests, partitions)
-    const request = { ...options, from: () => from, to: () => to, times, isUrgent: isHttp }
-    return { bounds, ...(await resolveRanges(bounds, request, lookupsOf(requests, isolation))) }
+    const lookups = lookupsOf(requests, isolation)
+    const stableEnds = await lookups.stableEnds(bounds)
+    const counted = (place: Place) => countedInRecords(remote, place, bounds, stableEnds, options)
+    const request = { ...options, from: await counted(from), to: await counted(to), times, isUrgent: isHttp }
+    return { bounds, ...(await resolveRanges(bounds, request, lookups, stableEnds)) }
   })
   const { bounds, ranges, deleted, shortening, isExact } = result
   const hasTimes = isExact && (from.kind === 'time' || to.kind === 'time')

@@ -5,6 +5,7 @@ import { findLateRecord } from '../../../clients/operations/requests/late-record
 import type { Remote } from '../../../clients/operations/requests/remote.ts'
 import { RecordWriter } from '../../../clients/operations/requests/writer.ts'
 import { shows } from '../../harness/shows.ts'
+import { until } from '../../harness/waiting.ts'
 import { type ConsoleProcess, startConsole } from '../console/console-process.ts'
 import { send } from '../console/secured-console.ts'
 import { brokerWith, run, start } from './command-process.ts'
@@ -160,4 +161,34 @@ test('the result of a replay has the time of its last record, also if a late one
   await write(remote, [20, 25, 10])
   const { out } = await run(broker, ['replay', 'sales', '--from', at(20), '--into', 'copy', '-o', 'json'])
   shows(t, JSON.parse(out).partitions, [{ first: 20_000, last: 25_000 }])
+})
+
+test('a place from the end counts records, and no markers or aborted records', async t => {
+  const broker = await brokerWithSales(t, [10])
+  const kafka = new Kafka({ brokers: [broker.bootstrap], logLevel: logLevel.NOTHING })
+  const producer = kafka.producer({ transactionalId: 'till' })
+  t.teardown(() => producer.disconnect())
+  await producer.connect()
+  const begin = async (values: string) => {
+    const transaction = await producer.transaction()
+    await transaction.send({ topic: 'sales', messages: Array.from(values, value => ({ value })) })
+    return transaction
+  }
+  await (await begin('ab')).commit()
+  await (await begin('c')).commit()
+  await (await begin('xxxxxxx')).abort()
+  // This transaction can write only after the marker of the last one.
+  const open = await begin('d')
+  const consumed = async (flags: string) =>
+    (await run(broker, `consume sales --exit ${flags}`.split(' '))).out.replaceAll('\n', '')
+  t.equal(await consumed('--from -2 --open-transactions stop'), 'bc')
+  await open.commit()
+  await until(async () => (await consumed('--from -1 --open-transactions stop')) === 'd')
+  t.equal(await consumed('--from -9 --to -1'), '10abc')
+  t.equal(await consumed('--from -2 --isolation read_uncommitted'), 'xd')
+  const { commands, http } = await readers(broker, { from: '-3' })
+  t.strictSame(
+    [...commands, ...http].map(each => each.count),
+    [3, 3, 3, 3]
+  )
 })
