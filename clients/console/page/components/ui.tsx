@@ -4,7 +4,7 @@ import type { ComponentChildren } from 'preact'
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { messageOf } from '../state/api.ts'
 import { CallerContext } from '../state/session.ts'
-import { withLocalTimes } from '../text/format.ts'
+import { plural, withLocalTimes } from '../text/format.ts'
 import { visible } from '../text/visible.ts'
 
 /** Sets the title of the window, and moves the focus to the heading, so that screen readers announce the new page. */
@@ -75,6 +75,20 @@ interface TableProps<T> {
   readonly keyOf: (row: T) => string | number
   readonly sort?: string
   readonly onSort?: (sort: string) => void
+}
+
+const ROWS_AT_FIRST = 200
+
+/** For rows without a limit on their number. The rows that are not shown yet are counted. */
+export function LongTable<T>(props: TableProps<T>) {
+  const [shown, setShown] = useState(ROWS_AT_FIRST)
+  const more = props.rows.length - shown
+  return (
+    <>
+      <Table {...props} rows={props.rows.slice(0, shown)} />
+      {more > 0 && <button onClick={() => setShown(shown * 4)}>Show more of {plural(more, 'further row')}</button>}
+    </>
+  )
 }
 
 export function Table<T>({ label, columns, rows, keyOf, sort, onSort }: TableProps<T>) {

@@ -7,7 +7,7 @@ import { Chart } from '../components/chart.tsx'
 import { DiscardedJobs, FindingNotice } from '../components/finding.tsx'
 import { ActionDialog } from '../components/forms.tsx'
 import { Settings } from '../components/settings.tsx'
-import { type Column, Empty, Loading, Problem, Table, Title } from '../components/ui.tsx'
+import { type Column, Empty, Loading, LongTable, Problem, Table, Title } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
 import { OutageContext } from '../state/outage.ts'
 import { type May, usePermissions } from '../state/permissions.ts'
@@ -298,10 +298,10 @@ function Partitions({ data }: { data: Group }) {
   if (data.partitions.length === 0) return <Empty title="The group has no committed offset in any topic yet." />
   const rows = [...data.partitions].sort((a, b) => (b.behindMs ?? 0) - (a.behindMs ?? 0))
   return (
-    <Table
+    <LongTable
       label="Partitions"
       columns={columns}
-      rows={rows.slice(0, 500)}
+      rows={rows}
       keyOf={(each: GroupPartition) => `${each.topic} ${each.partition}`}
     />
   )

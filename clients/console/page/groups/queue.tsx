@@ -3,13 +3,12 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Queue } from '../../contract/groups.ts'
 import { type JobRates, jobRates, type Reading } from '../../contract/job-rates.ts'
 import { Chart } from '../components/chart.tsx'
-import { type Column, Empty, Problem, Table } from '../components/ui.tsx'
+import { type Column, Empty, LongTable, Problem } from '../components/ui.tsx'
 import { linkTo } from '../state/router.ts'
 import { count, short, time } from '../text/format.ts'
 
 type Counts = Queue['partitions'][number]
 
-const SHOWN = 200
 const POINTS_MAX = 1200
 
 const COUNT_COLUMNS: readonly Column<Counts>[] = [
@@ -108,9 +107,9 @@ function DeadLetters({ deadLetters }: Pick<Queue, 'deadLetters'>) {
 
 export function QueuePartitions({ queue: { partitions } }: { queue: Queue }) {
   if (partitions.length === 0) return <Empty title="No leader reports a partition of this queue." />
-  const rows = partitions.toSorted((a, b) => b.waiting - a.waiting).slice(0, SHOWN)
+  const rows = partitions.toSorted((a, b) => b.waiting - a.waiting)
   return (
-    <Table
+    <LongTable
       label="Partitions"
       columns={COUNT_COLUMNS}
       rows={rows}

@@ -3,14 +3,12 @@
 import { useState } from 'preact/hooks'
 import type { Partition, Topic } from '../../contract/contract.ts'
 import { ActionDialog } from '../components/forms.tsx'
-import { type Column, Field, inputOf, Table } from '../components/ui.tsx'
+import { type Column, Field, inputOf, LongTable } from '../components/ui.tsx'
 import { request } from '../state/api.ts'
 import { linkTo } from '../state/router.ts'
 import { bytes, count, duration, NONE, plural } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
 import { RECORDS } from './topics.tsx'
-
-const SHOWN = 200
 
 const SIZE_COLUMN: Column<Partition> = { name: 'Size of one replica', isNumber: true, cell: each => bytes(each.bytes) }
 
@@ -50,7 +48,6 @@ interface Props {
 }
 
 export function Partitions({ data, mayAdd, bootstrap, reload }: Props) {
-  const [shown, setShown] = useState(SHOWN)
   const [isAdding, setAdding] = useState(false)
   const { topic, partitions } = data
   const columns: readonly Column<Partition>[] = [
@@ -78,17 +75,7 @@ export function Partitions({ data, mayAdd, bootstrap, reload }: Props) {
         <p class="muted">{plural(partitions.length, 'partition')}</p>
         <div class="actions">{mayAdd && <button onClick={() => setAdding(true)}>Add partitions</button>}</div>
       </div>
-      <Table
-        label="Partitions"
-        columns={columns}
-        rows={partitions.slice(0, shown)}
-        keyOf={(each: Partition) => each.partition}
-      />
-      {partitions.length > shown && (
-        <button onClick={() => setShown(shown * 4)}>
-          Show more of {plural(partitions.length - shown, 'further partition')}
-        </button>
-      )}
+      <LongTable label="Partitions" columns={columns} rows={partitions} keyOf={(each: Partition) => each.partition} />
       {isAdding && (
         <Add
           data={data}
