@@ -153,6 +153,11 @@ sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule require
     await Promise.all([ask(ops, 'GET /api/users'), ask(second, 'GET /api/users')])
     const both = await Promise.all([ask(ops, 'DELETE /api/users/ops'), ask(second, 'DELETE /api/users/second')])
     t.strictSame(both.map(each => each.status).sort(), [200, 422], 'of two who leave together, one stays')
+
+    const [name, left] = both[0]?.status === 200 ? (['second', second] as const) : (['ops', ops] as const)
+    await addUser('third', left)
+    await ask(left, 'POST /api/acls', { acls: [allow('third', 'ALTER', 'CLUSTER')] })
+    shows(t, await moldau(left, 'user', 'delete', name), { code: 0, out: `deleted the user ${name}\n` })
   })
 })
 

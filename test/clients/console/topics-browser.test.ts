@@ -1,6 +1,7 @@
 // Internal and deleted topics, internal groups, and the search fields of the lists, on one broker.
 import { test } from 'tap'
 import { short } from '../../../clients/console/page/text/format.ts'
+import { storeOffsets } from '../../../clients/operations/requests/group-offsets.ts'
 import { setShareOffsets } from '../../../clients/operations/requests/share-offsets.ts'
 import { RecordWriter } from '../../../clients/operations/requests/writer.ts'
 import { createEach, deleteEach } from '../../../clients/operations/topics.ts'
@@ -51,6 +52,42 @@ test('topics and groups', longOnly, async t => {
     await page.goto(`${address}/#/topics/orders/partitions`)
     t.equal(await page.locator('dt:text-is("Records, at most") + dd').textContent(), '1')
     await column.waitFor()
+  })
+
+  await t.test('a long list of partitions counts those that it does not show yet', LONG_IN_CHROMIUM, async t => {
+    await createEach(remote, [{ name: 'wide', partitions: 203 }])
+    const offsets = Array.from({ length: 203 }, (_, partition) => ({
+      topic: 'wide',
+      partition,
+      offset: 0n,
+      metadata: ''
+    }))
+    await storeOffsets(remote, 'readers', offsets)
+    for (const path of ['topics/wide/partitions', 'groups/readers']) {
+      const page = await openPage(t, `${address}/#/${path}`)
+      await page.getByRole('button', { name: 'Show more of 3 further rows' }).click()
+      await page.getByRole('region', { name: 'Partitions' }).locator('tbody tr').nth(202).waitFor()
+      t.equal(await page.getByRole('button', { name: 'Show more' }).count(), 0, path)
+    }
+  })
+
+  await t.test('a reset takes a list of partitions, also with spaces', LONG_IN_CHROMIUM, async t => {
+    const page = await openPage(t, `${address}/#/groups/readers`)
+    await page.getByRole('button', { name: 'Reset offsets' }).click()
+    await page.getByLabel('Continue at').selectOption('start')
+    await page.getByLabel('Only topics').fill(' wide: 0, 2,7, orders:0 ')
+    await page.getByRole('button', { name: 'Preview' }).click()
+    await page.getByText('Nothing has changed yet').waitFor()
+    const partitions = await page.locator('dialog td[data-label=Partition]').allTextContents()
+    t.strictSame(partitions.sort(), ['0', '0', '2', '7'])
+  })
+
+  await t.test('a refused number of attempts is named as in its field', LONG_IN_CHROMIUM, async t => {
+    const page = await openPage(t, `${address}/#/groups/cashier`)
+    await page.getByRole('button', { name: 'Retries' }).click()
+    await page.getByLabel(/^Attempts/).fill('0')
+    await page.getByRole('button', { name: 'Save' }).click()
+    t.match(await page.locator('dialog').getByRole('alert').textContent(), /Attempts 0: too small/)
   })
 
   await t.test('a search field keeps its caret, and adds nothing to the history', LONG_IN_CHROMIUM, async t => {

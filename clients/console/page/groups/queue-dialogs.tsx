@@ -5,7 +5,7 @@ import type { Group, GroupChange } from '../../contract/groups.ts'
 import { pathOf } from '../../contract/paths.ts'
 import { AmountField } from '../components/amount-field.tsx'
 import { ActionDialog, Choice, TextField, useFields } from '../components/forms.tsx'
-import { request } from '../state/api.ts'
+import { ApiError, request } from '../state/api.ts'
 import { commandLine, flag } from '../text/terminal.ts'
 import { editableDuration } from '../text/typed-amount.ts'
 
@@ -60,7 +60,7 @@ export function RetriesDialog({ data, bootstrap, onClose }: Props) {
     ...(backoff === '' ? [commandLine(bootstrap, ['config', 'delete', `group:${group}`, BACKOFF])] : [])
   ]
   const save = async (): Promise<void> => {
-    if (isChanged) await request('PATCH', pathOf('group', group), change)
+    if (isChanged) await request('PATCH', pathOf('group', group), change).catch(withFieldNames)
     onClose()
   }
   return (
@@ -93,6 +93,12 @@ export function RetriesDialog({ data, bootstrap, onClose }: Props) {
       )}
     </ActionDialog>
   )
+}
+
+function withFieldNames(error: unknown): never {
+  if (error instanceof ApiError)
+    error.message = error.message.replace(`${DELIVERIES}=`, 'Attempts ').replace(`${BACKOFF}=`, 'Backoff ')
+  throw error
 }
 
 export function PauseDialog({ data: { group, queue }, bootstrap, onClose }: Props) {

@@ -27,7 +27,7 @@ const COLUMNS: readonly Column<Moved>[] = [
   { name: 'Partition', isNumber: true, cell: each => each.partition },
   { name: 'Now', isNumber: true, cell: each => count(each.from) },
   { name: 'Then', isNumber: true, cell: each => count(each.to) },
-  { name: 'Records', isNumber: true, cell: each => differenceText(each) }
+  { name: 'Records, at most', isNumber: true, cell: each => differenceText(each) }
 ]
 
 function differenceText({ from, skipped, earlierJobs }: Moved): string {
@@ -37,10 +37,13 @@ function differenceText({ from, skipped, earlierJobs }: Moved): string {
 }
 
 function requestOf(place: Place, value: string, topics: string): SeekRequest {
-  const chosen = topics.split(/[\s,]+/).filter(each => each !== '')
+  // The comma in `orders:0,2` separates partitions, and that in `orders,2024` topics.
+  const tight = topics.replace(/\s*:\s*/g, ':')
+  const chosen =
+    tight.match(/[^\s,]+:\d+(?:\s*,\s*\d+)*(?![^\s,])|[^\s,]+/g)?.map(each => each.replace(/\s/g, '')) ?? []
   const to = { start: 'start', end: 'end', time: utcOf(value), offset: value }
   return {
-    ...(place === 'by' ? { by: value } : { to: to[place] }),
+    ...(place === 'by' ? { by: value.trim() } : { to: to[place] }),
     ...(chosen.length > 0 && { topics: chosen })
   }
 }
