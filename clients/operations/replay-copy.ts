@@ -71,10 +71,12 @@ export class Copy {
     const limit = new RateLimit(rate)
     const writer = await RecordWriter.open(this.#o.target ?? this.#remote, {
       compression,
-      onAcknowledged: (total, number) => {
+      onAcknowledged: (total, records) => {
         this.written = total
-        limit.acknowledge(this.#open.get(number!)?.bytes ?? 0)
-        this.#open.delete(number!)
+        for (const { origin } of records) {
+          limit.acknowledge(this.#open.get(origin!)?.bytes ?? 0)
+          this.#open.delete(origin!)
+        }
       }
     })
     const deleted: DeletedRange[] = []

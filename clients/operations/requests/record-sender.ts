@@ -1,19 +1,22 @@
-// Gives single records to the producer of clients/cluster, and reports the outcome of each. All in-sync replicas
+// Gives records to the producer of clients/cluster, and reports the outcome of each. All in-sync replicas
 // acknowledge them, and retries neither duplicate nor reorder them.
+
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { CODECS, type Codec } from '../../../protocol/records/batch.ts'
 import type { RecordDraft } from '../../../protocol/records/builder.ts'
 import { compress } from '../../../protocol/records/compression.ts'
 import { partitionOfKey } from '../../../protocol/records/partitioner.ts'
+import type { TopicPartition } from '../../../protocol/types.ts'
 import { hasMeaning } from '../../cluster/errors.ts'
 import { estimatedBytes, ledPartitionFrom, type ProducerRecord } from '../../cluster/produce/context.ts'
 import { Idempotence } from '../../cluster/produce/idempotence.ts'
-import { Send, type Settings } from '../../cluster/produce/open-sends.ts'
+import { Send } from '../../cluster/produce/open-sends.ts'
 import { Producer } from '../../cluster/produce/producer.ts'
-import type { TopicMetadata } from '../../cluster/topics.ts'
+import { causeOf } from '../../cluster/produce/recovery.ts'
 import type { Failures } from '../../cluster/waiting.ts'
 import { hasErrorCode, type Remote, ResponseError } from './remote.ts'
+import { keyOf, type TopicInfo } from './topics.ts'
 
 export interface OutgoingRecord extends Omit<RecordDraft, 'timestamp' | 'offsetDelta'> {
   readonly topic: string
@@ -37,49 +40,48 @@ export interface SenderOptions {
   readonly onFallback?: () => void
 }
 
-/** Gets the outcome of each record. */
+export interface PlacedRecord extends ProducerRecord {
+  readonly partition: number
+  readonly origin: number | undefined
+  readonly fallbackHeaders?: OutgoingRecord['fallbackHeaders']
+}
+
 export interface Recipient {
-  onStored(record: OutgoingRecord): void
-  onRefused(record: OutgoingRecord, error: Error): void
+  onStored(records: readonly PlacedRecord[]): void
+  /** With the first of the records that have failed together. */
+  onRefused(error: Error, topic: string, record: PlacedRecord): void
+}
+
+/** Consecutive records of one partition and recipient. They are one send, which costs far less than one for each. */
+interface Run extends TopicPartition {
+  readonly recipient: Recipient
+  readonly records: PlacedRecord[]
+  bytes: number
 }
 
 const ACK_TIMEOUT_MS = 30_000
-const SETTINGS = CODECS.map((_, compression): Settings => ({ acks: -1, timeout: ACK_TIMEOUT_MS, compression }))
+const NO_HEADERS = [] as const
+const RUN_BYTES = 16 * 1024
 /** Records without a key go to one partition until they fill a batch of this size. */
 const TURN_BYTES = 256 * 1024
 
-/** A send and its only record. */
-class RecordSend extends Send implements ProducerRecord {
-  readonly key: OutgoingRecord['key']
-  readonly value: OutgoingRecord['value']
-  readonly headers: NonNullable<OutgoingRecord['headers']>
-  readonly timestamp: number | undefined
-  readonly bytes: number
-  readonly record: OutgoingRecord
-  readonly recipient: Recipient
-  /** Set by the partitioner. */
-  partition = -1
+class RunSend extends Send {
+  readonly run: Run
   /** The number of earlier sends. */
   readonly order: number
-  /** Set if it is ended because of an earlier record. */
+  /** Set if it is ended because of an earlier send. */
   isWithdrawn = false
   readonly #sender: RecordSender
 
-  constructor(sender: RecordSender, settings: Settings, record: OutgoingRecord, recipient: Recipient) {
-    super(sender.producer.sends, settings)
-    this.key = record.key
-    this.value = record.value
-    this.headers = record.headers ?? []
-    this.timestamp = record.timestamp ?? undefined
-    this.bytes = estimatedBytes(record)
-    this.record = record
-    this.recipient = recipient
+  constructor(sender: RecordSender, codec: Codec, run: Run) {
+    super(sender.producer.sends, { acks: -1, timeout: ACK_TIMEOUT_MS, compression: CODECS.indexOf(codec) })
+    this.run = run
     this.order = sender.sendCount++
     this.#sender = sender
   }
 
   protected onSuccess(): void {
-    this.recipient.onStored(this.record)
+    this.run.recipient.onStored(this.run.records)
   }
 
   protected onFailure(error: unknown): void {
@@ -92,6 +94,10 @@ export class RecordSender {
   sendCount = 0
   readonly #remote: Remote
   readonly #o: SenderOptions
+  /** The runs that the producer has not got yet, by topic and partition. */
+  readonly #collected = new Map<string, Run[][]>()
+  /** Set once the records of a run were refused. The producer then finds those at fault by splitting its batches. */
+  #sendsSingly = false
   /** Determines the partition of records without a key. */
   #turn = 0
   #turnBytes = 0
@@ -110,7 +116,7 @@ export class RecordSender {
         timeoutMs: requestTimeoutMs,
         maxBatchBytes: options.batchBytes,
         isSequential: false,
-        partitioner: (topic, send: RecordSend) => this.#choosePartition(topic, send),
+        partitioner: (_topic, record: PlacedRecord) => record.partition,
         compress: async (codec, records) => compress(CODECS[codec]!, records),
         countFailure: (failures, error, topic) => this.#countFailure(failures, error, topic)
       },
@@ -132,26 +138,48 @@ export class RecordSender {
     return new RecordSender(remote, producerIds, options)
   }
 
-  send(record: OutgoingRecord, recipient: Recipient): void {
-    const send = new RecordSend(this, SETTINGS[CODECS.indexOf(this.#o.compression ?? 'none')]!, record, recipient)
-    this.producer.accept(send, [{ topic: record.topic, records: [send] }])
+  /** Keeps the record for the next `send`, and returns its size. */
+  collect(topic: TopicInfo, given: OutgoingRecord, recipient: Recipient): number {
+    const { key, value, headers = NO_HEADERS, origin, fallbackHeaders } = given
+    const bytes = estimatedBytes(given)
+    const partition =
+      given.partition ?? (key === null ? this.#inTurn(topic, bytes) : partitionOfKey(key, topic.partitions.length))
+    if (!this.#collected.has(topic.name)) this.#collected.set(topic.name, [])
+    const byPartition = this.#collected.get(topic.name)!
+    byPartition[partition] ??= []
+    let run = byPartition[partition].at(-1)
+    if (run?.recipient !== recipient || run.bytes + bytes > Math.min(RUN_BYTES, this.#o.batchBytes ?? RUN_BYTES)) {
+      run = { topic: topic.name, partition, recipient, records: [], bytes: 0 }
+      byPartition[partition].push(run)
+    }
+    const timestamp = given.timestamp ?? undefined
+    run.records.push({ key, value, headers, timestamp, bytes, partition, origin, fallbackHeaders })
+    run.bytes += bytes
+    return bytes
   }
 
   /** The next records without a key go to another partition. */
-  endTurn(): void {
+  send(): void {
+    for (const byPartition of this.#collected.values()) for (const run of byPartition.flat()) this.#start(run)
+    this.#collected.clear()
+    this.#endTurn()
+  }
+
+  #start(run: Run): void {
+    const runs = this.#sendsSingly ? run.records.map(each => ({ ...run, records: [each] })) : [run]
+    for (const each of runs) this.producer.accept(new RunSend(this, this.#o.compression ?? 'none', each), [each])
+  }
+
+  #endTurn(): void {
     if (this.#turnBytes > 0) this.#turn++
     this.#turnBytes = 0
   }
 
-  #choosePartition(topic: TopicMetadata, send: RecordSend): number {
-    const { partition, key } = send.record
-    if (partition != null || key !== null) send.partition = partition ?? partitionOfKey(key!, topic.partitions.length)
-    else {
-      if (this.#turnBytes >= TURN_BYTES) this.endTurn()
-      this.#turnBytes += send.bytes
-      send.partition = topic.partitions[ledPartitionFrom(topic, this.#turn)]!.partitionIndex
-    }
-    return send.partition
+  #inTurn({ name, partitions }: TopicInfo, bytes: number): number {
+    if (this.#turnBytes >= TURN_BYTES) this.#endTurn()
+    this.#turnBytes += bytes
+    const known = this.#remote.cluster.topics.get(name)
+    return known?.partitions.length ? ledPartitionFrom(known, this.#turn) : this.#turn % partitions.length
   }
 
   #countFailure(failures: Failures, error: Error, topic: string): Error | undefined {
@@ -161,28 +189,33 @@ export class RecordSender {
   }
 
   /** For a send that has failed. */
-  recover(failed: RecordSend, cause: Error): void {
-    const { fallbackHeaders, ...record } = failed.record
+  recover(failed: RunSend, cause: Error): void {
+    const { run } = failed
+    const { fallbackHeaders: headers, ...first } = run.records[0]!
     const error = this.#remote.explain(cause) as Error
     const isTooLarge = hasMeaning(error, 'too-large')
-    const later = isTooLarge && this.#o.skipsTooLarge && !fallbackHeaders ? [] : this.#withdrawLater(failed, error)
-    if (isTooLarge && fallbackHeaders !== undefined) {
+    let replacement: Run | undefined
+    if (run.records.length > 1 && causeOf(error) === 'records') {
+      this.#sendsSingly = true
+      replacement = run
+    } else if (isTooLarge && headers !== undefined) {
       this.#o.onFallback?.()
-      this.send({ ...record, headers: fallbackHeaders }, failed.recipient)
-      for (const each of later) this.send(each.record, each.recipient)
-    } else for (const each of [failed, ...later]) each.recipient.onRefused(each.record, error)
+      replacement = { ...run, records: [{ ...first, headers }] }
+    }
+    const isSkipped = replacement === undefined && isTooLarge && this.#o.skipsTooLarge
+    const later = isSkipped ? [] : this.#withdrawAfter(failed, error)
+    if (replacement !== undefined) for (const each of [replacement, ...later]) this.#start(each)
+    else for (const { recipient, topic, records } of [run, ...later]) recipient.onRefused(error, topic, records[0]!)
   }
 
   /** Batches in flight behind a refused one are refused too, because their sequence numbers have a gap. */
-  #withdrawLater({ record: { topic }, partition, order }: RecordSend, error: Error): RecordSend[] {
-    const open = [...this.producer.sends.all()] as RecordSend[]
-    const later = open.filter(
-      each => each.order > order && each.record.topic === topic && [partition, -1].includes(each.partition)
-    )
+  #withdrawAfter({ run, order }: RunSend, error: Error): Run[] {
+    const open = [...this.producer.sends.all()] as RunSend[]
+    const later = open.filter(each => each.order > order && keyOf(each.run) === keyOf(run))
     for (const each of later) {
       each.isWithdrawn = true
       each.fail(error)
     }
-    return later
+    return later.map(each => each.run)
   }
 }

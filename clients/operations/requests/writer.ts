@@ -1,8 +1,14 @@
 // Writes a stream of records, and waits while too many are unacknowledged. The first record that fails ends the writing.
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import { estimatedBytes } from '../../cluster/produce/context.ts'
+import { bytesOf } from '../../cluster/produce/context.ts'
 import { Latch } from '../../cluster/waiting.ts'
-import { type OutgoingRecord, type Recipient, RecordSender, type SenderOptions } from './record-sender.ts'
+import {
+  type OutgoingRecord,
+  type PlacedRecord,
+  type Recipient,
+  RecordSender,
+  type SenderOptions
+} from './record-sender.ts'
 import type { Remote } from './remote.ts'
 import { partitionOf, type TopicInfo, topicsOf } from './topics.ts'
 
@@ -19,8 +25,8 @@ export class RefusedRecord extends MoldauError {
 }
 
 export interface WriterOptions extends Omit<SenderOptions, 'skipsTooLarge'> {
-  /** Called for each acknowledged record, with their total number. */
-  readonly onAcknowledged?: (total: number, origin: number | undefined) => void
+  /** Called when records are acknowledged, with the total number so far. */
+  readonly onAcknowledged?: (total: number, records: readonly PlacedRecord[]) => void
 }
 
 /** `write` waits while the unacknowledged bytes exceed this limit. */
@@ -35,7 +41,6 @@ export class RecordWriter implements Recipient {
   readonly #sender: RecordSender
   readonly #o: WriterOptions
   readonly #topics = new Map<string, TopicInfo>()
-  #collected: OutgoingRecord[] = []
   #collectedBytes = 0
   #queuedBytes = 0
   #failure: Error | undefined
@@ -57,9 +62,9 @@ export class RecordWriter implements Recipient {
     if (this.#failure !== undefined) throw this.#failure
     const { topic, partition } = record
     if (!this.#topics.has(topic)) this.learnTopics(await topicsOf(this.#remote, [topic]))
-    if (partition != null) partitionOf(this.#topics.get(topic)!, partition)
-    const bytes = estimatedBytes(record)
-    this.#collected.push(record)
+    const info = this.#topics.get(topic)!
+    if (partition != null) partitionOf(info, partition)
+    const bytes = this.#sender.collect(info, record, this)
     this.#collectedBytes += bytes
     this.#queuedBytes += bytes
     if (this.#collectedBytes >= COLLECTED_BYTES) this.#sendCollected()
@@ -93,20 +98,18 @@ export class RecordWriter implements Recipient {
   #sendCollected(): void {
     clearTimeout(this.#timer)
     this.#timer = undefined
-    if (this.#failure === undefined) for (const each of this.#collected) this.#sender.send(each, this)
-    this.#sender.endTurn()
-    this.#collected = []
+    if (this.#failure === undefined) this.#sender.send()
     this.#collectedBytes = 0
   }
 
-  onStored(record: OutgoingRecord): void {
-    this.#queuedBytes -= estimatedBytes(record)
-    this.acknowledged++
-    this.#o.onAcknowledged?.(this.acknowledged, record.origin)
+  onStored(records: readonly PlacedRecord[]): void {
+    this.#queuedBytes -= bytesOf(records)
+    this.acknowledged += records.length
+    this.#o.onAcknowledged?.(this.acknowledged, records)
     this.#noteProgress()
   }
 
-  onRefused(record: OutgoingRecord, error: Error): void {
+  onRefused(error: Error, _topic: string, record: PlacedRecord): void {
     this.#failure ??= new RefusedRecord(record.origin ?? null, error)
     this.#noteProgress()
   }

@@ -7,7 +7,7 @@ import { hasMeaning } from '../../cluster/errors.ts'
 import { ignore } from '../../cluster/waiting.ts'
 import { type OutgoingRecord, type Recipient, RecordSender } from '../../operations/requests/record-sender.ts'
 import { Remote } from '../../operations/requests/remote.ts'
-import { topicsOf } from '../../operations/requests/topics.ts'
+import { type TopicInfo, topicsOf } from '../../operations/requests/topics.ts'
 import type { QueueOptions } from '../options.ts'
 import { connectionOf } from '../preparation.ts'
 import { DelayCheck } from './delay-check.ts'
@@ -21,8 +21,7 @@ interface Client {
   readonly remote: Remote
   readonly sender: RecordSender
   readonly delays: DelayCheck
-  /** When the partitions of each topic were last asked for. */
-  readonly describedMs: Map<string, number>
+  readonly topics: Map<string, TopicInfo & { readonly askedMs: number }>
 }
 
 /** After partitions were added, writers disagree about the partition of a key for this long. */
@@ -49,10 +48,11 @@ export class JobWriter {
     if (records.length === 0) return
     await new Promise<void>((resolve, reject) => {
       let unacknowledged = records.length
-      const onStored = (): void => {
-        if (--unacknowledged === 0) resolve()
+      const onStored = ({ length }: readonly unknown[]): void => {
+        unacknowledged -= length
+        if (unacknowledged === 0) resolve()
       }
-      const onRefused = ({ topic }: OutgoingRecord, error: Error): void => {
+      const onRefused = (error: Error, topic: string): void => {
         reject(error)
         if (!hasMeaning(error, 'too-large')) this.#failUnsent(error, topic)
       }
@@ -78,16 +78,17 @@ export class JobWriter {
       if (calls.length === 0) return
       this.#client ??= await this.#connect()
     } catch (error) {
-      return this.#failUnsent(error)
+      this.#failUnsent(error)
+      return
     }
-    const { sender, delays } = this.#client
+    const { sender, delays, topics } = this.#client
     await this.#describeTopics(this.#client, calls)
     const refusals = await delays.refusals(calls)
     for (const call of calls.filter(each => this.#unsent.delete(each))) {
       if (refusals.has(call)) call.reject(refusals.get(call))
-      else for (const record of call.records) sender.send(record, call)
+      else for (const record of call.records) sender.collect(topics.get(record.topic)!, record, call)
     }
-    sender.endTurn()
+    sender.send()
     // The producer's timer keeps the process alive until then.
     void sender.producer.idle()
   }
@@ -103,19 +104,19 @@ export class JobWriter {
   }
 
   /** Only a job with a key waits for the present number of partitions. */
-  async #describeTopics({ remote, describedMs }: Client, calls: readonly Call[]): Promise<void> {
+  async #describeTopics({ remote, topics }: Client, calls: readonly Call[]): Promise<void> {
     const { cluster } = remote
     const startMs = performance.now()
     const awaited = new Set<string>()
     for (const { topic, key } of calls.flatMap(each => each.records)) {
-      if (!cluster.knows(topic) || (key !== null && startMs > describedMs.get(topic)! + METADATA_AGE_MS))
+      if (!cluster.knows(topic) || (key !== null && startMs > topics.get(topic)!.askedMs + METADATA_AGE_MS))
         awaited.add(topic)
     }
     if (awaited.size === 0) cluster.refreshIfOlder(METADATA_AGE_MS).catch(ignore)
     const describe = async (topic: string): Promise<void> => {
-      await topicsOf(remote, [topic])
+      const [info] = await topicsOf(remote, [topic])
       cluster.track([topic])
-      describedMs.set(topic, startMs)
+      topics.set(topic, { ...info!, askedMs: startMs })
     }
     await Promise.all(Array.from(awaited, topic => describe(topic).catch(error => this.#failUnsent(error, topic))))
   }
@@ -135,7 +136,7 @@ export class JobWriter {
     const remote = await Remote.connect({ ...connection, addresses, network: unreferenced(connection.network) })
     try {
       const sender = await RecordSender.open(remote, { batchBytes: BATCH_BYTES, skipsTooLarge: true })
-      return { remote, sender, describedMs: new Map(), delays: new DelayCheck(remote, this.#o) }
+      return { remote, sender, topics: new Map(), delays: new DelayCheck(remote, this.#o) }
     } catch (error) {
       remote.close()
       throw error

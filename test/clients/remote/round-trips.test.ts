@@ -4,7 +4,7 @@ import { type Test, test } from 'tap'
 import { Latch } from '../../../clients/cluster/waiting.ts'
 import { alterSettings, ofTopic } from '../../../clients/operations/requests/configs.ts'
 import { readSpans } from '../../../clients/operations/requests/reader.ts'
-import { RecordSender } from '../../../clients/operations/requests/record-sender.ts'
+import { type Recipient, RecordSender } from '../../../clients/operations/requests/record-sender.ts'
 import type { Remote } from '../../../clients/operations/requests/remote.ts'
 import { spansOf } from '../../../clients/operations/requests/spans.ts'
 import { topicsOf } from '../../../clients/operations/requests/topics.ts'
@@ -164,7 +164,10 @@ for (const large of [0, 7]) {
     const sender = await RecordSender.open(client, { batchBytes: 1, skipsTooLarge: true })
     let requests = 0
     interceptAtLeaders(client, produce, send => send().finally(() => requests++))
-    for (const each of records) sender.send(each, { onStored() {}, onRefused: ({ origin }) => refused.push(origin) })
+    const [topic] = await topicsOf(client, ['orders'])
+    const recipient: Recipient = { onStored() {}, onRefused: (_error, _topic, { origin }) => refused.push(origin) }
+    for (const each of records) sender.collect(topic!, each, recipient)
+    sender.send()
     await sender.producer.idle()
     t.ok(requests <= RECORDS.length + 5, 'only the batches in flight are repeated')
     t.strictSame([refused, await stored(remote)], [[large], RECORDS.toSpliced(large, 1)])
