@@ -28,17 +28,22 @@ export interface CopyOptions extends Search, Pick<WriterOptions, 'compression'> 
   readonly claim?: Claim
 }
 
-const PREFIX = 'moldau.replay.'
+const ORIGIN_HEADERS = [
+  'moldau.replay.topic',
+  'moldau.replay.partition',
+  'moldau.replay.offset',
+  'moldau.replay.timestamp'
+]
 
 /** Adds headers with the topic, partition, offset and time of the original record. If the record is itself a copy, its
  *  existing origin headers are kept. */
 export function headersWithOrigin(topic: string, partition: number, record: LogRecord): readonly RecordHeader[] {
-  if (record.headers.some(each => each.key === `${PREFIX}topic`)) return record.headers
-  const origin = { topic, partition, offset: record.offset, timestamp: record.timestamp }
-  const added = Object.entries(origin).map(([name, value]) => {
-    return { key: `${PREFIX}${name}`, value: Buffer.from(String(value)) }
-  })
-  return [...record.headers, ...added]
+  if (record.headers.some(each => each.key === ORIGIN_HEADERS[0])) return record.headers
+  const values = [topic, partition, record.offset, record.timestamp]
+  return [
+    ...record.headers,
+    ...ORIGIN_HEADERS.map((key, index) => ({ key, value: Buffer.from(String(values[index])) }))
+  ]
 }
 
 export class Copy {
@@ -97,7 +102,7 @@ export class Copy {
               last: record.timestamp
             })
             this.#open.set(++number, { partition, offset: record.offset, bytes })
-            await writer.write(this.#copyOf(topic, partition, record, number))
+            await writer.write(this.#copyOf(topic, partition, record), number)
           }
           this.#next.set(partition, record.offset + 1)
         }
@@ -110,7 +115,7 @@ export class Copy {
     }
   }
 
-  #copyOf(topic: string, partition: number, record: LogRecord, origin: number): OutgoingRecord {
+  #copyOf(topic: string, partition: number, record: LogRecord): OutgoingRecord {
     const { into, keepPartition, keepTimestamps, translation } = this.#o
     const content = { key: record.key, value: record.value, headers: headersWithOrigin(topic, partition, record) }
     const { key, value, headers } = translation?.translate(content) ?? content
@@ -121,8 +126,7 @@ export class Copy {
       key,
       value,
       headers,
-      timestamp: keepTimestamps ? record.timestamp : null,
-      origin
+      timestamp: keepTimestamps ? record.timestamp : null
     }
   }
 

@@ -33,5 +33,6 @@ function hashOfText(text: string): number {
 }
 
 export function partitionOfKey(key: Uint8Array | string, partitions: number): number {
+  if (partitions === 1) return 0
   return ((typeof key === 'string' ? hashOfText(key) : murmur2(key)) & 0x7fffffff) % partitions
 }

@@ -5,9 +5,11 @@
 //   src/                            stock kafkajs, unchanged, for the client and for deep imports
 //   traced/node_modules/kafkajs/    the files that tracers hook. Tracers recognize a package by the name of its directory,
 //                                   and pnpm gives that directory the package's own name.
+
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join, posix, relative, resolve, sep } from 'node:path'
+import { transformSync } from 'esbuild'
 import { noticeOf, recordedContents } from '../release/notices.ts'
 import { clientVersionOf } from '../release/version.ts'
 
@@ -25,9 +27,8 @@ const COPIES = new Map([
   ...HOOKED.map(file => [file, `${TRACED}/${file}`] as const)
 ])
 
-/** The bundler keeps the comments of class members, and adds each module's path. With them, the installation would
- *  exceed 5 MB. */
-const COMMENTS = /^ +\/\*\* (?:(?!\*\/).)*\*\/\n|^\n\/\/ \S+\.js\n/gms
+/** With its comments and indentation, the installation would exceed 5 MB. The names stay, for stack traces. */
+const compact = (code: string): string => transformSync(code, { minifyWhitespace: true, lineLimit: 120 }).code
 
 /** Node.js finds the names for `import` by following the last of these assignments. */
 const ENTRY = `// The exports pass through the main file of exactly one directory named kafkajs, where tracers wrap them.
@@ -72,7 +73,7 @@ export function writeClientPackage(folder: string): void {
   for (const [file, copy] of COPIES) write(copy, relocated(join(stock, file), copy))
   write(`${TRACED}/index.js`, "module.exports = require('../../../client.js')\n")
   write(`${TRACED}/package.json`, JSON.stringify({ name: 'kafkajs', version: require('kafkajs/package.json').version }))
-  write('client.js', relocated(join(root, 'build/bin/kafkajs.cjs'), 'client.js').replace(COMMENTS, ''))
+  write('client.js', compact(relocated(join(root, 'build/bin/kafkajs.cjs'), 'client.js')))
   write('index.js', ENTRY)
   write('register.js', read(root, 'build/bin/register.cjs').replace("'kafkajs.cjs'", "'client.js'"))
   write('register.d.ts', read(root, 'build/bin/register.d.cts'))

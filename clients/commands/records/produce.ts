@@ -204,7 +204,7 @@ async function writeDocument(
         current = number
         const typed = parse()
         const record = encode(complete(typed))
-        if (pass === 'write') await writer.write({ ...record, origin: number })
+        if (pass === 'write') await writer.write(record, number)
         else await check(record.topic, typed)
         current = null
       }
@@ -279,7 +279,7 @@ async function writeLines(target: Target, opened: OpenLines, flags: Flags): Prom
         const record = complete(typed)
         const checking = number > checked ? check(record.topic, typed) : undefined
         if (checking !== undefined) await checking
-        await writer.write({ ...encode(record), origin: number })
+        await writer.write(encode(record), number)
         sent.records++
         sent.lines = number
       }

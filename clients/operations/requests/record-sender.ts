@@ -24,8 +24,6 @@ export interface OutgoingRecord extends Omit<RecordDraft, 'timestamp' | 'offsetD
   readonly partition?: number | null
   /** By default, the time at which it is sent. */
   readonly timestamp?: number | null
-  /** The caller's number for this record, such as its input line number. */
-  readonly origin?: number
   /** Replace `headers` if the record is too large with those. */
   readonly fallbackHeaders?: RecordDraft['headers']
 }
@@ -42,6 +40,7 @@ export interface SenderOptions {
 
 export interface PlacedRecord extends ProducerRecord {
   readonly partition: number
+  /** The caller's number for this record, such as its input line number. */
   readonly origin: number | undefined
   readonly fallbackHeaders?: OutgoingRecord['fallbackHeaders']
 }
@@ -139,8 +138,8 @@ export class RecordSender {
   }
 
   /** Keeps the record for the next `send`, and returns its size. */
-  collect(topic: TopicInfo, given: OutgoingRecord, recipient: Recipient): number {
-    const { key, value, headers = NO_HEADERS, origin, fallbackHeaders } = given
+  collect(topic: TopicInfo, given: OutgoingRecord, recipient: Recipient, origin?: number): number {
+    const { key, value, headers = NO_HEADERS, fallbackHeaders } = given
     const bytes = estimatedBytes(given)
     const partition =
       given.partition ?? (key === null ? this.#inTurn(topic, bytes) : partitionOfKey(key, topic.partitions.length))

@@ -57,14 +57,15 @@ export class RecordWriter implements Recipient {
     return new RecordWriter(remote, await RecordSender.open(remote, options), options)
   }
 
-  /** Resolves when there is room for further records. Rejects if an earlier record has failed. */
-  async write(record: OutgoingRecord): Promise<void> {
+  /** Resolves when there is room for further records. Rejects if an earlier record has failed. `origin`
+   *  identifies the record in acknowledgements and errors. */
+  async write(record: OutgoingRecord, origin?: number): Promise<void> {
     if (this.#failure !== undefined) throw this.#failure
     const { topic, partition } = record
     if (!this.#topics.has(topic)) this.learnTopics(await topicsOf(this.#remote, [topic]))
     const info = this.#topics.get(topic)!
     if (partition != null) partitionOf(info, partition)
-    const bytes = this.#sender.collect(info, record, this)
+    const bytes = this.#sender.collect(info, record, this, origin)
     this.#collectedBytes += bytes
     this.#queuedBytes += bytes
     if (this.#collectedBytes >= COLLECTED_BYTES) this.#sendCollected()

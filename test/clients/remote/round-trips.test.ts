@@ -66,7 +66,7 @@ async function writing(t: Test, large = -1) {
     return { topic: 'orders', key: null, value, origin }
   })
   const writeAll = async (): Promise<void> => {
-    for (const each of records) await writer.write(each)
+    for (const each of records) await writer.write(each, each.origin)
     await writer.flush()
   }
   return { remote, client, writer, records, writeAll }
@@ -166,7 +166,7 @@ for (const large of [0, 7]) {
     interceptAtLeaders(client, produce, send => send().finally(() => requests++))
     const [topic] = await topicsOf(client, ['orders'])
     const recipient: Recipient = { onStored() {}, onRefused: (_error, _topic, { origin }) => refused.push(origin) }
-    for (const each of records) sender.collect(topic!, each, recipient)
+    for (const each of records) sender.collect(topic!, each, recipient, each.origin)
     sender.send()
     await sender.producer.idle()
     t.ok(requests <= RECORDS.length + 5, 'only the batches in flight are repeated')
