@@ -169,8 +169,14 @@ export class Delivery {
     const { cluster, purpose } = this.#context
     const { batch: first, ...place } = entries[0]!
     if (leader === undefined) {
-      await cluster.learn([place.topic])
-      throw errorAt(place, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+      // The partition may be a new one. A retry has just refreshed the metadata.
+      await (first.failures.count === 0 && cluster.knows(place.topic)
+        ? cluster.refresh()
+        : cluster.learn([place.topic]))
+      if (entries.every(each => cluster.leaderOf(each) === undefined))
+        throw errorAt(place, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+      for (const { queue, batch } of entries.splice(0)) queue.putBack(batch)
+      return undefined
     }
     const { acks, timeout: timeoutMs, compression } = first.firstSend.settings
     failIfAbandoned(entries)

@@ -1,8 +1,12 @@
 // The round trips that `moldau/kafkajs` needs for a distant broker, and its limits there. The time is simulated.
+
 import { randomBytes } from 'node:crypto'
 import { CompressionTypes } from 'kafkajs'
 import { test } from 'tap'
+import { connect } from '../../../clients/connection.ts'
 import type { ConsumerConfig, ProducerConfig } from '../../../clients/kafkajs/types.ts'
+import { BROKER_PORT, hostOf } from '../../../clients/simulate/world/layout.ts'
+import { alterClientQuotas } from '../../../protocol/messages/alter-client-quotas.ts'
 import { DistantLink } from './distant-socket.ts'
 import { Scene, TOPIC } from './simulated.ts'
 
@@ -188,4 +192,90 @@ test('a backlog causes no timeout at 50 KB/s', t =>
     await fill(scene, 40)
     await readAll(behindLink(scene, 50).kafka, 40)
     t.strictSame(scene.logs, [])
+  }))
+
+test('a response does not time out while it arrives', t =>
+  Scene.play(async scene => {
+    await fill(scene, 10)
+    t.strictSame(await readAll(behindLink(scene, 10).kafka, 10), [10])
+    t.strictSame(scene.logs, [])
+  }))
+
+test('a reader pauses for seconds, not for a whole large response, when its link becomes slow', t =>
+  Scene.play(async scene => {
+    await fill(scene, 200)
+    const { kafka, link } = behindLink(scene, 10_000)
+    let lastMs = scene.nowMs
+    let longestMs = 0
+    for await (const _ of kafka.replay({ topic: TOPIC })) {
+      link.options.bytesPerMs = 200
+      longestMs = Math.max(longestMs, scene.nowMs - lastMs)
+      lastMs = scene.nowMs
+    }
+    t.ok(longestMs < 11_000, `${longestMs} ms of simulated time`)
+    t.strictSame(scene.logs, [])
+  }))
+
+test('an import is stored once if its link becomes 200 times slower', t =>
+  Scene.play(async scene => {
+    const { kafka, link } = behindLink(scene, 5000)
+    const { burst } = await producerOf(kafka, {})
+    await burst(50)
+    link.options.bytesPerMs = 25
+    await burst(70)
+    t.equal((await scene.kafka().admin().fetchTopicOffsets(TOPIC)).find(each => each.partition === 0)?.high, '121')
+  }))
+
+test('a record that takes longer than the timeout to send is sent once', t =>
+  Scene.play(async scene => {
+    const { send } = await producerOf(behindLink(scene, 15).kafka, { idempotent: false })
+    await send({ topic: TOPIC, messages: [{ partition: 0, value: Buffer.alloc(900_000) }] })
+    t.strictSame(scene.logs, [])
+  }))
+
+for (const idempotent of [false, true]) {
+  test(`no request times out during the pause of a quota, with idempotent: ${idempotent}`, t =>
+    Scene.play(async scene => {
+      const { burst } = await producerOf(behindLink(scene).kafka, { idempotent })
+      const entries = [
+        {
+          entity: [{ entityType: 'client-id', entityName: null }],
+          ops: [{ key: 'producer_byte_rate', value: 3000, remove: false }]
+        }
+      ]
+      const connection = await connect(hostOf(1), BROKER_PORT, { network: scene.world.client('operator').network })
+      await connection.send(alterClientQuotas, 1, { entries })
+      await scene.pause(500)
+      t.ok((await tripsOf(scene, () => burst(8))) * TRIP_MS > 60_000, 'the quota applies')
+      t.strictSame(scene.logs, [])
+    }))
+}
+
+test('one invalid record among 5,000 is found with few requests', t =>
+  Scene.play(
+    async scene => {
+      const { send } = await producerOf(scene.kafka(), {})
+      let requests = 0
+      scene.rewrites = () => requests++
+      const sends = Array.from({ length: 5000 }, (_, at) =>
+        send({ topic: TOPIC, messages: [{ partition: 0, key: at === 1234 ? null : 'key', value: 'x' }] })
+      )
+      const outcomes = await Promise.allSettled(sends)
+      t.strictSame(
+        outcomes.flatMap((each, at) => (each.status === 'rejected' ? at : [])),
+        [1234]
+      )
+      t.ok(requests < 50, `${requests} requests`)
+    },
+    { 'log.cleanup.policy': 'compact' }
+  ))
+
+test('a send to an added partition needs no retry', t =>
+  Scene.play(async scene => {
+    const { send } = await producerOf(scene.kafka(), { retry: { retries: 0 } })
+    await scene
+      .kafka()
+      .admin()
+      .createPartitions({ topicPartitions: [{ topic: TOPIC, count: 3 }] })
+    t.equal((await send({ topic: TOPIC, messages: [{ partition: 2, value: 'x' }] }))[0]?.partition, 2)
   }))

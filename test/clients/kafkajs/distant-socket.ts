@@ -7,6 +7,7 @@ import { decodeRequest, parseRequestHeader } from '../../../protocol/frame.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 
 const LATE_MS = 400
+const PIECE_BYTES = 64 * 1024
 
 /**
  * - `cut-before`, `cut-after`: the connection breaks, and the broker gets only the earlier requests, or this one too.
@@ -18,7 +19,7 @@ export type Damage = 'cut-before' | 'cut-after' | 'late' | 'refused' | 'unconfir
 export interface LinkOptions {
   readonly tripMs: number
   /** In each direction. */
-  readonly bytesPerMs?: number
+  bytesPerMs?: number
   /** Decides about each Produce request. */
   damage?(): Damage | undefined
   pause(ms: number): Promise<void>
@@ -29,26 +30,26 @@ export class DistantLink {
   /** The most Produce requests that were in flight on one connection. */
   mostInFlight = 0
   largestResponseBytes = 0
-  readonly #options: LinkOptions
+  readonly options: LinkOptions
 
   constructor(options: LinkOptions) {
-    this.#options = options
+    this.options = options
   }
 
   /** Returns a function that runs each step, in order, when its bytes have crossed the link. */
   #direction(): (bytes: number, step: () => unknown) => void {
-    const { tripMs, bytesPerMs = Number.POSITIVE_INFINITY, pause, nowMs } = this.#options
+    const { tripMs, pause, nowMs } = this.options
     let last: Promise<unknown> = Promise.resolve()
     let freeMs = 0
     return (bytes, step) => {
-      freeMs = Math.max(freeMs, nowMs()) + bytes / bytesPerMs
+      freeMs = Math.max(freeMs, nowMs()) + bytes / (this.options.bytesPerMs ?? Number.POSITIVE_INFINITY)
       const dueMs = freeMs + tripMs / 2
       last = last.then(() => (dueMs > nowMs() ? pause(dueMs - nowMs()) : undefined)).then(step)
     }
   }
 
   around(factory: ISocketFactory): ISocketFactory {
-    const { tripMs, damage, pause } = this.#options
+    const { tripMs, damage, pause } = this.options
     return ({ onConnect, ...address }) => {
       const inner = factory({ ...address, onConnect: () => void pause(tripMs).then(onConnect) })
       const outer = new EventEmitter()
@@ -56,6 +57,8 @@ export class DistantLink {
       const down = this.#direction()
       const frames = new Frames()
       const open: { isProduce: boolean; hidden: Buffer | undefined }[] = []
+      /** The number of open requests whose responses are on their way. */
+      let arriving = 0
       let isCut = false
       let isClosed = false
       const close = (): void => {
@@ -84,14 +87,21 @@ export class DistantLink {
         return true
       }
       const receive = (frame: Buffer): void => {
-        const { hidden } = open.shift()!
-        if (!isClosed) outer.emit('data', hidden ? withOtherTopic(frame, hidden) : frame)
+        const { hidden } = open[arriving++]!
+        const bytes = hidden ? withOtherTopic(frame, hidden) : frame
+        for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
+          const piece = bytes.subarray(at, at + PIECE_BYTES)
+          down(piece.length, () => {
+            if (at + PIECE_BYTES >= bytes.length && open.shift()) arriving--
+            if (!isClosed) outer.emit('data', piece)
+          })
+        }
       }
       inner.on('data', (chunk: Buffer) => {
         for (const frame of frames.push(chunk)) {
           const copy = withSize(frame)
           this.largestResponseBytes = Math.max(this.largestResponseBytes, copy.length)
-          down(copy.length, () => receive(copy))
+          receive(copy)
         }
       })
       inner.on('error', () => down(0, close)).on('close', () => down(0, close))
