@@ -161,5 +161,67 @@ export const KEPT_PLANS: Readonly<Record<string, Plan>> = {
       { do: 'deploy', service: 'billing', slot: 0, ms: 20_886 },
       { do: 'outage', kind: 'power-off-all', node: 1, ms: 60_000 }
     ]
+  },
+  'a consumer and `moldau consume` read a backlog whose transfer outlasts their timeouts': {
+    seed: 1,
+    brokers: 1,
+    partitions: 2,
+    settings: {},
+    services: {
+      billing: { consumer: { topics: ['orders'], fromBeginning: true } },
+      terminal: { command: { topic: 'orders', follows: true } }
+    },
+    steps: [
+      { do: 'send', topic: 'orders', count: 10, bytes: 15_000 },
+      { do: 'bandwidth', service: 'billing', down: 5000 },
+      { do: 'bandwidth', service: 'terminal', down: 5000 }
+    ]
+  },
+  '`moldau consume` follows added partitions, also in a group': {
+    seed: 1,
+    brokers: 1,
+    partitions: 1,
+    settings: {},
+    services: {
+      terminal: { command: { topic: 'orders', follows: true } },
+      archive: { command: { topic: 'orders', follows: true, hasGroup: true } }
+    },
+    steps: [
+      { do: 'start', service: 'terminal', slot: 0 },
+      { do: 'start', service: 'archive', slot: 0 },
+      { do: 'wait', ms: 5000 },
+      { do: 'add-partition', topic: 'orders' }
+    ]
+  },
+  '`moldau consume` does not continue at its old offset in a topic that is created again': {
+    seed: 1,
+    brokers: 1,
+    partitions: 1,
+    settings: {},
+    services: { terminal: { command: { topic: 'orders', follows: true } } },
+    steps: [
+      { do: 'start', service: 'terminal', slot: 0 },
+      { do: 'send', topic: 'orders', count: 5 },
+      { do: 'wait', ms: 2000 },
+      { do: 'cut', kind: 'frozen', service: 'terminal', slot: 0, ms: 10_000 },
+      { do: 'wait', ms: 1000 },
+      { do: 'recreate', topic: 'orders' },
+      { do: 'send', topic: 'orders', count: 30 }
+    ]
+  },
+  '`moldau consume` reads the other partitions while one has no leader': {
+    seed: 1,
+    brokers: 3,
+    partitions: 3,
+    hasSingleReplicas: true,
+    settings: {},
+    services: { terminal: { command: { topic: 'payments', follows: true } } },
+    steps: [
+      { do: 'start', service: 'terminal', slot: 0 },
+      { do: 'wait', ms: 2000 },
+      { do: 'outage', kind: 'kill-one', node: 1, ms: 50_000 },
+      { do: 'wait', ms: 13_000 },
+      { do: 'send', topic: 'payments', count: 1 }
+    ]
   }
 }

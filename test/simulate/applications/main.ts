@@ -2,6 +2,9 @@
 import { readFileSync } from 'node:fs'
 import { inspect, parseArgs } from 'node:util'
 import { runInThisContext } from 'node:vm'
+import { directoryInProject } from '../../harness/directories.ts'
+import { APPLICATION_PLANTS } from '../plants/planted-applications.ts'
+import { plant } from '../plants/plants.ts'
 import { generate } from './plan/generate.ts'
 import type { Plan } from './plan/plan.ts'
 import { shrinkPlan } from './plan/shrink.ts'
@@ -13,6 +16,7 @@ const HELP = `npm run applications -- [options]
   --runs N        the number of seeds (1)
   --minutes N     instead of --runs: continue for this much CPU time
   --plan FILE     run a printed plan instead of a seed
+  --plant TEXT    plant the bug whose name contains this text, and stop at the first seed that finds it
   --no-shrink     report each failing seed without its shortest plan
   --trace         print every step, call and log entry`
 
@@ -22,11 +26,14 @@ const { values } = parseArgs({
     runs: { type: 'string', default: '1' },
     minutes: { type: 'string' },
     plan: { type: 'string' },
+    plant: { type: 'string' },
     'no-shrink': { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
     help: { type: 'boolean', short: 'h', default: false }
   }
 })
+
+const trace = values.trace ? console.log : undefined
 
 function cpuMinutes(): number {
   const { user, system } = process.cpuUsage()
@@ -45,7 +52,7 @@ async function main(): Promise<number> {
   const shrunk = new Set<string>()
   const counts = { passed: 0, failed: 0, hours: 0 }
   for (const plan of plans()) {
-    const { broken, simulatedMs } = await runPlan(plan, values.trace ? console.log : undefined)
+    const { broken, simulatedMs } = await runPlan(plan, { trace })
     counts[broken === null ? 'passed' : 'failed']++
     counts.hours += simulatedMs / 3_600_000
     if (broken === null) continue
@@ -61,5 +68,27 @@ async function main(): Promise<number> {
   return counts.failed > 0 || counts.passed === 0 ? 1 : 0
 }
 
+/** A seed counts only if it breaks nothing without the bug. */
+async function findPlanted(text: string): Promise<number> {
+  const [planted, ...others] = APPLICATION_PLANTS.filter(each => each.name.includes(text))
+  if (planted === undefined || others.length > 0) {
+    console.error(`--plant must select one of these:\n${APPLICATION_PLANTS.map(each => each.name).join('\n')}`)
+    return 2
+  }
+  const tree = directoryInProject()
+  plant(planted, tree)
+  for (const plan of plans()) {
+    const { broken } = await runPlan(plan, { tree, trace })
+    if (broken === null) continue
+    console.log(`seed ${plan.seed}: ${broken.message}`)
+    if (!planted.expected.includes(broken.promise) || (await runPlan(plan)).broken !== null) continue
+    console.log(`found after ${Math.round(cpuMinutes() * 60)} s of CPU: ${planted.name}`)
+    return 0
+  }
+  console.log(`NOT FOUND in ${Math.round(cpuMinutes() * 60)} s of CPU: ${planted.name}`)
+  return 1
+}
+
 if (values.help) console.log(HELP)
+else if (values.plant !== undefined) process.exitCode = await findPlanted(values.plant)
 else process.exitCode = await main()

@@ -7,7 +7,7 @@ import type { Job } from '../../../clients/queue/job.ts'
 import { queue } from '../../../clients/queue/queue.ts'
 import { generate } from './plan/generate.ts'
 import { TABLES, type Table } from './plan/options.ts'
-import { CUTS, type Options, ORIGINS, OUTAGES, type Plan } from './plan/plan.ts'
+import { CUTS, MOMENTS, type Options, ORIGINS, OUTAGES, type Plan } from './plan/plan.ts'
 import { shrinkPlan } from './plan/shrink.ts'
 import { CALLS } from './process/calls.ts'
 
@@ -84,10 +84,10 @@ test('each public method is called by a step or by the simulated process, or is 
   )
 })
 
-test('the first seeds draw each call, origin and fault', async t => {
+test('the first seeds draw each call, origin, fault and moment', async t => {
   const drawn = new Set<unknown>(STEPS.flatMap(step => Object.values(step)))
   t.strictSame(
-    [...Object.keys(CALLS), ...ORIGINS, ...OUTAGES, ...CUTS].filter(each => !drawn.has(each)),
+    [...Object.keys(CALLS), ...ORIGINS, ...OUTAGES, ...CUTS, ...MOMENTS, 'bandwidth'].filter(each => !drawn.has(each)),
     []
   )
 })

@@ -2,9 +2,9 @@
 import { TICK_MS } from './checks/group.ts'
 import type { Broken, PromiseName } from './checks/promises.ts'
 import { Operator } from './operator.ts'
-import { type Plan, type Step, TOPICS } from './plan/plan.ts'
+import { type AwaitStep, type Plan, type Step, TOPICS } from './plan/plan.ts'
 import { expiriesOf } from './plan/times.ts'
-import { RECOVERY_MS, Site } from './site.ts'
+import { RECOVERY_MS, type RunOptions, Site } from './site.ts'
 import { Supervisor } from './supervisor.ts'
 
 export interface Result {
@@ -20,8 +20,8 @@ const POLL_MS = 2000
 /** An ordinary run has less than a tenth of these events. */
 const MOST_EVENTS = 3_000_000
 
-export async function runPlan(plan: Plan, trace?: (line: string) => void): Promise<Result> {
-  const site = new Site(plan, trace)
+export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<Result> {
+  const site = new Site(plan, options)
   const { world } = site
   const onThrown = (error: unknown): void => site.fail('no-crash', String((error as Error | undefined)?.stack ?? error))
   process.on('unhandledRejection', onThrown)
@@ -43,10 +43,12 @@ class Run {
   readonly #site: Site
   readonly #supervisors: Supervisor[] = []
   readonly #operator: Operator
+  readonly #hasLimits: boolean
   #faults: Promise<unknown> = Promise.resolve()
 
   constructor(site: Site) {
     this.#site = site
+    this.#hasLimits = site.plan.quotas !== undefined || site.plan.steps.some(step => step.do === 'bandwidth')
     for (const [name, service] of Object.entries(site.plan.services))
       this.#supervisors.push(new Supervisor(site, name, service, this.#supervisors))
     this.#operator = new Operator(site, this.#supervisors)
@@ -69,6 +71,8 @@ class Run {
 
   #tick(): void {
     const site = this.#site
+    site.processCount = this.#supervisors.reduce((sum, each) => sum + each.living.size, 0)
+    if (this.#hasLimits) site.measureLogs()
     for (const each of [...this.#supervisors, this.#operator.supervisor]) each.tick()
     if (site.world.agenda.count > MOST_EVENTS) site.fail('attempts-bounded', `the run has over ${MOST_EVENTS} events`)
     site.after(TICK_MS, () => this.#tick())
@@ -87,8 +91,12 @@ class Run {
           if ((step.slot ?? each.slot) === each.slot) each.machine.interrupt(step.kind, step.ms)
         return this.#addFault(site.wait(step.ms))
       }
+      case 'await':
+        return await site.aim.await(step)
+      case 'bandwidth':
+        return this.#supervisors.find(each => each.name === step.service)?.setBandwidth(step)
       case 'send':
-        return this.#operator.send(step.topic, step.count)
+        return this.#operator.send(step.topic, step.count, step.bytes)
       case 'add-partition':
       case 'delete-records':
       case 'recreate':
@@ -98,7 +106,7 @@ class Run {
     }
   }
 
-  #performInSlot(step: Extract<Step, { slot: number }>): void {
+  #performInSlot(step: Exclude<Extract<Step, { slot: number }>, AwaitStep>): void {
     const site = this.#site
     const { slot } = step
     const supervisor = this.#supervisors.find(each => each.name === step.service)
@@ -130,12 +138,14 @@ class Run {
     await site.wait(RECOVERY_MS + POLL_MS)
     for (const topic of TOPICS) this.#operator.send(topic, 1)
     await site.wait(POLL_MS)
-    for (const { group, jobs, name } of this.#supervisors) {
+    for (const { group, jobs, name, living } of this.#supervisors) {
       await this.#expect('work-resumes', () =>
         group?.isDone === false ? `${name} has not finished its work` : undefined
       )
       await this.#expect('nothing-skipped', () => group?.unwritten())
       await this.#expect('jobs-done', () => jobs?.complaint())
+      const isReading = (): boolean => [...living].some(({ command }) => command?.isReading)
+      await this.#expect('consume-whole', () => (isReading() ? `${name} has not printed all records` : undefined))
     }
   }
 

@@ -7,10 +7,13 @@ import { Courier } from '../../../clients/simulate/world/courier.ts'
 import { BROKER_PORT, CONTROLLER_PORT, hostOf, layoutOf } from '../../../clients/simulate/world/layout.ts'
 import type { SimNode } from '../../../clients/simulate/world/node.ts'
 import { SimulatedCluster } from '../../../clients/simulate/world/world.ts'
-import { Ledger, type Place } from './checks/ledger.ts'
+import { Aim } from './aim.ts'
+import type { Period } from './checks/faults.ts'
+import { keyOf, Ledger, type Place } from './checks/ledger.ts'
 import { Broken, type PromiseName } from './checks/promises.ts'
-import type { Outage, Plan } from './plan/plan.ts'
+import { JOBS, type Outage, type Plan, TOPICS, UNREPLICATED_TOPIC } from './plan/plan.ts'
 import { EXPIRY_CHECK_MS } from './plan/times.ts'
+import { nameOf, Sizes } from './process/values.ts'
 
 /** The listener that requires a token. */
 export const LOGIN_PORT = 9094
@@ -48,11 +51,25 @@ function settingsOf({ brokers, partitions, settings }: Plan): Plan['settings'] {
 
 const isSilent = (kind: Outage): boolean => !kind.startsWith('kill') && !kind.startsWith('restart')
 
+export interface RunOptions {
+  readonly trace?: ((line: string) => void) | undefined
+  /** A copy of the build with a planted bug, from which the processes load their programs. */
+  readonly tree?: string | undefined
+}
+
 export class Site {
   readonly plan: Plan
+  readonly tree: string | undefined
   readonly world: SimulatedCluster
   readonly ledger = new Ledger(this)
+  readonly aim = new Aim(this)
+  readonly sizes: Sizes
   readonly courier: Courier
+  /** The outages, each with its recovery. */
+  readonly faults: Period[] = []
+  /** The size of the logs that services read, and the number of processes, at the last tick. */
+  storedBytes = 0
+  processCount = 0
   /** The first one. */
   broken: Broken | null = null
   /** Gets a line for each step, call and log entry. */
@@ -68,9 +85,16 @@ export class Site {
   #troubledMs = Number.NEGATIVE_INFINITY
   #hungMs = Number.NEGATIVE_INFINITY
   #changes = 0
+  #changedMs = Number.NEGATIVE_INFINITY
+  #isolated: SimNode | undefined
+  /** By partition, for one event of the simulation. */
+  #leaders = { count: -1, byKey: new Map<string, Partition | undefined>() }
+  readonly #logBytes = new Map<string, number>()
 
-  constructor(plan: Plan, trace?: (line: string) => void) {
+  constructor(plan: Plan, { trace, tree }: RunOptions) {
     this.plan = plan
+    this.tree = tree
+    this.sizes = new Sizes(plan)
     const layout = layoutOf({ brokers: plan.brokers }, plan.seed)
     const ports = Object.entries({ PLAINTEXT: BROKER_PORT, LOGIN: LOGIN_PORT, CONTROLLER: CONTROLLER_PORT })
     const nodes = layout.nodes.map(node => {
@@ -111,6 +135,11 @@ export class Site {
     return this.outage === null && this.#changes === 0 && this.#troubledMs + RECOVERY_MS < sinceMs
   }
 
+  /** Whether a topic was missing, or being changed, since that time. No retry need outlast that. */
+  hasChangedSince(sinceMs: number): boolean {
+    return this.#changes > 0 || this.#changedMs + RECOVERY_MS >= sinceMs
+  }
+
   hasHungSince(sinceMs: number): boolean {
     return (this.outage !== null && isSilent(this.outage.kind)) || this.#hungMs >= sinceMs
   }
@@ -130,6 +159,7 @@ export class Site {
     this.#changes++
     await work()
     this.#changes--
+    this.#changedMs = this.nowMs
     this.#troubledMs = this.nowMs
   }
 
@@ -137,11 +167,16 @@ export class Site {
   async interrupt(kind: Outage, first: number, ms: number): Promise<void> {
     if (this.outage !== null) return
     this.outage = { kind, sinceMs: this.nowMs }
+    const period = { fromMs: this.nowMs, toMs: Number.POSITIVE_INFINITY }
+    this.faults.push(period)
     const { nodes } = this.world
     const count = kind.endsWith('one') ? 1 : kind.endsWith('all') ? nodes.length : Math.ceil(nodes.length / 2)
     const struck = Array.from({ length: count }, (_, index) => nodes[(first - 1 + index) % nodes.length]!)
     if (kind.startsWith('power-off') && count === nodes.length) this.blackoutMs = this.nowMs
+    this.#isolated = kind === 'isolate-one' && nodes.length > 1 ? struck[0] : undefined
     await Promise.all(struck.map(node => this.#interruptNode(node, kind, ms)))
+    period.toMs = this.nowMs + RECOVERY_MS
+    this.#isolated = undefined
     this.outage = null
     this.#troubledMs = this.nowMs
     if (isSilent(kind)) this.#hungMs = this.nowMs
@@ -178,9 +213,30 @@ export class Site {
     return Array.from({ length: this.sizeOf(topic) }, (_, partition) => ({ topic, partition }))
   }
 
-  leaderOf({ topic, partition }: Place): Partition | undefined {
+  leaderOf(place: Place): Partition | undefined {
+    const { count } = this.world.agenda
+    const key = keyOf(place)
+    if (this.#leaders.count !== count) this.#leaders = { count, byKey: new Map() }
+    if (!this.#leaders.byKey.has(key)) this.#leaders.byKey.set(key, this.#findLeader(place))
+    return this.#leaders.byKey.get(key)
+  }
+
+  #findLeader({ topic, partition }: Place): Partition | undefined {
     const leaders = this.#services.flatMap(each => each.partitions.locate(topic, null, partition).partition ?? [])
-    return leaders.length === 1 ? leaders[0] : undefined
+    // An isolated node does not learn that the others report its partitions without a leader.
+    const isFenced =
+      this.plan.hasSingleReplicas && topic === UNREPLICATED_TOPIC && leaders[0]?.leaderId === this.#isolated?.id
+    return leaders.length === 1 && !isFenced ? leaders[0] : undefined
+  }
+
+  /** A partition without a leader keeps its last size. */
+  measureLogs(): void {
+    for (const place of [...TOPICS, JOBS].flatMap(topic => this.placesOf(topic))) {
+      const bytes = this.leaderOf(place)?.log.sizeInBytes
+      if (bytes === undefined) continue
+      this.storedBytes += bytes - (this.#logBytes.get(keyOf(place)) ?? 0)
+      this.#logBytes.set(keyOf(place), bytes)
+    }
   }
 
   /** Undefined unless exactly one node coordinates the group. */
@@ -207,7 +263,7 @@ export class Site {
       position = Math.max(position, leader?.logStartOffset ?? 0)
       const fetched = await Promise.race([fetchCommitted(this.courier, place, position, 0), this.wait(2000)])
       for (const { next, isDelivered, records } of fetched ? committedBatchesOf(fetched) : []) {
-        for (const { offset, value } of isDelivered ? records : []) values.set(offset, String(value))
+        for (const { offset, value } of isDelivered ? records : []) values.set(offset, nameOf(value))
         position = next
       }
     }

@@ -5,6 +5,7 @@ import { Jobs } from './checks/jobs.ts'
 import { StatusCheck } from './checks/status.ts'
 import type { CallStep, Origin, Service } from './plan/plan.ts'
 import { Instance } from './process/instance.ts'
+import type { Bandwidth } from './process/machine.ts'
 import type { Site } from './site.ts'
 
 const RESTART_MS = 4000
@@ -25,6 +26,7 @@ export class Supervisor {
   /** The slots that should have a process. */
   readonly #current = new Map<number, Instance>()
   #waitingCalls: CallStep[] = []
+  #bandwidth: Bandwidth = {}
 
   constructor(site: Site, name: string, service: Service, all: readonly Supervisor[]) {
     this.site = site
@@ -67,7 +69,13 @@ export class Supervisor {
     this.#current.set(slot, instance)
     this.living.add(instance)
     this.site.trace(`${instance.machine.name} starts`)
+    instance.machine.setBandwidth(this.#bandwidth)
     instance.start()
+  }
+
+  setBandwidth(bandwidth: Bandwidth): void {
+    this.#bandwidth = bandwidth
+    for (const { machine } of this.living) machine.setBandwidth(bandwidth)
   }
 
   /** Returns the process, which the caller ends. */
@@ -108,7 +116,10 @@ export class Supervisor {
   }
 
   tick(): void {
-    for (const { machine, reader } of this.living) machine.check(reader?.isRunning === true)
+    for (const { machine, reader, command, isStopping } of this.living) {
+      machine.check(reader?.isRunning === true)
+      if (command?.isRunning && !isStopping) command.printed.tick()
+    }
     this.group?.tick()
     this.#status?.tick()
   }

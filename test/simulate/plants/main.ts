@@ -73,7 +73,8 @@ async function isFound(planted: Plant): Promise<boolean> {
   const stored = storedRuns()[planted.name]
   const tree = directoryInProject()
   plant(planted, tree)
-  const run = await findRun({ planted, tree, runs: runsToTry(stored).slice(0, Number(options.runs)) }, stored)
+  const runs = runsToTry(stored, planted.isInApplications).slice(0, Number(options.runs))
+  const run = await findRun({ planted, tree, runs }, stored)
   rmSync(tree, { recursive: true })
   if (run === null) return false
   if (options.update) storeRun(planted.name, run)

@@ -7,12 +7,13 @@ import type { ClientKind } from '../../../clients/simulate/workloads/run-setting
 import type { FaultKind } from '../../../clients/simulate/world/fault-kinds.ts'
 import type { LayoutOptions } from '../../../clients/simulate/world/layout.ts'
 import type { Invariant } from '../../../clients/simulate/world/violation.ts'
+import type { PromiseName } from '../applications/checks/promises.ts'
 
 export interface Plant {
   readonly name: string
   /** The invariants that the bug violates. A violation of another invariant does not count as finding the bug, because
    *  it may only mean that a broker could not start. */
-  readonly expected: readonly Invariant[]
+  readonly expected: readonly (Invariant | PromiseName)[]
   readonly changes: readonly { readonly file: string; readonly find: string; readonly replace: string }[]
   /** The kinds of faults that are needed to find the bug. By default, all kinds are used. */
   readonly kinds?: readonly FaultKind[]
@@ -20,6 +21,8 @@ export interface Plant {
   readonly clients?: readonly ClientKind[]
   /** The test file that finds a bug which the simulator needs too many seeds for. It is tried with the known bugs. */
   readonly foundBy?: string
+  /** The generated applications must find it, instead of a run of `moldau sim`. Only the seed of a run then counts. */
+  readonly isInApplications?: boolean
   readonly layout?: Partial<LayoutOptions & Pick<RunOptions, 'disasters' | 'mix'>>
 }
 

@@ -4,8 +4,8 @@ import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import type { Fault } from '../../../clients/simulate/world/fault-kinds.ts'
-import type { Invariant } from '../../../clients/simulate/world/violation.ts'
 import { PLANTS, type Plant } from './planted.ts'
+import { APPLICATION_PLANTS } from './planted-applications.ts'
 import { BACKUP_PLANTS } from './planted-backup.ts'
 import { CHANGE_PLANTS } from './planted-changes.ts'
 import { CLOCK_PLANTS } from './planted-clocks.ts'
@@ -29,14 +29,15 @@ export const ALL_PLANTS: readonly Plant[] = [
   ...BACKUP_PLANTS,
   ...MIRROR_PLANTS,
   ...KAFKAJS_PLANTS,
-  ...CLOCK_PLANTS
+  ...CLOCK_PLANTS,
+  ...APPLICATION_PLANTS
 ]
 
 export interface Caught {
   readonly plant: string
   /** The number of seeds that were needed to find the bug. Null if it was not found. */
   readonly seeds: number | null
-  readonly invariant: Invariant | null
+  readonly invariant: Plant['expected'][number] | null
   readonly message: string
 }
 
@@ -104,15 +105,9 @@ export function search(plant: Plant, tree: string, { firstSeed, seeds, ...run }:
  *  its first violation, so another invariant can hide the expected one. The first such violation is the result only if
  *  no later seed violates an expected invariant. */
 export async function searchRuns(plant: Plant, tree: string, runs: readonly Run[]): Promise<Caught> {
-  const load = (file: string): Promise<unknown> => import(pathToFileURL(path.join(tree, file)).href)
-  const { simulate } = (await load('clients/simulate/run.js')) as typeof import('../../../clients/simulate/run.ts')
-  const { FAULT_KINDS } = (await load(
-    'clients/simulate/world/fault-kinds.js'
-  )) as typeof import('../../../clients/simulate/world/fault-kinds.ts')
-  const { kinds = FAULT_KINDS, clients = ['basic'] } = plant
   const others: Caught[] = []
   for (const [index, run] of runs.entries()) {
-    const { violation } = await simulate({ brokers: 3, everyMs: 8000, ...plant.layout, ...run, kinds, clients })
+    const violation = await (plant.isInApplications ? runApplication(tree, run) : runCluster(plant, tree, run))
     if (violation === null) continue
     const seeds = index + 1
     const caught = { plant: plant.name, seeds, invariant: violation.invariant, message: violation.message }
@@ -120,6 +115,23 @@ export async function searchRuns(plant: Plant, tree: string, runs: readonly Run[
     others.push(caught)
   }
   return others[0] ?? { plant: plant.name, seeds: null, invariant: null, message: '' }
+}
+
+async function runCluster(plant: Plant, tree: string, run: Run) {
+  const load = (file: string): Promise<unknown> => import(pathToFileURL(path.join(tree, file)).href)
+  const { simulate } = (await load('clients/simulate/run.js')) as typeof import('../../../clients/simulate/run.ts')
+  const { FAULT_KINDS } = (await load(
+    'clients/simulate/world/fault-kinds.js'
+  )) as typeof import('../../../clients/simulate/world/fault-kinds.ts')
+  const { kinds = FAULT_KINDS, clients = ['basic'] } = plant
+  return (await simulate({ brokers: 3, everyMs: 8000, ...plant.layout, ...run, kinds, clients })).violation
+}
+
+async function runApplication(tree: string, { seed }: Run) {
+  const { generate } = await import('../applications/plan/generate.ts')
+  const { runPlan } = await import('../applications/run.ts')
+  const { broken } = await runPlan(generate(seed), { tree })
+  return broken && { invariant: broken.promise, message: broken.message }
 }
 
 /** Says whether the bug was found by one of the expected violations. */
@@ -132,8 +144,8 @@ export function verdictOf(plant: Plant, { seeds, invariant, message }: Caught): 
 
 /** Bugs with the same stored run and the same options share one control run. Returns one bug for each. */
 export function controlsOf(plants: readonly Plant[], stored: Record<string, SeededRun>): Plant[] {
-  const keyOf = ({ name, kinds, clients, layout }: Plant): string =>
-    JSON.stringify([stored[name], kinds, clients, layout])
+  const keyOf = ({ name, kinds, clients, layout, isInApplications }: Plant): string =>
+    JSON.stringify([stored[name], kinds, clients, layout, isInApplications])
   const withRun = plants.filter(({ name }) => name in stored)
   return [...new Map(withRun.map(plant => [keyOf(plant), plant])).values()]
 }

@@ -22,6 +22,8 @@ const STAGES = [
   { count: 28, seconds: 60, faultEveryMs: 2000 },
   { count: 100, seconds: 180, faultEveryMs: 8000 }
 ]
+/** The plan of a seed has its own times. */
+const APPLICATION_STAGES = [{ count: 200, seconds: 0, faultEveryMs: 0 }]
 
 export function storedRuns(): Record<string, SeededRun> {
   return JSON.parse(readFileSync(FILE, 'utf8'))
@@ -36,10 +38,10 @@ export function storeRun(plant: string, run: SeededRun): void {
 }
 
 /** The stored run, and then the search. */
-export function runsToTry(stored: SeededRun | undefined): SeededRun[] {
-  const search = STAGES.flatMap(({ count, ...run }) =>
+export function runsToTry(stored: SeededRun | undefined, isInApplications = false): SeededRun[] {
+  const search = (isInApplications ? APPLICATION_STAGES : STAGES).flatMap(({ count, ...run }) =>
     Array.from({ length: count }, (_, index) => ({ seed: index + 1, ...run }))
   )
-  const others = [FIRST_RUN, ...search].filter(run => !isDeepStrictEqual(run, stored))
+  const others = [...(isInApplications ? [] : [FIRST_RUN]), ...search].filter(run => !isDeepStrictEqual(run, stored))
   return stored === undefined ? others : [stored, ...others]
 }

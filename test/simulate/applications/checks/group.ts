@@ -7,11 +7,12 @@ import { RECOVERY_MS, type Site } from '../site.ts'
 import { CommittedOffsets } from './commits.ts'
 import { type Acknowledged, keyOf, type Place } from './ledger.ts'
 import { seconds } from './promises.ts'
+import type { Transfer } from './transfer.ts'
 
 export const TICK_MS = 500
-const RESUME_MS = 16_000
+export const RESUME_MS = 16_000
 /** An idle consumer asks for metadata this often. */
-const METADATA_POLL_MS = 15_000
+export const METADATA_POLL_MS = 15_000
 
 export interface Member {
   readonly name: string
@@ -21,6 +22,7 @@ export interface Member {
   readonly isBusy: boolean
   /** The start of its oldest running handler or callback, or else the present. */
   readonly workingSinceMs: number
+  readonly transfer: Transfer
   status(): ConsumerStatus
 }
 
@@ -94,6 +96,7 @@ export class GroupHistory {
 
   /** The group need not work for `ms`, and then has its whole time to resume. */
   disturb(ms = 0): void {
+    for (const each of this.members) each.transfer.restart()
     this.#disturbedMs = this.#idleMs
     this.#blockedUntilMs = Math.max(this.#blockedUntilMs, this.#site.nowMs + ms)
   }
@@ -200,7 +203,8 @@ export class GroupHistory {
     if (!site.isCalmSince(site.nowMs) && site.nowMs < this.#sessionsEndMs) this.#awaitSession(this.times.sessionMs)
     if (!site.isServing || members.some(each => each.isAbsent)) this.disturb(this.times.longestPauseMs)
     else if (members.length === 0) this.disturb()
-    else if (site.nowMs > this.#blockedUntilMs && !members.some(each => each.isBusy)) this.#idleMs += TICK_MS
+    else if (site.nowMs > this.#blockedUntilMs && !members.some(each => each.isBusy || each.transfer.isExcused))
+      this.#idleMs += TICK_MS
     if (site.isServing && members.some(each => !each.isAbsent && each.status().state === 'running'))
       this.#aliveMs = site.nowMs
     if (site.nowMs - this.#aliveMs > offsetsRetentionMsOf(site.plan) - RECOVERY_MS) this.#mayHaveExpired()

@@ -12,6 +12,8 @@ interface Running {
 
 /** A rebalance continues a little before its timeout. */
 const MARGIN = 0.8
+/** With its workarounds, moldau removes a member this long after its connection has closed. */
+const CLOSED_MS = 6000
 
 export class Handlers {
   readonly #group: GroupHistory
@@ -49,7 +51,7 @@ export class Handlers {
   }
 
   #isExcused(first: Running, second: Running): boolean {
-    const { rebalanceMs, handlerMs, sessionMs } = this.#group.times
+    const { rebalanceMs, handlerMs, sessionMs, shortestSessionMs } = this.#group.times
     if (first.machine.isDead || first.machine.hasMistake) return true
     const hasOutlasted = second.sinceMs - first.sinceMs > MARGIN * Math.min(rebalanceMs, handlerMs)
     // After stop(), a process may run the consumer again beside a handler that it has given up.
@@ -57,7 +59,12 @@ export class Handlers {
     // The coordinator removes a member whose callback holds up a rebalance, although its other partitions are running.
     if (second.sinceMs - first.callbackMs > MARGIN * rebalanceMs) return true
     const calmSinceMs = first.sinceMs - sessionMs
-    return hasOutlasted || this.#hasIds || ![first, second].every(each => each.machine.isCalmSince(calmSinceMs))
+    const removalMs = Math.min(shortestSessionMs, first.machine.site.hasWorkarounds ? CLOSED_MS : sessionMs)
+    // A new coordinator may have forgotten a member. A cut must have lasted for about a session.
+    const mayBeRemoved =
+      !first.machine.site.isCalmSince(calmSinceMs) ||
+      [first, second].some(each => each.machine.silentMsSince(calmSinceMs) > MARGIN * removalMs)
+    return hasOutlasted || this.#hasIds || mayBeRemoved
   }
 }
 

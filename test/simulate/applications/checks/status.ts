@@ -30,7 +30,7 @@ export class StatusCheck {
     if (!site.isCalmSince(site.nowMs)) return
     for (const member of this.#group.members) {
       const { state, partitions } = member.status()
-      for (const each of member.isAbsent || state !== 'running' ? [] : partitions) {
+      for (const each of member.isAbsent || member.transfer.isExcused || state !== 'running' ? [] : partitions) {
         const key = `${member.name} ${keyOf(each)}`
         const ends = before.get(key) ?? []
         // A member keeps the partition of a deleted topic until its handler has returned.

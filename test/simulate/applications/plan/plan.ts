@@ -13,9 +13,22 @@ export interface Plan {
   readonly settings: Readonly<Record<string, string | number | boolean>>
   /** The cluster has the transactions of Apache Kafka 3. */
   readonly isBeforeKip890?: boolean
+  /** The setting `max.message.bytes` of the topics that services write to. */
+  readonly maxMessageBytes?: number
+  /** Each partition of `UNREPLICATED_TOPIC` has one replica, so an outage of one node leaves some without a leader. */
+  readonly hasSingleReplicas?: boolean
+  readonly quotas?: Quotas
   /** By name, which is also that of the service's group. */
   readonly services: Readonly<Record<string, Service>>
   readonly steps: readonly Step[]
+}
+
+/** In bytes per second, for each client id and broker. */
+export interface Quotas {
+  readonly produce?: number
+  readonly fetch?: number
+  /** Applies `fetch` by Apache Kafka's rule, and to each process by itself. */
+  readonly hasKafkasRule?: boolean
 }
 
 export interface Service {
@@ -24,6 +37,9 @@ export interface Service {
   readonly producer?: Producing
   readonly consumer?: Consuming
   readonly worker?: Working
+  readonly command?: Reading
+  /** The latency to the brokers, in each direction. */
+  readonly distanceMs?: number
   /** The options are getters of a class instead of properties. */
   readonly hasGetters?: boolean
   /** An option with a wrong value. The service then owes no work, but its calls must settle and harm no other. */
@@ -49,6 +65,9 @@ export interface Producing {
   readonly burst?: number
   /** In a transaction, sends each record by itself and ignores the result. It keeps its producer after a failed commit. */
   readonly isCareless?: boolean
+  /** How often a record has a size up to the topic's limit, and how often a send is above it. */
+  readonly largeOneIn?: number
+  readonly tooLargeOneIn?: number
 }
 
 /** How a handler or a callback behaves. */
@@ -82,6 +101,15 @@ export interface Working {
   readonly handler?: Work
   /** The pause between two added jobs. */
   readonly addsEveryMs?: number
+  readonly largeOneIn?: number
+}
+
+/** `moldau consume` from the start of a topic. Unless it follows, it exports the topic again and again. */
+export interface Reading {
+  readonly topic: string
+  readonly follows?: boolean
+  /** Each process has a group of its own. */
+  readonly hasGroup?: boolean
 }
 
 /** A place for one process of a service. A supervisor restarts a process that exits. */
@@ -102,8 +130,9 @@ export const OUTAGES = [
   'hang-all',
   'power-off-all'
 ] as const
-/** These affect the processes of the services. With 'closed', a proxy accepts each connection and closes it. */
-export const CUTS = ['silent', 'refused', 'closed', 'no-tokens', 'slow-link', 'frozen'] as const
+/** These affect the processes of the services. With 'one-way', requests arrive and responses do not. With 'closed', a proxy
+ *  accepts each connection and closes it. */
+export const CUTS = ['silent', 'one-way', 'refused', 'closed', 'no-tokens', 'slow-link', 'frozen'] as const
 export type Outage = (typeof OUTAGES)[number]
 export type Cut = (typeof CUTS)[number]
 
@@ -126,7 +155,23 @@ export interface CallStep extends Slot {
   readonly wrong?: unknown
 }
 
-/** Only 'wait' and the changes of topics take time. Faults end by themselves while the later steps continue. */
+/** A request has been written, a response is about to arrive, or a handler or callback has begun its work. */
+export const MOMENTS = ['request', 'response', 'handler', 'callback'] as const
+export type Moment = (typeof MOMENTS)[number]
+
+/** Waits a few seconds at most for a moment in the slot. The next step meets that moment. */
+export interface AwaitStep extends Slot {
+  readonly do: 'await'
+  readonly moment: Moment
+  /** Without it, any request or response counts. */
+  readonly api?: string
+  /** The number of such moments that pass first. */
+  readonly skips?: number
+  /** For how long the request, the response or the handler is then held up. */
+  readonly ms: number
+}
+
+/** Only 'wait', 'await' and the changes of topics take time. Faults end by themselves while the later steps continue. */
 export type Step =
   | { readonly do: 'wait'; readonly ms: number }
   | ({ readonly do: 'start' | 'stop' | 'kill' } & Slot)
@@ -135,13 +180,17 @@ export type Step =
   | { readonly do: 'outage'; readonly kind: Outage; readonly node: number; readonly ms: number }
   /** Without a slot, it affects all processes. */
   | ({ readonly do: 'cut'; readonly kind: Cut; readonly ms: number } & Partial<Slot>)
-  /** Writes `count` records to each partition. */
-  | { readonly do: 'send'; readonly topic: string; readonly count: number }
+  /** In bytes per second, for the present and later processes of the service. A missing direction has no limit. */
+  | { readonly do: 'bandwidth'; readonly service: string; readonly up?: number; readonly down?: number }
+  /** Writes `count` records to each partition, each with `bytes` of padding. */
+  | { readonly do: 'send'; readonly topic: string; readonly count: number; readonly bytes?: number }
   | { readonly do: 'add-partition' | 'delete-records' | 'recreate'; readonly topic: string }
   | CallStep
+  | AwaitStep
 
 /** The topics that services read. The last one has a short retention. */
 export const TOPICS = ['orders', 'payments', 'clicks'] as const
+export const UNREPLICATED_TOPIC = TOPICS[1]
 /** Exists only after a step 'recreate'. */
 export const LATE_TOPIC = 'orders-eu'
 export const JOBS = 'jobs'

@@ -7,8 +7,9 @@ const NEVER = 10_000
 
 type Draw = (table: keyof typeof TABLES) => Options
 
-/** `longMs` draws a duration near a timeout or an expiry. */
-export function drawServices(dice: Dice, longMs: () => number): Record<string, Service> {
+/** `longMs` draws a duration near a timeout or an expiry. In a brief plan, no producer is idle for long. */
+export function drawServices(dice: Dice, longMs: () => number, isBrief: boolean): Record<string, Service> {
+  const pauseMs = (): number => dice.pick(isBrief ? [500, 1000] : [1000, 3000, 10_000, longMs(), longMs()])
   const oneIn = dice.pick([NEVER, 10, 10, 4, 4])
   const options: Draw = name => drawOptions(TABLES[name], dice, oneIn)
   const work = (): Work => ({
@@ -22,35 +23,69 @@ export function drawServices(dice: Dice, longMs: () => number): Record<string, S
     return {
       client,
       admin: drawOptions(TABLES.admin, dice, Math.min(oneIn, 6)),
+      ...distanceOf(dice),
       ...(oneIn < NEVER && dice.isOneIn(4) ? { hasGetters: true } : {}),
       ...(dice.isOneIn(12) ? { mistake: mistakeIn(parts, dice) } : {}),
       ...parts
     }
   }
+  const counts = drawCounts(dice, isBrief)
   const services: Record<string, Service> = {}
-  for (const name of ['shop', 'importer'].slice(0, dice.pick([0, 1, 1, 2])))
-    services[name] = service(client => ({ producer: producing(dice, client, options, longMs) }))
-  for (const name of ['billing', 'audit'].slice(0, dice.pick([1, 1, 2])))
+  for (const name of ['shop', 'importer'].slice(0, counts.producers))
+    services[name] = service(client => ({ producer: producing(dice, client, options, pauseMs()) }))
+  for (const name of ['billing', 'audit'].slice(0, counts.consumers))
     services[name] = service(client => ({ consumer: consuming(dice, client, options, work) }))
-  if (dice.isOneIn(4)) {
-    const addsEveryMs = dice.pick([1000, 10_000, longMs()])
-    const worker = { options: options('worker'), hasLoop: dice.isOneIn(2), handler: work(), addsEveryMs }
+  if (counts.workers) {
+    const adding = { addsEveryMs: Math.max(1000, pauseMs()), ...(dice.isOneIn(2) && { largeOneIn: 3 }) }
+    const worker = { options: options('worker'), hasLoop: dice.isOneIn(2), handler: work(), ...adding }
     services.mailer = service(() => ({ worker }))
+  }
+  if (counts.commands) {
+    const kind = dice.pick([{}, { follows: true }, { follows: true }, { follows: true, hasGroup: true }])
+    services.terminal = { command: { topic: dice.pick([TOPICS[0], ...TOPICS]), ...kind }, ...distanceOf(dice) }
   }
   return services
 }
 
-/** The application that most users write: it has a producer, and gives no option to any call. */
+/** Most brief plans have one or two services, so that each gets many of the aimed steps. */
+function drawCounts(
+  dice: Dice,
+  isBrief: boolean
+): Partial<Record<'workers' | 'commands', number>> & Record<'producers' | 'consumers', number> {
+  const none = { producers: 0, consumers: 0 }
+  if (isBrief && !dice.isOneIn(8)) {
+    const alone = [{ producers: 1 }, { consumers: 1 }]
+    return {
+      ...none,
+      ...dice.pick([...alone, ...alone, ...alone, { workers: 1 }, { commands: 1 }, { commands: 1, producers: 1 }])
+    }
+  }
+  return {
+    producers: dice.pick([0, 1, 1, 2]),
+    consumers: dice.pick([1, 1, 2]),
+    workers: dice.pick([0, 0, 0, 1]),
+    commands: dice.pick([0, 0, 0, 1])
+  }
+}
+
+function distanceOf(dice: Dice): Pick<Service, 'distanceMs'> {
+  return dice.isOneIn(3) ? { distanceMs: dice.pick([5, 40]) } : {}
+}
+
+/** The application that most users write: it has a producer and a consumer, and gives no option to any call. */
 export function withoutOptions(services: Record<string, Service>): Record<string, Service> {
-  const shop: Service = { producer: { topic: TOPICS[0], everyMs: 2000, burst: 8 } }
-  const plain = ({ producer, consumer, worker }: Service): Service => ({
+  const shop: Service = { producer: { topic: TOPICS[0], everyMs: 2000, burst: 8, largeOneIn: 3 } }
+  const billing: Service = { consumer: { topics: [TOPICS[0]] } }
+  const plain = ({ producer, consumer, worker, command, distanceMs }: Service): Service => ({
+    ...(command && { command }),
+    ...(distanceMs && { distanceMs }),
     ...(producer && { producer: without(producer, 'options', 'send', 'isCareless') }),
     ...(consumer && {
       consumer: without(consumer, 'options', 'run', 'fromBeginning', 'commits', 'receipts', 'callbacks')
     }),
     ...(worker && { worker: without(worker, 'options') })
   })
-  return Object.fromEntries(Object.entries({ shop, ...services }).map(([name, each]) => [name, plain(each)]))
+  return Object.fromEntries(Object.entries({ shop, billing, ...services }).map(([name, each]) => [name, plain(each)]))
 }
 
 /** kafkajs refuses an idempotent producer without retries, so a plan gives it some. */
@@ -60,19 +95,21 @@ function idempotent(producer: Options, client: Options): Options {
   return { ...producer, idempotent: true, ...(hasNone ? { retry: { ...retry, retries: 5 } } : {}) }
 }
 
-function producing(dice: Dice, client: Options, draw: Draw, longMs: () => number): Producing {
+function producing(dice: Dice, client: Options, draw: Draw, everyMs: number): Producing {
   const kind = dice.pick([{}, { idempotent: true }, { transactionalId: 'slot' }])
   const options: Options = { ...draw('producer'), ...kind }
   const isTransactional = options.transactionalId !== undefined
   const isIdempotent = isTransactional || options.idempotent === true
-  const burst = dice.of('burst').pick([1, 1, 4, 8])
+  const burst = dice.pick([1, 1, 4, 8, 12])
   return {
     options: isIdempotent ? idempotent(options, client) : options,
     send: isIdempotent ? without(draw('send'), 'acks') : draw('send'),
     topic: dice.isOneIn(3) ? dice.pick(TOPICS) : TOPICS[0],
-    everyMs: dice.pick([500, 2000, 10_000, longMs(), longMs()]),
+    everyMs,
     size: dice.pick([1, 1, 4]),
     [isTransactional ? 'isCareless' : 'neverWaits']: dice.isOneIn(3),
+    ...(!dice.isOneIn(3) && { largeOneIn: dice.pick([1, 3, 20]) }),
+    ...(dice.isOneIn(6) && { tooLargeOneIn: 20 }),
     ...(burst > 1 && { burst, ...(isTransactional && { isCareless: true }) })
   }
 }

@@ -18,7 +18,8 @@ export async function shrinkPlan(failing: Plan, fails: (plan: Plan) => Promise<b
   if (plan.brokers > 1) await attempt({ ...plan, brokers: 1 })
   if (plan.isBeforeKip890) await attempt({ ...plan, isBeforeKip890: false })
   await shrinkSteps()
-  const paths = [...pathsIn(plan.services, ['services']), ...pathsIn(plan.settings, ['settings'])]
+  const optional = [['quotas'], ['maxMessageBytes'], ['hasSingleReplicas']]
+  const paths = [...optional, ...pathsIn(plan.services, ['services']), ...pathsIn(plan.settings, ['settings'])]
   for (const path of paths) {
     const shorter = withoutPath(plan, path) as Plan
     if (shorter !== plan) await attempt(shorter)

@@ -35,20 +35,27 @@ export type Part = 'producer' | 'consumer' | 'admin' | 'replay'
 function retryOf(service: Service, part: Part): Options {
   const producer = producerOptionsOf(service)
   const own = { admin: service.admin, consumer: service.consumer?.options, producer, replay: undefined }[part]
-  const entries = Object.entries({ ...(service.client?.retry as Options), ...(own?.retry as Options) })
+  // NaN counts as not set, so it leaves the client's value in effect.
+  const entries = [service.client?.retry, own?.retry].flatMap(each => Object.entries(each ?? {}))
   return Object.fromEntries(entries.filter(([, value]) => !Number.isNaN(value)))
 }
 
-/** For how long a client repeats a request that fails at once. */
-export function retriesMsOf(service: Service, part: Part): number {
-  const { retries, initialRetryTime, multiplier, maxRetryTime } = retryOf(service, part)
+/** For how long stock kafkajs would pause in total. */
+function pausesMsOf({ retries, initialRetryTime, multiplier, maxRetryTime }: Options): number {
   let sumMs = 0
   for (let index = 0; index < numberOr(retries, 5); index++)
     sumMs += Math.min(
       numberOr(initialRetryTime, 300) * numberOr(multiplier, 2) ** index,
       numberOr(maxRetryTime, 30_000)
     )
-  const hasOwnTime = part === 'admin' && (initialRetryTime ?? maxRetryTime) !== undefined
+  return sumMs
+}
+
+/** For how long a client repeats a request that fails at once. */
+export function retriesMsOf(service: Service, part: Part): number {
+  const { retries, initialRetryTime, multiplier, maxRetryTime } = retryOf(service, part)
+  const sumMs = pausesMsOf(retryOf(service, part))
+  const hasOwnTime = part === 'admin' && (initialRetryTime ?? maxRetryTime ?? multiplier) !== undefined
   return retries === undefined && !hasOwnTime ? Math.max(sumMs, RETRIES_MS) : sumMs
 }
 
@@ -66,15 +73,21 @@ export function timesOf(service: Service) {
   const requestMs = numberOr(client.requestTimeout, 30_000)
   const classicSessionMs = numberOr(own.sessionTimeout, 30_000)
   const isClassic = (own.groupProtocol ?? 'classic') === 'classic'
-  const usualDeliveryMs = Math.max(retriesMsOf(service, 'producer'), requestMs) + LAST_ATTEMPT_MS
+  const producerRetriesMs = retriesMsOf(service, 'producer')
+  const hasRetries = retryOf(service, 'producer').retries !== undefined
+  const usualDeliveryMs = Math.max(producerRetriesMs, requestMs) + LAST_ATTEMPT_MS
   return {
     connectionMs: numberOr(client.connectionTimeout, 10_000),
+    /** As in kafkajs, `connect()` and `subscribe()` have the client's `retry`. */
+    connectRetriesMs: pausesMsOf((client.retry ?? {}) as Options),
     requestMs,
     silenceMs: client.enforceRequestTimeout === false ? KEEP_ALIVE_MS : requestMs + numberOr(own.maxWaitTimeInMs, 5000),
     sessionMs: isClassic ? classicSessionMs : Math.max(classicSessionMs, BROKER_SIDE_SESSION_MS),
+    shortestSessionMs: Math.min(classicSessionMs, BROKER_SIDE_SESSION_MS),
     rebalanceMs: numberOr(own.rebalanceTimeout, 60_000),
     handlerMs: numberOr(own.handlerTimeout, 300_000),
     deliveryMs: numberOr(producer.deliveryTimeout, usualDeliveryMs),
+    sendRetriesMs: hasRetries ? producerRetriesMs : numberOr(producer.deliveryTimeout, producerRetriesMs),
     transactionMs: numberOr(producer.transactionTimeout, 60_000),
     consumerRetriesMs: retriesMsOf(service, 'consumer'),
     longestPauseMs: longestPauseMsOf(retryOf(service, 'consumer'))

@@ -52,17 +52,24 @@ function send(isBatch: boolean): CallKind {
   return { needs: 'producer', takesWrong: true, make }
 }
 
+/** Seeks in one partition, or in all of them. */
 function seek(instance: Instance, step: CallStep): void {
-  const { reader, site, machine } = instance
-  const place = placeOf(instance, step.n)
-  if (step.wrong !== undefined) {
+  const { reader, site } = instance
+  const { n = 0, wrong } = step
+  const place = placeOf(instance, n)
+  if (wrong !== undefined)
     withWrongArgument(instance, reader!.consumer, 'seek', [{ topic: SCRATCH, partition: 0, offset: '0' }], step)
-    return
-  }
+  else if (place !== undefined)
+    for (const each of n % 3 === 0 ? [place] : reader!.part.topics.flatMap(topic => site.placesOf(topic)))
+      seekIn(instance, each, step)
+}
+
+function seekIn(instance: Instance, place: Place, step: CallStep): void {
+  const { reader, site, machine } = instance
   // A seek would repeat or skip receipts, and its offset must be one of the topic that the consumer knows.
   const isTransactional = reader!.part.commits === 'transaction' || reader!.part.commits === 'later'
-  const leader = place && site.leaderOf(place)
-  if (!place || !leader || isTransactional || !site.ledger.isSameSince(place.topic, instance.startedMs)) return
+  const leader = site.leaderOf(place)
+  if (!leader || isTransactional || !site.ledger.isSameSince(place.topic, instance.startedMs)) return
   const { state, partitions } = reader!.status()
   const isOwner = partitions.some(each => keyOf(each) === keyOf(place))
   const targets = [
@@ -74,6 +81,8 @@ function seek(instance: Instance, step: CallStep): void {
   const offset = targets[Math.floor((step.n ?? 0) / 4) % targets.length]!
   reader!.group.sought(place, offset, isOwner && reader!.group.members.size === 1)
   reader!.positions.sought(place)
+  reader!.sequence.sought(place, isOwner && state === 'running' ? offset : -1)
+  machine.transfer.restart()
   // With KIP-848, a member is running during the rebalance that calls its listeners and callbacks.
   const mayBeRebalancing = state !== 'running' || step.from === 'listener' || step.from === 'callback'
   if (isOwner || mayBeRebalancing) reader!.group.commits.mayRewind(place, offset)
@@ -126,7 +135,9 @@ function endAndRun(method: 'stop' | 'disconnect'): CallKind {
       // The call has not waited for that handler.
       while (isAwaited && reader!.isWorking) await machine.wait(TICK_MS)
       if (method === 'disconnect' && !instance.isStopping)
-        await machine.call('consumer.connect', {}, () => reader!.consumer.connect())
+        await machine.call('consumer.connect', { retriesMs: instance.times.connectRetriesMs }, () =>
+          reader!.consumer.connect()
+        )
       await reader!.run()
     }
     const endThenResume = async (): Promise<void> => {
@@ -157,7 +168,15 @@ function adminCall(method: keyof typeof ADMIN_CALLS): CallKind {
         error.name === 'KafkaJSTimeout' &&
         method === 'createTopics' &&
         site.plan.steps.some(each => each.do === 'call' && each.call === 'admin.deleteTopics')
-      const expectation = { limitMs, mayFail: mayFail ?? mayBeDeleted, needsBroker: true }
+      // A topic with three replicas needs three nodes.
+      const isRefused = (error: Error): boolean =>
+        error.name === 'KafkaJSAggregateError' && !site.isCalmSince(site.nowMs)
+      const retriesMs = Math.min(
+        retriesMsOf(instance.service, 'admin'),
+        method === 'connect' ? instance.times.connectRetriesMs : Number.POSITIVE_INFINITY
+      )
+      const isExcused = (error: Error): boolean => mayBeDeleted(error) || isRefused(error)
+      const expectation = { limitMs, retriesMs, mayFail: mayFail ?? isExcused, needsBroker: true }
       return await machine.call(`admin.${method}`, expectation, work)
     }
     const change = async (): Promise<void> => {
@@ -199,9 +218,11 @@ export const CALLS: Readonly<Record<CallName, CallKind>> = {
     needs: 'consumer',
     make: instance => {
       const { reader, machine } = instance
-      const mayFail = () => !reader!.isRunning
+      const { nowMs } = instance.site
+      const mayFail = () => !reader!.isRunning || reader!.endedMs >= nowMs
+      const expectation = { mayFail, retriesMs: instance.times.consumerRetriesMs }
       if (reader!.isRunning)
-        instance.inBackground(machine.call('describeGroup', { mayFail }, () => reader!.consumer.describeGroup()))
+        instance.inBackground(machine.call('describeGroup', expectation, () => reader!.consumer.describeGroup()))
     }
   },
   'kafka.replay': {

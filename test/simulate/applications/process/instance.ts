@@ -8,6 +8,7 @@ import { ENDING_MS, type Part, retriesMsOf, timesOf } from '../plan/times.ts'
 import { LOGIN_PORT, type Site } from '../site.ts'
 import type { Supervisor } from '../supervisor.ts'
 import { CALLS } from './calls.ts'
+import { Command } from './command.ts'
 import { Machine } from './machine.ts'
 import { optionsOf } from './option-values.ts'
 import { Reader } from './reader.ts'
@@ -26,14 +27,16 @@ export class Instance {
   readonly slot: number
   readonly slotName: string
   readonly machine: Machine
-  readonly library: typeof Client
   readonly times: ReturnType<typeof timesOf>
   readonly startedMs: number
+  library!: typeof Client
   kafka!: Client.KafkaWithReplay
   writer: Writer | undefined
   reader: Reader | undefined
   worker: Worker | undefined
+  command: Command | undefined
   isStopping = false
+  stoppedMs = 0
   /** True if another process has had the same slot at the same time, and so the same ids. */
   hasRival = false
   /** Aborted at the start of a graceful shutdown. */
@@ -49,7 +52,7 @@ export class Instance {
     this.slotName = `${supervisor.name}-${slot}`
     this.times = timesOf(this.service)
     this.startedMs = this.site.nowMs
-    const machine = new Machine(this.site, `${this.slotName}.${number}`)
+    const machine = new Machine(this.site, this.slotName, number, this.service.distanceMs)
     const { mistake, client } = this.service
     machine.needsToken = client?.sasl !== undefined
     machine.silenceMs = this.times.silenceMs
@@ -59,7 +62,6 @@ export class Instance {
       mistake?.option === 'ssl' ? mistake.value === true : mistake?.option === 'sasl' && machine.needsToken
     machine.cannotConnect = isWrongListener && !client?.socketFactory
     this.machine = machine
-    this.library = machine.load('moldau/kafkajs') as typeof Client
   }
 
   get seeds(): string[] {
@@ -82,7 +84,14 @@ export class Instance {
   }
 
   start(): void {
-    this.#start().catch(error => this.exit(`its start has failed: ${error}`))
+    const { command } = this.service
+    if (command) {
+      this.command = new Command(this, command)
+      this.command.start()
+    } else {
+      this.library = this.machine.load('moldau/kafkajs') as typeof Client
+      this.#start().catch(error => this.exit(`its start has failed: ${error}`))
+    }
   }
 
   async #start(): Promise<void> {
@@ -127,12 +136,14 @@ export class Instance {
   }
 
   /** Plays the application's part of a handler or callback. */
-  async work({ usualMs = 0, slowMs, throwsOneIn }: Work = {}, onThrow: () => void = ignore): Promise<void> {
+  async work(moment: 'handler' | 'callback', work: Work = {}, onThrow: () => void = ignore): Promise<void> {
+    const { usualMs = 0, slowMs, throwsOneIn } = work
     const { machine } = this
     const { random } = machine.host
     if (machine.isDead) await machine.wait(0)
     if (this.site.isEnding) return
-    const ms = slowMs !== undefined && random.isOneIn(SLOW_ONE_IN) ? slowMs : usualMs
+    const ownMs = slowMs !== undefined && random.isOneIn(SLOW_ONE_IN) ? slowMs : usualMs
+    const ms = Math.max(ownMs, this.site.aim.reach(this.slotName, moment))
     if (ms > 0) await machine.wait(ms)
     if (throwsOneIn === undefined || !random.isOneIn(throwsOneIn)) return
     onThrow()
@@ -144,10 +155,11 @@ export class Instance {
     const { machine, site } = this
     if (this.isStopping || machine.isDead) return
     this.isStopping = true
+    this.stoppedMs = site.nowMs
     await machine.wait(0)
     site.trace(`${machine.name} stops`)
     this.stopping.abort()
-    await Promise.all([this.reader?.shutDown(), this.worker?.shutDown()])
+    await Promise.all([this.reader?.shutDown(), this.worker?.shutDown(), this.command?.shutDown()])
     await this.writer?.disconnect()
     while (this.#openCalls.size > 0) await Promise.all(this.#openCalls)
     if (this.#admin)

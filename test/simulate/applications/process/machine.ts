@@ -6,9 +6,15 @@ import zlib from 'node:zlib'
 import type { Address } from '../../../../broker/net/network.ts'
 import { simulatedRequire, type Timer } from '../../../../clients/simulate/world/simulated-require.ts'
 import type { SimClient } from '../../../../clients/simulate/world/world.ts'
+import { coveredMs, type Period } from '../checks/faults.ts'
+import { TICK_MS } from '../checks/group.ts'
 import { seconds } from '../checks/promises.ts'
+import { Transfer } from '../checks/transfer.ts'
 import type { Cut } from '../plan/plan.ts'
+import { fileOf, type Program } from '../programs.ts'
 import { RECOVERY_MS, type Site } from '../site.ts'
+import { FetchRate } from './kafka-quota.ts'
+import { Link } from './link.ts'
 import { SimulatedSocket, type Sockets } from './socket.ts'
 
 const CLOSED_PORT = 1
@@ -29,20 +35,39 @@ export interface Expectation {
   readonly progressMs?: () => number
   /** True if the call may reject although the cluster and the network are well. */
   readonly mayFail?: ((error: Error) => boolean) | boolean | undefined
+  /** Faults excuse a rejection only if they have lasted for the call's retries, or for its deadline together with the
+   *  wait for a lost response. */
+  readonly retriesMs?: number | (() => number)
+  readonly deadlineMs?: number
   /** True if the call cannot succeed without a broker. */
   readonly needsBroker?: boolean
+}
+
+/** In bytes per second. */
+export interface Bandwidth {
+  readonly up?: number
+  readonly down?: number
 }
 
 interface Call extends Expectation {
   readonly name: string
   readonly startedMs: number
-  frozenMs: number
+  /** The time in which the process was frozen, or had to wait for its link or its quota. */
+  excusedMs: number
 }
+
+const isSilent = (cut: Cut | null): boolean => cut === 'silent' || cut === 'one-way' || cut === 'slow-link'
+
+/** Whether a call has rejected for lack of a response, and not because a broker has refused it. */
+export const isGivingUp = ({ name }: Error): boolean => /Connection|Timeout|RetriesExceeded/.test(name)
 
 export class Machine {
   readonly site: Site
   readonly name: string
+  readonly slotName: string
   readonly host: SimClient
+  readonly startedMs: number
+  readonly transfer = new Transfer()
   /** The number of producers, consumers, admins, replays and queues that the process has created. */
   clientCount = 0
   /** True if the options cannot work, or let no connection succeed. */
@@ -54,7 +79,16 @@ export class Machine {
   silenceMs = 0
   /** Called with each warning and error in the client's log. */
   onLog: (entry: Record<string, unknown>) => void = () => {}
+  onFetch: () => void = () => {}
   cut: Cut | null = null
+  readonly #distanceMs: number
+  readonly #uplink: Link
+  readonly #downlink: Link
+  /** By broker. */
+  readonly #fetchRates = new Map<string, FetchRate>()
+  /** Its cuts, each with its recovery. */
+  readonly #faults: Period[] = []
+  #limitedMs = Number.NEGATIVE_INFINITY
   readonly #timers = new Set<Timer>()
   readonly #sockets = new Set<SimulatedSocket>()
   readonly #calls = new Set<Call>()
@@ -66,11 +100,21 @@ export class Machine {
   #refusedSinceMs = Number.POSITIVE_INFINITY
   #counts = { sinceMs: 0, connections: 0, 'failed token requests': 0, writes: 0 }
 
-  constructor(site: Site, name: string) {
+  constructor(site: Site, slotName: string, number: number, distanceMs = 0) {
     this.site = site
-    this.name = name
-    this.host = site.world.client(name)
+    this.slotName = slotName
+    this.name = `${slotName}.${number}`
+    this.host = site.world.client(this.name)
+    this.startedMs = site.nowMs
+    this.#distanceMs = distanceMs
+    const owner = {
+      nowMs: () => site.nowMs,
+      after: (ms: number, run: () => void) => void this.host.clock.after(ms, run)
+    }
+    this.#uplink = new Link({ ...owner, isCut: () => this.cut === 'silent' })
+    this.#downlink = new Link({ ...owner, isCut: () => this.cut === 'silent' || this.cut === 'one-way' })
     this.#builtIns = this.#modules()
+    this.#setLatency(distanceMs)
   }
 
   get isDead(): boolean {
@@ -81,8 +125,37 @@ export class Machine {
     return this.#builtIns.net as Machine['net']
   }
 
-  load(name: string): unknown {
-    return simulatedRequire(name, { ...this.host, builtIns: this.#builtIns, timers: this.#timers })
+  load(program: Program, ownBuiltIns: Record<string, unknown> = {}): unknown {
+    const builtIns = { ...this.#builtIns, ...ownBuiltIns }
+    return simulatedRequire(fileOf(program, this.site.tree), { ...this.host, builtIns, timers: this.#timers })
+  }
+
+  setBandwidth({ up = Number.POSITIVE_INFINITY, down = Number.POSITIVE_INFINITY }: Bandwidth): void {
+    this.#uplink.bytesPerSecond = up
+    this.#downlink.bytesPerSecond = down
+    this.#passTime(0)
+  }
+
+  /** Whether a bandwidth or a quota has applied since that time. */
+  wasLimitedSince(sinceMs: number): boolean {
+    return this.#limitedMs + TICK_MS >= sinceMs
+  }
+
+  #passTime(ms: number): void {
+    const { site } = this
+    const {
+      produce = Number.POSITIVE_INFINITY,
+      fetch = Number.POSITIVE_INFINITY,
+      hasKafkasRule
+    } = site.plan.quotas ?? {}
+    // Most processes have the same client id, and so share the brokers' quotas.
+    const sharers = Math.max(1, site.processCount)
+    const quota = Math.min(produce / sharers, hasKafkasRule ? fetch : fetch / sharers)
+    const rate = Math.min(this.#uplink.bytesPerSecond, this.#downlink.bytesPerSecond, quota)
+    this.transfer.pass(ms, rate, site.storedBytes)
+    if (!this.isCalmSince(site.nowMs)) this.transfer.restart()
+    if (Number.isFinite(rate)) this.#limitedMs = site.nowMs
+    if (this.transfer.isExcused && this.cut !== 'frozen') for (const each of this.#calls) each.excusedMs += ms
   }
 
   /** Never resolves after the end of the process. */
@@ -105,10 +178,29 @@ export class Machine {
     return Math.max(this.site.blackoutMs, this.#unnoticedOutageMs) + this.silenceMs
   }
 
+  /** For how long faults have affected the process since that time. */
+  faultyMsSince(sinceMs: number, others: readonly Period[] = []): number {
+    return coveredMs([...this.site.faults, ...this.#faults, ...others], sinceMs, this.site.nowMs)
+  }
+
+  /** The same, with the wait for the responses that they have lost. */
+  silentMsSince(sinceMs: number): number {
+    return this.faultyMsSince(sinceMs, [{ fromMs: this.#lastLossMs - this.silenceMs, toMs: this.#lastLossMs }])
+  }
+
+  #mayHaveGivenUp({ startedMs, retriesMs = 0, deadlineMs = Number.POSITIVE_INFINITY }: Call): boolean {
+    if (this.isCalmSince(startedMs)) return false
+    return (
+      this.site.hasChangedSince(startedMs) ||
+      this.faultyMsSince(startedMs) >= (typeof retriesMs === 'function' ? retriesMs() : retriesMs) - SLACK_MS ||
+      this.silentMsSince(startedMs) >= deadlineMs - SLACK_MS
+    )
+  }
+
   /** Whether a request may have got no response at all. */
   wasSilentSince(sinceMs: number): boolean {
     const silentMs = Math.max(this.#silentMs, this.#lastLossMs)
-    return this.cut === 'silent' || this.cut === 'slow-link' || silentMs >= sinceMs || this.site.hasHungSince(sinceMs)
+    return isSilent(this.cut) || silentMs >= sinceMs || this.site.hasHungSince(sinceMs)
   }
 
   log(entry: Record<string, unknown>): void {
@@ -132,7 +224,7 @@ export class Machine {
   /** Makes a call of the application, and rejects as the call does. */
   async call<T>(name: string, expectation: Expectation, work: () => T | Promise<T>): Promise<T> {
     const { site } = this
-    const call = { ...expectation, name, startedMs: site.nowMs, frozenMs: 0 }
+    const call = { ...expectation, name, startedMs: site.nowMs, excusedMs: 0 }
     this.#calls.add(call)
     // The application may commit each record of a backlog.
     this.#counts.writes--
@@ -144,8 +236,10 @@ export class Machine {
       const { mayFail } = expectation
       site.trace(`${this.name}: ${name} rejects with ${error}`)
       const isExcused = this.isDead || this.hasMistake || (typeof mayFail === 'function' ? mayFail(error) : mayFail)
-      if (!isExcused && this.isCalmSince(call.startedMs))
-        site.fail('calls-succeed', `${name} of ${this.name} has rejected with ${error}`)
+      if (!isExcused && !this.#mayHaveGivenUp(call)) {
+        const times = `${seconds(site.nowMs - call.startedMs)}, ${seconds(this.faultyMsSince(call.startedMs))} with faults`
+        site.fail('calls-succeed', `${name} of ${this.name} has rejected after ${times}: ${error}`)
+      }
       throw error
     } finally {
       this.#calls.delete(call)
@@ -157,26 +251,39 @@ export class Machine {
     if (this.cut !== null || this.isDead || (kind === 'no-tokens' && !this.needsToken)) return
     const { world } = this.site
     const hosts = world.nodes.map(each => each.host)
-    const links = hosts.flatMap(each => [world.network.link(this.name, each), world.network.link(each, this.name)])
+    const isLossy = kind === 'silent' || kind === 'one-way'
+    const links = this.#links().filter(each => kind === 'silent' || each.to === this.name)
+    const period = { fromMs: this.site.nowMs, toMs: this.site.nowMs + ms + RECOVERY_MS }
+    this.#faults.push(period)
     this.cut = kind
     if (kind === 'frozen') this.host.process.pause()
-    else if (kind === 'silent') for (const each of links) each.cut()
-    else if (kind === 'slow-link') for (const each of links) each.delayUs = SLOW_LINK_MS * 1000
+    else if (isLossy) for (const each of links) each.cut()
+    else if (kind === 'slow-link') this.#setLatency(SLOW_LINK_MS)
     else for (const each of hosts) world.network.reset(this.name, each)
     this.site.after(ms, () => {
-      for (const each of links) each.delayUs = 0
-      if (kind === 'silent') for (const each of links) each.heal()
-      if (kind === 'silent' && !this.site.isCalmSince(this.site.nowMs)) this.#unnoticedOutageMs = this.site.nowMs
-      if (kind === 'silent' || kind === 'slow-link') this.#silentMs = this.site.nowMs
-      if (kind === 'frozen') for (const each of this.#calls) each.frozenMs += ms
+      this.#setLatency(this.#distanceMs)
+      if (isLossy) for (const each of links) each.heal()
+      if (isLossy && !this.site.isCalmSince(this.site.nowMs)) this.#unnoticedOutageMs = this.site.nowMs
+      if (isSilent(kind)) this.#silentMs = this.site.nowMs
+      if (kind === 'frozen') for (const each of this.#calls) each.excusedMs += ms
       this.host.process.resume()
       this.cut = null
       this.#cutMs = this.site.nowMs
     })
   }
 
+  #links() {
+    const { nodes, network } = this.site.world
+    return nodes.flatMap(({ host }) => [network.link(this.name, host), network.link(host, this.name)])
+  }
+
+  #setLatency(ms: number): void {
+    for (const each of this.#links()) each.delayUs = ms * 1000
+  }
+
   /** `isConsuming` means that the process needs a broker also between its calls. */
   check(isConsuming: boolean): void {
+    this.#passTime(TICK_MS)
     if (this.cut === 'frozen') this.#refusedSinceMs = Number.POSITIVE_INFINITY
     else {
       for (const each of this.#calls) this.#checkCall(each)
@@ -185,13 +292,13 @@ export class Machine {
     this.#checkAttempts()
   }
 
-  #checkCall({ name, startedMs, frozenMs, limitMs, progressMs }: Call): void {
+  #checkCall({ name, startedMs, excusedMs, limitMs, progressMs }: Call): void {
     const { site } = this
     const sinceMs = Math.max(startedMs, progressMs?.() ?? 0)
     const statedMs = this.hasMistake ? Number.POSITIVE_INFINITY : (limitMs?.(startedMs) ?? Number.POSITIVE_INFINITY)
-    const isOverdue = site.nowMs - sinceMs - frozenMs > statedMs + SLACK_MS
+    const isOverdue = site.nowMs - sinceMs - excusedMs > statedMs + SLACK_MS
     const calmSinceMs = site.nowMs - LONGEST_CALL_MS
-    if (isOverdue || (sinceMs < calmSinceMs && this.isCalmSince(calmSinceMs) && !this.cannotConnect))
+    if (isOverdue || (sinceMs + excusedMs < calmSinceMs && this.isCalmSince(calmSinceMs) && !this.cannotConnect))
       site.fail('calls-settle', `${name} of ${this.name} is open after ${seconds(site.nowMs - startedMs)}`)
   }
 
@@ -231,9 +338,12 @@ export class Machine {
     ]
   }
 
-  #modules(): Record<string, unknown> {
-    const { clock, random, network } = this.host
-    const sockets: Sockets = {
+  #socketsOwner(): Sockets {
+    const { site } = this
+    const { clock, network } = this.host
+    return {
+      uplink: this.#uplink,
+      downlink: this.#downlink,
       open: ({ host, port }, socket) => {
         if (this.isDead) return undefined
         this.#counts.connections++
@@ -241,11 +351,26 @@ export class Machine {
         if (this.cut === 'closed') socket.ending ??= {}
         return network.connect(host, this.cut === 'refused' ? CLOSED_PORT : port)
       },
-      noteWrite: () => this.#counts.writes++,
+      fetchRateAt: host => {
+        const { fetch, hasKafkasRule } = site.plan.quotas ?? {}
+        if (fetch === undefined || !hasKafkasRule) return undefined
+        if (!this.#fetchRates.has(host)) this.#fetchRates.set(host, new FetchRate(fetch, () => site.nowMs))
+        return this.#fetchRates.get(host)
+      },
+      onFrame: (moment, api, bytes) => {
+        if (moment === 'request') this.#counts.writes++
+        if (moment === 'request' && api === 'Fetch') this.onFetch()
+        return site.aim.reach(this.slotName, moment, api, bytes)
+      },
       after: (ms, run) => clock.after(ms, run)
     }
+  }
+
+  #modules(): Record<string, unknown> {
+    const { clock, random } = this.host
+    const sockets = this.#socketsOwner()
     class Socket extends SimulatedSocket {
-      protected get sockets(): Sockets {
+      protected sockets(): Sockets {
         return sockets
       }
     }

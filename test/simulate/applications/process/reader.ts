@@ -5,21 +5,28 @@ import type * as Client from '../../../../clients/kafkajs/types.ts'
 import type { GroupHistory, Member } from '../checks/group.ts'
 import { Positions } from '../checks/handlers.ts'
 import type { Place } from '../checks/ledger.ts'
+import { Sequence } from '../checks/sequence.ts'
+import type { Transfer } from '../checks/transfer.ts'
 import { type Consuming, TOPICS } from '../plan/plan.ts'
 import { ENDING_MS } from '../plan/times.ts'
 import type { Instance } from './instance.ts'
+import { isGivingUp } from './machine.ts'
 import { optionsOf } from './option-values.ts'
 import { Receipts, type Received } from './receipts.ts'
+import { nameOf } from './values.ts'
 
 export class Reader implements Member {
   readonly consumer: Client.ExtendedConsumer
   readonly group: GroupHistory
   readonly part: Consuming
   readonly positions: Positions
+  readonly sequence: Sequence
   /** The pauses that the application has not undone yet. */
   pauseCount = 0
   /** True from `run()` to `stop()` or `disconnect()`. */
   isRunning = false
+  /** The last crash, `stop()` or `disconnect()`. Each ends the open calls. */
+  endedMs = Number.NEGATIVE_INFINITY
   joinedMs = Number.POSITIVE_INFINITY
   readonly #instance: Instance
   readonly #receipts: Receipts | undefined
@@ -37,6 +44,7 @@ export class Reader implements Member {
     this.part = part
     this.group = instance.supervisor.group!
     this.positions = new Positions(instance.machine)
+    this.sequence = new Sequence(instance.machine)
     const callback = () => this.#whileBusy(() => this.#callback())
     const callbacks = part.callbacks && { onPartitionsAssigned: callback, onPartitionsRevoked: callback }
     const options = optionsOf(instance, 'consumer', part.options, { groupId: this.group.groupId, ...callbacks })
@@ -52,6 +60,10 @@ export class Reader implements Member {
 
   get isAbsent(): boolean {
     return this.#instance.machine.isCutOff || this.#isStopping
+  }
+
+  get transfer(): Transfer {
+    return this.#instance.machine.transfer
   }
 
   get isWorking(): boolean {
@@ -80,7 +92,11 @@ export class Reader implements Member {
     const { machine } = instance
     const { topics, fromBeginning = false, hasPattern } = this.part
     const names = topics.map(topic => (topic === TOPICS[0] && hasPattern ? /^orders/ : topic))
-    const expectation = { needsBroker: true, mayFail: () => instance.isStopping }
+    const expectation = {
+      needsBroker: true,
+      retriesMs: instance.times.connectRetriesMs,
+      mayFail: () => instance.isStopping
+    }
     this.#joinGroup()
     await this.#receipts?.writer.connect()
     if (!instance.isStopping) await machine.call('consumer.connect', expectation, () => this.consumer.connect())
@@ -114,6 +130,7 @@ export class Reader implements Member {
     const wasCalm = machine.isCalmSince(site.nowMs) && this.status().state === 'running'
     const startedMs = site.nowMs
     this.isRunning = false
+    this.endedMs = startedMs
     this.#isStopping = true
     this.group.membersChanged(0)
     const progressMs = () => (this.isWorking ? site.nowMs : this.#busyMs)
@@ -155,6 +172,7 @@ export class Reader implements Member {
 
   #leaveGroup(excusedMs: number): void {
     this.positions.forget()
+    this.sequence.forget()
     if (this.group.members.delete(this)) this.group.membersChanged(excusedMs)
   }
 
@@ -165,6 +183,11 @@ export class Reader implements Member {
     instance.machine.onLog = ({ resetTo, topic, partition }) => {
       if (resetTo !== undefined) group.lossReported({ topic, partition } as Place)
     }
+    for (const event of [events.GROUP_JOIN, events.REBALANCING, events.CRASH, events.STOP])
+      consumer.on(event, () => {
+        this.sequence.forget()
+        this.transfer.restart()
+      })
     consumer.on(events.GROUP_JOIN, ({ payload }) => {
       instance.site.trace(`${this.name} has joined with ${JSON.stringify(payload.memberAssignment)}`)
       this.joinedMs = Math.min(this.joinedMs, instance.site.nowMs)
@@ -172,6 +195,7 @@ export class Reader implements Member {
     for (const event of [events.GROUP_JOIN, events.REBALANCING, events.COMMIT_OFFSETS, events.END_BATCH_PROCESS])
       consumer.on(event, () => void instance.perform('listener'))
     consumer.on(events.CRASH, ({ payload }) => {
+      this.endedMs = instance.site.nowMs
       if (!payload.restart && this.isRunning && !instance.machine.isDead) this.#crashed(payload.error)
     })
   }
@@ -212,7 +236,7 @@ export class Reader implements Member {
     this.#callbackMs = Math.min(this.#callbackMs, startMs)
     try {
       await this.#instance.perform('callback')
-      await this.#instance.work(this.part.callbacks)
+      await this.#instance.work('callback', this.part.callbacks)
     } finally {
       if (this.#callbackMs === startMs) this.#callbackMs = Number.POSITIVE_INFINITY
     }
@@ -251,16 +275,13 @@ export class Reader implements Member {
     })
   }
 
-  #received(topic: string, partition: number, { offset, value }: Client.KafkaMessage): Received {
+  #received(topic: string, partition: number, message: Client.KafkaMessage): Received {
     const { site, supervisor } = this.#instance
-    if (
-      site.ledger.uncommitted.has(String(value)) &&
-      !this.part.options?.readUncommitted &&
-      !this.#instance.service.mistake
-    )
+    const value = nameOf(message.value)
+    if (site.ledger.uncommitted.has(value) && !this.part.options?.readUncommitted && !this.#instance.service.mistake)
       site.fail('exactly-once', `${this.name} has got ${value}, which is not committed`)
     const moves = supervisor.handlers!.movesOf({ topic, partition })
-    return { topic, partition, offset: Number(offset), value: String(value), moves }
+    return { topic, partition, offset: Number(message.offset), value, moves }
   }
 
   async #process(records: Received[], pause: () => () => void, isStale = () => false): Promise<void> {
@@ -268,11 +289,12 @@ export class Reader implements Member {
     const { commits, handler, options } = this.part
     const record = records[0]!
     instance.site.trace(`${this.name} handles ${record.topic}-${record.partition}@${record.offset} (${records.length})`)
+    for (const each of instance.service.mistake ? [] : records) this.sequence.handles(each, each.offset)
     await instance.perform('handler')
     if (commits === 'later')
       return this.#receipts!.collect({ ...record, moves: instance.supervisor.handlers!.movesOf(record) })
     if (commits === 'transaction') return await this.#receipts!.write(records)
-    await instance.work(handler, () => {
+    await instance.work('handler', handler, () => {
       if (options?.deadLetter) this.group.mayBeWritten(record.value)
       if (record.offset % 2 === 0) this.resumeAfter(1000, pause())
     })
@@ -310,8 +332,13 @@ export class Reader implements Member {
   /** A commit fails if the group has rebalanced, which the application ignores. */
   async commit(positions: readonly (Place & { offset: number })[]): Promise<void> {
     const offsets = positions.map(({ topic, partition, offset }) => ({ topic, partition, offset: String(offset) }))
-    await this.#instance.machine
-      .call('commitOffsets', { mayFail: true }, () => this.consumer.commitOffsets(offsets))
+    const { machine, times } = this.#instance
+    const { nowMs } = machine.site
+    const mayFail = (error: Error): boolean => !isGivingUp(error) || !this.isRunning || this.endedMs >= nowMs
+    await machine
+      .call('commitOffsets', { mayFail, retriesMs: times.consumerRetriesMs }, () =>
+        this.consumer.commitOffsets(offsets)
+      )
       .catch(ignore)
   }
 }

@@ -72,10 +72,12 @@ export class Receipts {
     }))
     await this.writer.transaction(async transaction => {
       await this.writer.send(transaction, { topic: RECEIPTS, messages })
-      await instance.work(instance.service.consumer!.handler, () => group.disturb(group.times.longestPauseMs))
+      await instance.work('handler', instance.service.consumer!.handler, () =>
+        group.disturb(group.times.longestPauseMs)
+      )
       if (records === this.#writing) this.#exitIfOvertaken(records)
       const offsets = { consumerGroupId: group.groupId, topics }
-      await machine.call('sendOffsets', { mayFail: true }, () => transaction.sendOffsets(offsets))
+      await this.writer.sendOffsets(transaction, offsets)
       if (!machine.isDead) for (const each of records) group.mayBeWritten(each.value)
     }, ignore)
   }

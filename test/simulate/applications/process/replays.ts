@@ -2,9 +2,10 @@
 import type * as Client from '../../../../clients/kafkajs/types.ts'
 import { type Acknowledged, keyOf } from '../checks/ledger.ts'
 import { type CallStep, type Options, TOPICS } from '../plan/plan.ts'
-import { numberOr } from '../plan/times.ts'
+import { numberOr, retriesMsOf } from '../plan/times.ts'
 import type { Instance } from './instance.ts'
 import { withWrongValue } from './option-values.ts'
+import { nameOf } from './values.ts'
 
 const RECENT_MS = 20_000
 const FOLLOW_MS = 20_000
@@ -23,7 +24,10 @@ export async function replay(instance: Instance, { n = 0, options: given = {}, w
     return leader === undefined || leader.lastStableOffset < leader.highWatermark
   })
   const seen = new Seen(instance, given)
-  const mayFail = (): boolean =>
+  // Others with the same client id can use up the quota.
+  const sharesQuota = site.plan.quotas?.fetch !== undefined && !site.plan.quotas.hasKafkasRule
+  const mayFail = ({ message }: Error): boolean =>
+    (sharesQuota && machine.transfer.isExcused && message.includes('stallTimeout')) ||
     signal.aborted ||
     wrong !== undefined ||
     hasOpenTransaction ||
@@ -38,7 +42,12 @@ export async function replay(instance: Instance, { n = 0, options: given = {}, w
       : numberOr(given.stallTimeout, STALL_MS) + lookupsMs()
   if (given.follow || wrong !== undefined) void machine.wait(FOLLOW_MS).then(() => following.abort())
   machine.clientCount++
-  await machine.call(`replay of ${topic}`, { mayFail, limitMs, progressMs: () => seen.progressMs }, async () => {
+  // A replay that is continued reads some records twice.
+  machine.transfer.add(2 * site.storedBytes)
+  const deadlineMs = numberOr(given.stallTimeout, STALL_MS)
+  const retriesMs = retriesMsOf(instance.service, 'replay')
+  const expectation = { mayFail, limitMs, retriesMs, deadlineMs, progressMs: () => seen.progressMs }
+  await machine.call(`replay of ${topic}`, expectation, async () => {
     const [first] = wrong === undefined ? [options] : withWrongValue([options], n, wrong)
     const position = await seen.read(
       instance.kafka.replay({ ...first, signal }),
@@ -100,7 +109,7 @@ class Seen {
   #note(place: { topic: string; partition: number }, message: Client.KafkaMessage): void {
     const { site } = this.#instance
     const offset = Number(message.offset)
-    const value = String(message.value)
+    const value = nameOf(message.value)
     if (offset <= (this.#offsets.get(keyOf(place)) ?? -1)) this.complaint ??= `has gone back to ${value}`
     if (!isInRange(place.partition, offset, this.#given)) this.complaint ??= `has left its range for ${value}`
     if (site.ledger.uncommitted.has(value)) this.complaint ??= `has yielded the uncommitted ${value}`

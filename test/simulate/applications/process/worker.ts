@@ -8,6 +8,7 @@ import { JOBS, type Options, type Working } from '../plan/plan.ts'
 import { numberOr } from '../plan/times.ts'
 import type { Instance } from './instance.ts'
 import { optionsOf } from './option-values.ts'
+import { nameOf, padded } from './values.ts'
 
 /** The manual's defaults. */
 const WRITE_MS = 60_000
@@ -22,6 +23,7 @@ export class Worker {
   readonly #jobs: Jobs
   #count = 0
   #addedMs = 0
+  #isConnected = false
   #working: Promise<void> = Promise.resolve()
 
   constructor(instance: Instance, part: Working) {
@@ -65,22 +67,24 @@ export class Worker {
     const { machine, site } = this.#instance
     const { at, delayMs, ...options } = given
     const time = at ? { at: machine.host.clock.nowMs() + SOON_MS } : { delayMs: delayMs as number | undefined }
-    const jobs = Array.from({ length: count }, () => ({
-      ...options,
-      ...time,
-      value: `${machine.name}#${this.#count++}`
-    }))
-    for (const { value } of jobs) this.#jobs.adding(value, at ? SOON_MS : Number(delayMs ?? 0))
+    const sizes = site.sizes.draw(count, this.#part.largeOneIn, machine.host.random, site.nowMs)
+    const jobs = sizes.map(bytes => ({ ...options, ...time, value: padded(`${machine.name}#${this.#count++}`, bytes) }))
+    machine.transfer.add(sizes.reduce((sum, each) => sum + each, 0))
+    for (const { value } of jobs) this.#jobs.adding(nameOf(value), at ? SOON_MS : Number(delayMs ?? 0))
     const write = () =>
       count === 1 ? this.queue.add(jobs[0]!.value, { ...options, ...time }) : this.queue.addAll(jobs)
+    // Without a connection, a call fails at once if no broker responds.
+    const retriesMs = () => (this.#isConnected ? WRITE_MS : 0)
     // A call waits for the write before its own.
-    const expectation = { limitMs: () => 2 * (WRITE_MS + 2 * REQUEST_MS) }
+    const expectation = { limitMs: () => 2 * (WRITE_MS + 2 * REQUEST_MS), retriesMs, deadlineMs: WRITE_MS }
     try {
       await machine.call('queue.add', expectation, write)
+      this.#isConnected = true
       if (this.#part.options?.from !== 'end' && !machine.hasMistake)
-        for (const { value } of jobs) this.#jobs.added(value)
+        for (const { value } of jobs) this.#jobs.added(nameOf(value))
     } catch {
       // The jobs may or may not be stored.
+      this.#isConnected = false
     }
     this.#addedMs = site.nowMs
   }
@@ -100,7 +104,7 @@ export class Worker {
   async #run(job: Queues.Job): Promise<void> {
     const instance = this.#instance
     const { machine, site } = instance
-    const value = String(job.text)
+    const value = nameOf(job.value)
     const { throwsOneIn } = this.#part.handler ?? {}
     const choice = throwsOneIn === undefined || site.isEnding ? -1 : machine.host.random.below(2 * throwsOneIn)
     if (machine.isDead) await machine.wait(0)
@@ -108,7 +112,7 @@ export class Worker {
     this.#jobs.started(value, job)
     await instance.perform('handler')
     if (choice === 0) return await job.release({ delayMs: SOON_MS, usesAttempt: false })
-    await instance.work(this.#part.handler)
+    await instance.work('handler', this.#part.handler)
     if (machine.isDead) return
     if (choice !== 1) return this.#jobs.finished(value)
     this.#jobs.rejected(value)
