@@ -1,8 +1,10 @@
 // The topics and groups in which the cluster keeps its own state. An ordinary deletion refuses them.
+
 import { INTERNAL_TOPICS, REDRIVE_SUFFIX } from '../../protocol/constants.ts'
 import { ignoreFailure, MoldauError } from '../../protocol/failure.ts'
 import { describeConfigs } from '../../protocol/messages/describe-configs.ts'
 import { isProgressGroup } from './dead-letters.ts'
+import { isAllowedOnCluster } from './requests/cluster-permissions.ts'
 import { RESOURCE_TYPES } from './requests/configs.ts'
 import type { Remote } from './requests/remote.ts'
 
@@ -11,6 +13,8 @@ const SCHEMAS = '_schemas'
 
 /** To Kafka's clients, the registry's topic is an ordinary one. */
 export async function schemasTopicOf(remote: Remote): Promise<string> {
+  // A broker would log the denial.
+  if (!(await isAllowedOnCluster(remote, 'DESCRIBE_CONFIGS'))) return SCHEMAS
   // Any broker knows it, so one that has just failed is not waited for.
   for (const { nodeId } of (await remote.metadata([])).brokers) {
     const configurationKeys = ['moldau.schema.registry.topic']

@@ -125,7 +125,7 @@ class SpanBuffer extends PartitionBuffer {
     this.times = span.times
     this.skipped = skipped
     this.fetchEnd = to ?? Number.POSITIVE_INFINITY
-    this.required = log && { offset: to ?? from, leaderEpoch: log.leaderEpoch }
+    if (log !== undefined && to !== null) this.required = { offset: to, leaderEpoch: log.leaderEpoch }
     this.offset = afterGap(skipped, from)
     this.moveTo(this.offset)
   }
