@@ -178,7 +178,8 @@ export class RecordSender {
     if (this.#turnBytes >= TURN_BYTES) this.#endTurn()
     this.#turnBytes += bytes
     const known = this.#remote.cluster.topics.get(name)
-    return known?.partitions.length ? ledPartitionFrom(known, this.#turn) : this.#turn % partitions.length
+    if (!known?.partitions.length) return this.#turn % partitions.length
+    return known.partitions[ledPartitionFrom(known, this.#turn)]!.partitionIndex
   }
 
   #countFailure(failures: Failures, error: Error, topic: string): Error | undefined {

@@ -103,14 +103,14 @@ export class JobWriter {
     }
   }
 
-  /** Only a job with a key waits for the present number of partitions. */
+  /** A job without a key waits for metadata only after a lost connection, which may have been that of a leader. */
   async #describeTopics({ remote, topics }: Client, calls: readonly Call[]): Promise<void> {
     const { cluster } = remote
     const startMs = performance.now()
     const awaited = new Set<string>()
     for (const { topic, key } of calls.flatMap(each => each.records)) {
-      if (!cluster.knows(topic) || (key !== null && startMs > topics.get(topic)!.askedMs + METADATA_AGE_MS))
-        awaited.add(topic)
+      const isKnown = cluster.knows(topic) && !cluster.isOlder()
+      if (!isKnown || (key !== null && startMs > topics.get(topic)!.askedMs + METADATA_AGE_MS)) awaited.add(topic)
     }
     if (awaited.size === 0) cluster.refreshIfOlder(METADATA_AGE_MS).catch(ignore)
     const describe = async (topic: string): Promise<void> => {
