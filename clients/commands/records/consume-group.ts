@@ -6,9 +6,9 @@ import type { TopicPartition } from '../../../protocol/types.ts'
 import type { DeletedRange } from '../../operations/ranges.ts'
 import type { GroupMember, TopicPartitionOffset } from '../../operations/requests/group-member.ts'
 import { boundsOf } from '../../operations/requests/places.ts'
-import { type ReadRecords, readSpans, type Span } from '../../operations/requests/reader.ts'
+import { type ReadRecords, readSpans, type Span, TopicGone } from '../../operations/requests/reader.ts'
 import type { Remote } from '../../operations/requests/remote.ts'
-import { type Isolation, keyOf } from '../../operations/requests/topics.ts'
+import { type Isolation, keyOf, topicsOf } from '../../operations/requests/topics.ts'
 import type { Delivery } from './delivery.ts'
 import { PrintedPositions } from './printed-positions.ts'
 
@@ -38,6 +38,10 @@ export async function readAsMember(
   options: MemberOptions,
   printer: RecordPrinter
 ): Promise<void> {
+  if (options.isEndless) {
+    remote.retriesUntil = options.signal
+    member.retryUntil(options.signal)
+  }
   try {
     await new GroupReading(remote, member, options, printer).run()
   } finally {
@@ -55,11 +59,13 @@ class GroupReading {
   /** Where the group stood in each partition of the last assignment. */
   #starts: readonly TopicPartitionOffset[] = []
   #wantsMore = true
+  #spans: readonly Span[]
 
   constructor(remote: Remote, member: GroupMember, options: MemberOptions, printer: RecordPrinter) {
     this.#remote = remote
     this.#member = member
     this.#o = options
+    this.#spans = options.spans
     this.#printer = printer
     const { output, isBounded } = options.delivery
     this.#printed = new PrintedPositions(output.unreadBytesMax)
@@ -80,8 +86,15 @@ class GroupReading {
       const joined = await Promise.race([joining, aborted(isFirst ? signal : delivery.signal)])
       if (joined === undefined) return
       const spans = await this.#assignedSpans(joined.partitions)
-      const isAtEnd = await this.#read(spans, joined.ended)
-      if (await (delivery.isBounded ? this.#endBounded(spans, isAtEnd) : this.#endFollowing())) return
+      try {
+        const isAtEnd = await this.#read(spans, joined.ended)
+        if (await (delivery.isBounded ? this.#endBounded(spans, isAtEnd) : this.#endFollowing())) return
+      } catch (error) {
+        if (delivery.isBounded || !(error instanceof TopicGone)) throw error
+        // A topic that has taken the name is read from the offsets that the group has there, or else from its start.
+        await topicsOf(this.#remote, [error.topic])
+        this.#spans = this.#spans.filter(each => each.topic !== error.topic)
+      }
     }
   }
 
@@ -127,15 +140,19 @@ class GroupReading {
   }
 
   async #assignedSpans(partitions: readonly TopicPartition[]): Promise<readonly Span[]> {
-    const known = new Map(this.#o.spans.map(each => [keyOf(each), each]))
+    const known = new Map(this.#spans.map(each => [keyOf(each), each]))
     const committed = await this.#member.committed(partitions)
     await this.#refuseBeyondEnd(committed.filter(each => each.offset > (known.get(keyOf(each))?.to ?? each.offset)))
     const assigned = committed.flatMap(at => {
       const { topic, partition } = at
       // A partition that was added to the topic after the start of this command is read from its first record.
-      const span = known.get(keyOf(at)) ?? (this.#o.isEndless ? { topic, partition, from: 0, to: null } : null)
+      const span: Span | null =
+        known.get(keyOf(at)) ?? (this.#o.isEndless ? { topic, partition, from: 0, to: null } : null)
       if (span === null) return []
-      return [{ ...span, from: at.offset >= 0 ? at.offset : this.#firstStart(span) }]
+      if (at.offset < 0) return { ...span, from: this.#firstStart(span) }
+      // If the leader epoch of the lookup has ended at offset 100, and the group has reached 200, the log would seem
+      // truncated.
+      return { ...span, from: at.offset, log: this.#o.isEndless ? undefined : span.log }
     })
     const spans = this.#o.delivery.isBounded ? this.#afterPrinted(assigned) : assigned
     this.#printed.assign(spans.map(({ topic, partition, from }) => ({ topic, partition, offset: from })))

@@ -75,6 +75,11 @@ export class GroupMember {
     return new GroupMember(await remote.another(), groupId, topics)
   }
 
+  /** Until then, the member outlasts any outage. `leave` keeps its time limit. */
+  retryUntil(signal: AbortSignal): void {
+    this.#remote.retriesUntil = signal
+  }
+
   /** Joins the next generation and resolves with the partitions of this member. `ended` is aborted when the group
    *  rebalances, or when the session is lost. The caller must then stop reading and join again. */
   async join(): Promise<{ readonly partitions: readonly TopicPartition[]; readonly ended: AbortSignal }> {
@@ -196,7 +201,8 @@ export class GroupMember {
     const subscribed = members
       .map(({ memberId, metadata }) => ({ memberId, topics: decodeSubscription(metadata).subscription.topics }))
       .sort((a, b) => (a.memberId < b.memberId ? -1 : 1))
-    const { topics: known } = await this.#remote.metadata([...new Set(subscribed.flatMap(each => each.topics))])
+    const names = [...new Set(subscribed.flatMap(each => each.topics))]
+    const { topics: known } = await this.#remote.persist(() => this.#remote.metadata(names))
     const assigned = new Map(members.map(each => [each.memberId, [] as { topic: string; partitions: number[] }[]]))
     for (const { name, partitions } of known) {
       this.#assignedCounts.set(name ?? '', partitions.length)

@@ -65,6 +65,15 @@ export interface ReadRecords extends TopicPartition {
   readonly compression: Codec
 }
 
+export class TopicGone extends MoldauError {
+  readonly topic: string
+
+  constructor(topic: string) {
+    super('ERR_REQUEST_FAILED', `topic ${topic} was deleted or replaced while it was read`)
+    this.topic = topic
+  }
+}
+
 /** Decoded records can need many times the memory of their batches, so the caller gets this much at a time. */
 const PARTITION_BYTES = 1024 * 1024
 const RESPONSE_BYTES = 16 * 1024 * 1024
@@ -104,7 +113,9 @@ export async function hasRecords(remote: Remote, span: Span): Promise<boolean> {
 async function learnTopics(remote: Remote, spans: readonly Span[]): Promise<void> {
   const names = [...new Set(spans.map(each => each.topic))]
   const isKnown = (span: Span): boolean =>
-    span.log !== undefined && remote.cluster.topics.partition(span)?.leaderEpoch === span.log.leaderEpoch
+    span.log !== undefined &&
+    remote.cluster.topicIdOf(span.topic) === span.log.topicId &&
+    remote.cluster.topics.partition(span)?.leaderEpoch === span.log.leaderEpoch
   if (!spans.every(isKnown)) {
     const topics = new Map((await topicsOf(remote, names)).map(each => [each.name, each]))
     for (const { topic, partition } of spans) partitionOf(topics.get(topic)!, partition)
@@ -189,7 +200,7 @@ class Reading implements FetchObserver {
       const [buffer] = this.#ready
       // The records that have arrived come before a failure.
       if (buffer === undefined && this.#failure !== undefined) throw this.#failure
-      if (performance.now() > this.#checkedMs + CHECK_MS) this.#check()
+      if (this.#failure === undefined && performance.now() > this.#checkedMs + CHECK_MS) this.#check()
       if (buffer === undefined) {
         this.#changed = new Latch()
         await within(CHECK_MS, this.#changed.opened)
@@ -214,7 +225,7 @@ class Reading implements FetchObserver {
       this.#fetcher.remove(buffer)
       return
     }
-    if (buffer.chunks.length > 0 || buffer.failure !== undefined) this.#ready.add(buffer)
+    this.onFetched(buffer)
     this.#fetcher.wake(buffer)
   }
 
@@ -258,7 +269,8 @@ class Reading implements FetchObserver {
   }
 
   onFetched(buffer: PartitionBuffer): void {
-    this.#ready.add(buffer as SpanBuffer)
+    // Apache Kafka may cut off even the first batch of a partition.
+    if (buffer.chunks.length > 0 || buffer.failure !== undefined) this.#ready.add(buffer as SpanBuffer)
     this.#wake()
   }
 
@@ -282,13 +294,18 @@ class Reading implements FetchObserver {
     const where = `topic ${topic}, partition ${partition}`
     const topicId = cluster.topicIdOf(topic)
     if (cluster.lacks(topic) || (buffer.topicId !== undefined && (topicId ?? buffer.topicId) !== buffer.topicId))
-      return new MoldauError('ERR_REQUEST_FAILED', `topic ${topic} was deleted or replaced while it was read`)
+      return new TopicGone(topic)
+    // The metadata then has no partitions, so no broker would be asked for the records.
+    if (cluster.topics.get(topic)?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED)
+      return new ResponseError(ErrorCode.TOPIC_AUTHORIZATION_FAILED, where, null, 'READ')
     if (response !== undefined && response.damageEndOffset >= 0) {
       const { damageStartOffset: firstOffset, damageEndOffset } = response
       const range = { topic, topicId: topicId ?? ZERO_UUID, partition, firstOffset, lastOffset: damageEndOffset - 1 }
       const what = `offsets ${firstOffset} to ${range.lastOffset} are corrupt on broker ${nodeId}, which has found no intact copy`
       return new MoldauError('ERR_CORRUPT_BATCH', `${where}: ${what}. ${waysPast(nodeId, range)}`)
     }
+    // Each partition gets this response once at the end of an outage, and the fetcher then learns the epoch.
+    if (hasErrorCode(error, ErrorCode.FENCED_LEADER_EPOCH)) return undefined
     const failingMs = performance.now() - failingSinceMs!
     if (hasErrorCode(error, ErrorCode.KAFKA_STORAGE_ERROR)) {
       if (failingMs >= (this.#o.storageWaitMs ?? Number.POSITIVE_INFINITY))

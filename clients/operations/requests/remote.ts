@@ -43,6 +43,8 @@ const WAIT_NOTED_MS = 3000
 const ATTEMPTS = 3
 
 export class Remote extends ClusterRequests {
+  /** Retries have no time limit until this signal is aborted. */
+  retriesUntil: AbortSignal | undefined
   readonly #o: RemoteOptions
   /** True once the broker has answered a request other than ApiVersions, which proves that no SASL login is missing. */
   #hasBeenServed = false
@@ -193,7 +195,7 @@ export class Remote extends ClusterRequests {
   lastErrorAfter(failingMs: number, cause: Error): Error | undefined {
     const error = this.explain(cause) as Error
     if (failingMs > WAIT_NOTED_MS) this.noteWait(error.message)
-    return failingMs + RETRY_MS > this.apiTimeoutMs ? error : undefined
+    return failingMs + RETRY_MS > this.apiTimeoutMs && this.retriesUntil?.aborted !== false ? error : undefined
   }
 
   /** Rejects with the last failure when the timeout expires. */

@@ -66,6 +66,27 @@ test('the reader yields the records before damage that the broker reports, and t
   await t.rejects(reading.next(), /offsets 1 to 1 are corrupt on broker \d.*give\.up\.damaged=orders:0@1-1\/[\w-]{8}$/)
 })
 
+test('the reader fetches again if a response ends within its first batch', async t => {
+  const { reader, respond } = await topicWith(t, 1)
+  respond({ records: batchAt(0).subarray(0, 30) })
+  t.ok(await hasRecords(reader, { ...ORDERS, from: 0, to: 1 }))
+})
+
+test('a reader without an end fails if the metadata shows that its permissions are gone', async t => {
+  const { reader } = await topicWith(t, 1)
+  const reading = readSpans(reader, [{ ...ORDERS, from: 0, to: null }])
+  await reading.next()
+  const latest = reader.cluster.latest!
+  const topics = latest.topics.map(each => ({
+    ...each,
+    errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED,
+    partitions: []
+  }))
+  reader.cluster.refresh = async () => {}
+  reader.cluster.accept({ ...latest, topics })
+  await t.rejects(reading.next(), /lacks the permission READ on the topic/)
+})
+
 test('a range fails when its time for retries is up, and a span without an end outlasts the outage', async t => {
   const { reader } = await topicWith(t, 1)
   let failures = 4
