@@ -2,14 +2,14 @@
 // is answered within a second, also with acks=all, and no broker loses its session or its place in an in-sync set.
 import { type Test, test } from 'tap'
 import { connect } from '../../clients/connection.ts'
-import { ANSWER_MS, checkAnswered, checkMemory } from '../../clients/simulate/checkers/slow-clients.ts'
-import { type Manner, SlowClient } from '../../clients/simulate/models/slow-client.ts'
 import { BROKER_PORT } from '../../clients/simulate/world/layout.ts'
 import { SimulatedCluster } from '../../clients/simulate/world/world.ts'
 import { encodeRequest } from '../../protocol/frame.ts'
 import { createTopics } from '../../protocol/messages/create-topics.ts'
 import { produce } from '../../protocol/messages/produce.ts'
+import { ANSWER_MS, checkAnswered, checkMemory } from '../broker/net/memory/checks.ts'
 import { CROWDS, createAll, ERRANDS, LITTLE_MEMORY, produceOf, SCAN_BYTES, write } from '../broker/net/memory/crowds.ts'
+import { type Manner, SlowClient } from '../broker/net/memory/slow-client.ts'
 import { variant } from '../form.ts'
 
 async function clusterOf(t: Test, brokerIds = [1, 2, 3]) {

@@ -2,7 +2,6 @@
 // simulated cluster (test/simulate/slow-clients.test.ts) and a broker with real sockets (slow-clients.test.ts).
 import assert from 'node:assert/strict'
 import type { Connection } from '../../../../clients/connection.ts'
-import type { Manner } from '../../../../clients/simulate/models/slow-client.ts'
 import { encodeRequest } from '../../../../protocol/frame.ts'
 import { createTopics } from '../../../../protocol/messages/create-topics.ts'
 import { describeConfigs } from '../../../../protocol/messages/describe-configs.ts'
@@ -11,6 +10,7 @@ import { metadata } from '../../../../protocol/messages/metadata.ts'
 import { produce } from '../../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
 import type { Api, RequestDraft } from '../../../../protocol/schema.ts'
+import type { Manner } from './slow-client.ts'
 
 const MB = 1_000_000
 /** The size of the first record of the topic `scans`. */

@@ -2,13 +2,13 @@
 // A well-behaved client is answered before the broker's clock has advanced by a second.
 import { type Test, test } from 'tap'
 import { type Network, nodeNetwork } from '../../../../broker/net/network.ts'
-import { ANSWER_MS, checkAnswered, checkMemory } from '../../../../clients/simulate/checkers/slow-clients.ts'
-import { type Manner, SlowClient } from '../../../../clients/simulate/models/slow-client.ts'
 import { variant } from '../../../form.ts'
 import { until } from '../../../harness/waiting.ts'
 import type { TestBroker } from '../../broker-fixture.ts'
 import { keyStoreOf, networkOf, ofBroker, secureWorld, TRUST } from '../../security/login-fixture.ts'
+import { ANSWER_MS, checkAnswered, checkMemory } from './checks.ts'
 import { CROWDS, createAll, ERRANDS, LITTLE_MEMORY, SCAN_BYTES, write } from './crowds.ts'
+import { type Manner, SlowClient } from './slow-client.ts'
 
 const STEP_MS = 50
 

@@ -1,6 +1,6 @@
 // Whatever other clients do, a well-behaved client is answered within a second, and memory stays bounded.
-import type { MemoryBudget } from '../../../broker/net/memory/budget.ts'
-import { demand } from '../world/violation.ts'
+import type { MemoryBudget } from '../../../../broker/net/memory/budget.ts'
+import { demand } from '../../../../clients/simulate/world/violation.ts'
 
 export const ANSWER_MS = 1000
 const MIB = 1024 * 1024

@@ -1,7 +1,7 @@
 // A client that is slow or frozen: it sends its requests in steps or only in part, and reads its responses in steps or
 // not at all. Clients behind bad links, at a breakpoint or on an overloaded machine do this.
-import type { ByteStream } from '../../../broker/net/network.ts'
-import type { Clock } from '../../../broker/runtime/clock.ts'
+import type { ByteStream } from '../../../../broker/net/network.ts'
+import type { Clock } from '../../../../broker/runtime/clock.ts'
 
 export interface Manner {
   /** The requests, with their sizes. */
