@@ -8,6 +8,7 @@ import { isMainThread, parentPort, Worker, workerData } from 'node:worker_thread
 import { type Connection, connect } from '../../clients/connection.ts'
 import { type MemberIdentity, RawMember } from '../../clients/operations/requests/raw-member.ts'
 import { heartbeat } from '../../protocol/messages/heartbeat.ts'
+import { joinOnce } from '../../scripts/harness/join-once.ts'
 import { coordinatorOf, Refused, untilAnswered } from './load.ts'
 
 export interface Beats {
@@ -48,7 +49,7 @@ export async function joined(
   await coordinatorOf(connection, groupId)
   const member = new RawMember({ ...SETTINGS, sessionTimeoutMs, groupId })
   return await untilAnswered(async () => {
-    const errorCode = await member.join(connection, metadata, metadata)
+    const errorCode = await joinOnce(member, connection, metadata, metadata)
     if (errorCode !== 0) throw new Refused(errorCode, 'join')
     return member.identity
   })

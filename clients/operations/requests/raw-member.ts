@@ -1,10 +1,10 @@
 // The identity and the requests of a member of a classic group. The caller decides when and where to send the requests,
 // and what to repeat: `moldau consume`, the simulator's members, the benchmark and the tests each have their own rules.
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { joinGroup } from '../../../protocol/messages/join-group.ts'
+import type { joinGroup } from '../../../protocol/messages/join-group.ts'
 import type { leaveGroup } from '../../../protocol/messages/leave-group.ts'
-import { syncGroup } from '../../../protocol/messages/sync-group.ts'
-import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
+import type { syncGroup } from '../../../protocol/messages/sync-group.ts'
+import type { RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 
 const PROTOCOL_TYPE = 'consumer'
 
@@ -28,10 +28,6 @@ export interface MemberIdentity {
 export interface MemberAssignment {
   readonly memberId: string
   readonly assignment: Buffer
-}
-
-export interface Sender {
-  send<A extends Api>(api: A, version: number, request: RequestDraft<A>): Promise<ResponseOf<A>>
 }
 
 export class RawMember {
@@ -75,16 +71,5 @@ export class RawMember {
   leaveRequest(): RequestDraft<typeof leaveGroup> {
     const { groupId, memberId } = this.identity
     return { groupId, memberId, members: [{ memberId }] }
-  }
-
-  /** Joins and syncs once, on a connection to the coordinator. As the leader, it gives every member the same
-   *  assignment. Returns the first error. */
-  async join(coordinator: Sender, metadata: Buffer, assignment: Buffer): Promise<ErrorCode> {
-    const joined = await coordinator.send(joinGroup, 5, this.joinRequest(metadata))
-    this.onJoinResponse(joined)
-    if (joined.errorCode === ErrorCode.MEMBER_ID_REQUIRED) return await this.join(coordinator, metadata, assignment)
-    if (joined.errorCode !== ErrorCode.NONE) return joined.errorCode
-    const assignments = this.members.map(({ memberId }) => ({ memberId, assignment }))
-    return (await coordinator.send(syncGroup, 3, this.syncRequest(assignments))).errorCode
   }
 }

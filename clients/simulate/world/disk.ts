@@ -62,7 +62,7 @@ export class SimDisk {
   /** What the broker is told. It is independent of the real durations, because safety must not depend on it. */
   readonly syncSpeed: { isSlow: boolean }
   /** Null if the reported speed stays as it is. */
-  #speedChanges: Dice | null
+  readonly #speedChanges: Dice | null
   readonly #writeSizes: WriteSizes | undefined
 
   constructor(parts: DiskParts) {
@@ -112,12 +112,6 @@ export class SimDisk {
     const [least, most] = TIMES_US[operation]
     const us = dice.between(least, most) * this.slowness + Math.max(0, this.#stuckUntilUs - agenda.nowUs)
     agenda.after(us + (operation === 'sync' ? this.syncDelayMs * 1000 : 0), () => process?.run('io', complete))
-  }
-
-  /** From now on, the reported speed is not drawn. */
-  reportSpeed(speed: 'slow' | 'quick'): void {
-    this.syncSpeed.isSlow = speed === 'slow'
-    this.#speedChanges = null
   }
 
   /** Gives a new process access to the disk. */

@@ -1,7 +1,9 @@
 // Members of classic consumer groups, which send JoinGroup, SyncGroup and Heartbeat on raw connections. A client
 // library would use more CPU time than the broker that is measured.
-import { RawMember, type Sender } from '../../../clients/operations/requests/raw-member.ts'
+
+import { RawMember } from '../../../clients/operations/requests/raw-member.ts'
 import { heartbeat } from '../../../protocol/messages/heartbeat.ts'
+import { joinOnce, type Sender } from '../../harness/join-once.ts'
 import type { Pipe } from './pipe.ts'
 import { ask, untilDone } from './preparation.ts'
 
@@ -30,7 +32,7 @@ export async function join(pipe: Pipe, group: string, known = ''): Promise<Joine
   member.memberId = known
   const coordinator: Sender = { send: (api, version, request) => ask(pipe, api, version, request) }
   return await untilDone(`a place in ${group}`, async () => {
-    const errorCode = await member.join(coordinator, SUBSCRIPTION, Buffer.alloc(8))
+    const errorCode = await joinOnce(member, coordinator, SUBSCRIPTION, Buffer.alloc(8))
     if (errorCode === REBALANCE_IN_PROGRESS || errorCode === ILLEGAL_GENERATION || TRANSIENT.has(errorCode)) return null
     if (errorCode !== 0) throw new Error(`join failed with error ${errorCode}`)
     const { memberId, generationId, members } = member
