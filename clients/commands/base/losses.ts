@@ -1,6 +1,6 @@
 // The questions before topics or groups are deleted, with what would be lost. A figure that the cluster does not give
 // is left out, because a damaged topic must still be deletable.
-import { isFailure } from '../../../protocol/failure.ts'
+import { ignoreFailure } from '../../../protocol/failure.ts'
 import { directoriesOf, type StoredReplica } from '../../operations/partitions/directories.ts'
 import { bytesText, plural } from '../../operations/quantities.ts'
 import type { GroupInfo } from '../../operations/requests/group-types.ts'
@@ -18,7 +18,7 @@ export async function topicLosses(
   topics: readonly TopicInfo[],
   flags: ConnectionFlags
 ): Promise<Question> {
-  const replicas = await storedReplicas(remote).catch(unknown)
+  const replicas = await storedReplicas(remote).catch(ignoreFailure)
   const lines: string[] = []
   for (const topic of topics) {
     const bytes = replicas?.reduce((sum, each) => sum + (each.topic === topic.name ? each.bytes : 0), 0)
@@ -38,7 +38,7 @@ async function storedReplicas(remote: Remote): Promise<readonly StoredReplica[]>
 
 async function recordsIn(remote: Remote, { name, partitions }: TopicInfo): Promise<string> {
   const all = partitions.map(({ partition }) => ({ topic: name, partition }))
-  const bounds = partitions.some(each => each.leader < 0) ? null : await boundsOf(remote, all).catch(unknown)
+  const bounds = partitions.some(each => each.leader < 0) ? null : await boundsOf(remote, all).catch(ignoreFailure)
   if (bounds === null) return 'an unknown number of records'
   const offsets = bounds.reduce((sum, { start, end }) => sum + end - start, 0)
   // Compaction and transactions leave offsets without a record.
@@ -57,7 +57,7 @@ export async function groupLosses(
 
 async function offsetsOfGroup(remote: Remote, info: GroupInfo): Promise<string> {
   if (info.members.length > 0) return `cannot be deleted while it has ${plural(info.members.length, 'member')}`
-  const positions = await positionsOf(remote, info).catch(unknown)
+  const positions = await positionsOf(remote, info).catch(ignoreFailure)
   if (positions === null) return 'an unknown number of offsets'
   if (positions.length === 0) return 'no offsets'
   const topics = [...new Set(positions.map(each => each.topic))].sort()
@@ -66,9 +66,4 @@ async function offsetsOfGroup(remote: Remote, info: GroupInfo): Promise<string> 
 
 function questionAbout(count: number, kind: string, cluster: string): string {
   return `Delete ${count === 1 ? `this ${kind}` : `these ${plural(count, kind)}`} from ${cluster}?`
-}
-
-function unknown(error: unknown): null {
-  if (isFailure(error)) return null
-  throw error
 }

@@ -1,6 +1,6 @@
 // Carries out planned moves: begins their reassignments a few at a time, and elects the planned leaders afterwards.
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { ignoreFailure, MoldauError } from '../../../protocol/failure.ts'
 import { addedBy, nextMoves } from '../../../protocol/move-schedule.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { reassign, reassignmentsOf, requestElections } from '../requests/reassignments.ts'
@@ -143,12 +143,7 @@ export class Execution {
   async #receivedBy(id: BrokerId): Promise<number | null> {
     const moves = this.running.filter(move => addedBy(move).includes(id))
     const planned = new Map(moves.map(move => [nameOf(move), move.bytes]))
-    try {
-      const { replicas } = await disksOf(this.#access.remote, id, moves)
-      return replicas.reduce((sum, each) => sum + Math.min(each.bytes, planned.get(nameOf(each)) ?? 0), 0)
-    } catch (error) {
-      if (isFailure(error)) return null
-      throw error
-    }
+    const disks = await disksOf(this.#access.remote, id, moves).catch(ignoreFailure)
+    return disks?.replicas.reduce((sum, each) => sum + Math.min(each.bytes, planned.get(nameOf(each)) ?? 0), 0) ?? null
   }
 }

@@ -1,6 +1,6 @@
 // The brokers of a cluster as a client sees them, with their addresses, leaderships and disks.
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { isFailure } from '../../../protocol/failure.ts'
+import { ignoreFailure } from '../../../protocol/failure.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import type { Remote } from '../requests/remote.ts'
@@ -90,21 +90,13 @@ function replicasByBroker(topics: readonly TopicInfo[]): ReadonlyMap<BrokerId, n
 }
 
 async function diskOf(remote: Remote, nodeId: BrokerId): Promise<Pick<BrokerState, 'bytes' | 'freeBytes'> | null> {
-  try {
-    const { errorCode, results } = await remote.to(
-      nodeId,
-      describeLogDirs,
-      { topics: null },
-      { timeoutMs: BROKER_TIMEOUT_MS }
-    )
-    if (errorCode !== ErrorCode.NONE) return null
-    const sizes = results.flatMap(({ topics }) => topics.flatMap(({ partitions }) => partitions))
-    return {
-      bytes: sizes.reduce((sum, each) => sum + each.partitionSize, 0),
-      freeBytes: results.reduce((sum, each) => sum + Math.max(0, each.usableBytes), 0)
-    }
-  } catch (error) {
-    if (isFailure(error)) return null
-    throw error
+  const request = remote.to(nodeId, describeLogDirs, { topics: null }, { timeoutMs: BROKER_TIMEOUT_MS })
+  const response = await request.catch(ignoreFailure)
+  if (response?.errorCode !== ErrorCode.NONE) return null
+  const { results } = response
+  const sizes = results.flatMap(({ topics }) => topics.flatMap(({ partitions }) => partitions))
+  return {
+    bytes: sizes.reduce((sum, each) => sum + each.partitionSize, 0),
+    freeBytes: results.reduce((sum, each) => sum + Math.max(0, each.usableBytes), 0)
   }
 }

@@ -2,7 +2,7 @@
 // continue to grow at their average rate.
 
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { isFailure } from '../../../protocol/failure.ts'
+import { ignoreFailure } from '../../../protocol/failure.ts'
 import { listed } from '../../../protocol/listing.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
@@ -118,10 +118,7 @@ interface Disk extends Omit<DiskForecast, 'daysUntilFull'> {
 }
 
 async function disksOf(remote: Remote, broker: BrokerId): Promise<Disk[]> {
-  const response = await remote.to(broker, describeLogDirs, { topics: null, includeTiers: true }).catch(error => {
-    if (isFailure(error)) return null
-    throw error
-  })
+  const response = await remote.to(broker, describeLogDirs, { topics: null, includeTiers: true }).catch(ignoreFailure)
   const results = response?.results ?? []
   return results.flatMap(({ errorCode, logDir, isCordoned, topics, usableBytes: freeBytes, totalBytes }) => {
     const isOffline = errorCode === ErrorCode.KAFKA_STORAGE_ERROR

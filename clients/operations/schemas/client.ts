@@ -55,12 +55,12 @@ export class RegistryError extends MoldauError {
   }
 }
 
-/** Null in place of the answer 404. */
-export async function unlessMissing<T>(answer: Promise<T>): Promise<T | null> {
+/** Null in place of the answer 404, or of one of the given `statuses`. */
+export async function unlessMissing<T>(answer: Promise<T>, statuses: readonly number[] = [404]): Promise<T | null> {
   try {
     return await answer
   } catch (error) {
-    if (error instanceof RegistryError && error.status === 404) return null
+    if (error instanceof RegistryError && statuses.includes(error.status)) return null
     throw error
   }
 }

@@ -12,7 +12,6 @@ import {
   type Config,
   isRecord,
   type RegistryClient,
-  RegistryError,
   type Scope,
   unlessMissing,
   type Version,
@@ -85,13 +84,8 @@ async function highestIdsOf(client: RegistryClient, versions: readonly Version[]
 }
 
 /** Null if the registry lacks the route: some have no contexts or modes. */
-export async function unlessUnknown<T>(answer: Promise<T>): Promise<T | null> {
-  try {
-    return await answer
-  } catch (error) {
-    if (error instanceof RegistryError && [404, 405, 421, 422, 501].includes(error.status)) return null
-    throw error
-  }
+export function unlessUnknown<T>(answer: Promise<T>): Promise<T | null> {
+  return unlessMissing(answer, [404, 405, 421, 422, 501])
 }
 
 /** JSON with one line for each version, so that two exports can be compared. */

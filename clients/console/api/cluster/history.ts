@@ -1,13 +1,15 @@
 // The last hour as the brokers have recorded it, for the time in which no page was open.
+
 import { quantile } from '../../../../broker/metrics/recent.ts'
 import { REQUEST_BUCKETS_MS } from '../../../../broker/runtime/measures.ts'
 import { HISTORY_MS, INTERVAL_MS } from '../../../../broker/runtime/traffic-history.ts'
+import { ignoreFailure } from '../../../../protocol/failure.ts'
 import { groupedBy } from '../../../../protocol/grouped.ts'
 import { describeCluster } from '../../../../protocol/messages/describe-cluster.ts'
 import type { ResponseOf } from '../../../../protocol/schema.ts'
 import type { BrokerId } from '../../../../protocol/types.ts'
 import type { Remote } from '../../../operations/requests/remote.ts'
-import { nullIfFailed, OF_ONE_BROKER } from './one-broker.ts'
+import { OF_ONE_BROKER } from './one-broker.ts'
 
 export interface TrafficPoint {
   readonly atMs: number
@@ -29,7 +31,7 @@ type Recorded = ResponseOf<typeof describeCluster>['trafficHistory'][number]
 /** Returns nothing if one of the brokers reports no history, because the sum would be too low. */
 export async function trafficHistory(remote: Remote, brokers: readonly BrokerId[]): Promise<readonly TrafficPoint[]> {
   const ask = (id: BrokerId) => remote.to(id, describeCluster, { includeTrafficHistory: true }, OF_ONE_BROKER)
-  const responses = await Promise.all(brokers.map(ask)).catch(nullIfFailed)
+  const responses = await Promise.all(brokers.map(ask)).catch(ignoreFailure)
   const recorded = responses?.flatMap(each => each.trafficHistory) ?? []
   return recorded.length < brokers.length ? [] : summedTraffic(recorded, Date.now())
 }
@@ -67,7 +69,7 @@ export function summedTraffic(recorded: readonly Recorded[], nowMs: number): rea
 export async function lagHistory(remote: Remote, group: string): Promise<readonly LagPoint[]> {
   const response = await remote
     .toCoordinator(group, describeCluster, { lagHistoryOf: group }, each => each.errorCode, OF_ONE_BROKER)
-    .catch(nullIfFailed)
+    .catch(ignoreFailure)
   const nowMs = Date.now()
   return (response?.lagHistory ?? [])
     .filter(each => each.topics.length > 0)

@@ -1,5 +1,6 @@
 // The moves that are in progress, between brokers and between disks, with the bytes that they have copied.
 
+import { ignoreFailure } from '../../../../protocol/failure.ts'
 import { groupedBy } from '../../../../protocol/grouped.ts'
 import { describeLogDirs } from '../../../../protocol/messages/describe-log-dirs.ts'
 import type { BrokerId, TopicPartition } from '../../../../protocol/types.ts'
@@ -7,7 +8,7 @@ import { nameOf } from '../../../operations/balance/layout.ts'
 import { type Reassignment, reassignmentsOf } from '../../../operations/requests/reassignments.ts'
 import type { Remote } from '../../../operations/requests/remote.ts'
 import type { Moves } from '../../contract/cluster.ts'
-import { nullIfFailed, OF_ONE_BROKER } from './one-broker.ts'
+import { OF_ONE_BROKER } from './one-broker.ts'
 
 interface Replica extends TopicPartition {
   readonly broker: BrokerId
@@ -20,7 +21,7 @@ type Move = Moves['moves'][number]
 
 export async function movesInProgress(remote: Remote, reachable: readonly BrokerId[]): Promise<Move[]> {
   const [reassignments, { topics }] = await Promise.all([reassignmentsOf(remote), remote.metadata(null)])
-  const answers = await Promise.all(reachable.map(id => replicasOn(remote, id).catch(nullIfFailed)))
+  const answers = await Promise.all(reachable.map(id => replicasOn(remote, id).catch(ignoreFailure)))
   const responding = reachable.filter((_, index) => answers[index] !== null)
   const replicas = answers.flatMap(each => each ?? [])
   const byName = groupedBy(

@@ -1,6 +1,8 @@
 // The number of records and the cleanup policy of the topics in a list. Nothing is retried, so that the list appears
 // while a broker is down.
+
 import { ErrorCode } from '../../../../protocol/errors.ts'
+import { ignoreFailure } from '../../../../protocol/failure.ts'
 import { groupedBy } from '../../../../protocol/grouped.ts'
 import { describeConfigs } from '../../../../protocol/messages/describe-configs.ts'
 import { listOffsets } from '../../../../protocol/messages/list-offsets.ts'
@@ -9,7 +11,7 @@ import { RESOURCE_TYPES } from '../../../operations/requests/configs.ts'
 import type { Remote } from '../../../operations/requests/remote.ts'
 import { askInParts, END, keyOf, START, type TopicInfo } from '../../../operations/requests/topics.ts'
 import type { TopicRow } from '../../contract/contract.ts'
-import { nullIfFailed, OF_ONE_BROKER } from './one-broker.ts'
+import { OF_ONE_BROKER } from './one-broker.ts'
 
 export type Contents = Pick<TopicRow, 'records' | 'isCompacted'>
 
@@ -51,7 +53,7 @@ async function offsetsOn(
         .filter(each => each.errorCode === ErrorCode.NONE)
         .map(each => [keyOf({ topic, partition: each.partitionIndex }), each.offset] as const)
     )
-  }).catch(nullIfFailed)
+  }).catch(ignoreFailure)
   return found ?? []
 }
 
@@ -62,6 +64,6 @@ async function policiesOf(remote: Remote, topics: readonly TopicInfo[]): Promise
     resourceName: name,
     configurationKeys: ['cleanup.policy']
   }))
-  const response = await remote.any(describeConfigs, { resources }, OF_ONE_BROKER).catch(nullIfFailed)
+  const response = await remote.any(describeConfigs, { resources }, OF_ONE_BROKER).catch(ignoreFailure)
   return new Map(response?.results.map(each => [each.resourceName, each.configs[0]?.value ?? null]))
 }

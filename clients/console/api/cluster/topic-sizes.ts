@@ -1,10 +1,12 @@
 // The size of each topic and partition on the disks of all brokers, and in the object store.
-import { isFailure } from '../../../../protocol/failure.ts'
+
+import { ignoreFailure } from '../../../../protocol/failure.ts'
 import { describeLogDirs } from '../../../../protocol/messages/describe-log-dirs.ts'
 import type { ResponseOf } from '../../../../protocol/schema.ts'
 import type { BrokerId } from '../../../../protocol/types.ts'
 import type { Remote } from '../../../operations/requests/remote.ts'
 import { keyOf } from '../../../operations/requests/topics.ts'
+import { OF_ONE_BROKER } from './one-broker.ts'
 
 export interface Sizes {
   /** Bytes of all replicas. */
@@ -14,8 +16,6 @@ export interface Sizes {
   /** Bytes by partition and broker. */
   readonly replicas: ReadonlyMap<string, ReadonlyMap<BrokerId, number>>
 }
-
-const TIMEOUT_MS = 5000
 
 export async function topicSizes(remote: Remote): Promise<Sizes> {
   const { brokers } = await remote.metadata([])
@@ -56,14 +56,9 @@ export async function replicasOn(
   broker: BrokerId,
   topics: readonly { readonly topic: string; readonly partitions: readonly number[] }[] | null
 ): Promise<ResponseOf<typeof describeLogDirs>['results'][number]['topics']> {
-  try {
-    const request = { topics, includeOldestSegments: topics !== null, includeTiers: true }
-    const { results } = await remote.to(broker, describeLogDirs, request, { timeoutMs: TIMEOUT_MS })
-    return results
-      .flatMap(each => each.topics)
-      .map(topic => ({ ...topic, partitions: topic.partitions.filter(each => !each.isFutureKey) }))
-  } catch (error) {
-    if (isFailure(error)) return []
-    throw error
-  }
+  const request = { topics, includeOldestSegments: topics !== null, includeTiers: true }
+  const response = await remote.to(broker, describeLogDirs, request, OF_ONE_BROKER).catch(ignoreFailure)
+  return (response?.results ?? [])
+    .flatMap(each => each.topics)
+    .map(topic => ({ ...topic, partitions: topic.partitions.filter(each => !each.isFutureKey) }))
 }

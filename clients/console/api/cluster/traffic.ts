@@ -2,7 +2,7 @@
 // open.
 import { quantile } from '../../../../broker/metrics/recent.ts'
 import { REQUEST_BUCKETS_MS } from '../../../../broker/runtime/measures.ts'
-import { isFailure } from '../../../../protocol/failure.ts'
+import { ignoreFailure } from '../../../../protocol/failure.ts'
 import { describeCluster } from '../../../../protocol/messages/describe-cluster.ts'
 import type { ResponseOf } from '../../../../protocol/schema.ts'
 import type { BrokerId } from '../../../../protocol/types.ts'
@@ -151,12 +151,7 @@ function sum(a: Rates, b: Rates): Rates {
 }
 
 async function measuresOf(remote: Remote, broker: BrokerId): Promise<Measures | null> {
-  try {
-    const { measures } = await remote.to(broker, describeCluster, { includeMeasures: true }, { timeoutMs: TIMEOUT_MS })
-    return measures[0] ?? null
-  } catch (error) {
-    // The failure is ignored here, because the overview already shows the state of an unresponsive broker.
-    if (isFailure(error)) return null
-    throw error
-  }
+  const request = remote.to(broker, describeCluster, { includeMeasures: true }, { timeoutMs: TIMEOUT_MS })
+  // The failure is ignored here, because the overview already shows the state of an unresponsive broker.
+  return (await request.catch(ignoreFailure))?.measures[0] ?? null
 }

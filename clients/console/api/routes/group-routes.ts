@@ -2,7 +2,7 @@
 // dead letters back to their original topic.
 
 import { type Static, Type } from 'typebox'
-import { MoldauError } from '../../../../protocol/failure.ts'
+import { ignoreFailure, MoldauError } from '../../../../protocol/failure.ts'
 import type { TopicPartition } from '../../../../protocol/types.ts'
 import { isProgressGroup } from '../../../operations/dead-letters.ts'
 import { configureGroup, deleteGroup } from '../../../operations/group-changes.ts'
@@ -32,7 +32,6 @@ import {
 import type { ClusterAccess } from '../cluster/cluster.ts'
 import { describedSettings } from '../cluster/described-settings.ts'
 import { lagHistory } from '../cluster/history.ts'
-import { nullIfFailed } from '../cluster/one-broker.ts'
 import { filterOf } from '../records/filters.ts'
 import { Deletion, Done, type Route, route } from './route.ts'
 
@@ -56,7 +55,7 @@ export const groupRoutes: readonly Route[] = [
     handle: async ({ query }, cluster) => {
       const { search = '', state, sort = 'name', offset = 0, limit = 100 } = query
       // The survey comes first, because a change in it discards the lags from before.
-      const nodes = await cluster.nodes.get().catch(nullIfFailed)
+      const nodes = await cluster.nodes.get().catch(ignoreFailure)
       const lags = await cluster.measuredLags()
       const isCurrent = nodes?.hasController === true && !cluster.lagReading.hasFailed
       const word = search.trim().toLowerCase()

@@ -2,6 +2,7 @@
 
 import { Type } from 'typebox'
 import { plainValue } from '../../../../broker/config/units.ts'
+import { ignoreFailure } from '../../../../protocol/failure.ts'
 import { statusesOf } from '../../../operations/checks/observations.ts'
 import { isProgressGroup } from '../../../operations/dead-letters.ts'
 import { refuseInternalTopic } from '../../../operations/internal.ts'
@@ -17,7 +18,6 @@ import { SettingsResult, Topic, TopicChange, TopicDraft, TopicList, type TopicRo
 import type { ClusterAccess } from '../cluster/cluster.ts'
 import { deletionOf, type OldestSegment, type Retention } from '../cluster/deletion.ts'
 import { describedSettings } from '../cluster/described-settings.ts'
-import { nullIfFailed } from '../cluster/one-broker.ts'
 import { changeSettings } from '../cluster/settings-change.ts'
 import { type Contents, contentsOf } from '../cluster/topic-contents.ts'
 import { requireSameTopic, topicIdOf } from '../cluster/topic-id.ts'
@@ -259,7 +259,7 @@ async function oldestTimeIfAtHand(cluster: ClusterAccess, led: readonly { topic:
   return await remote
     .another({ apiTimeoutMs: 0, signal: AbortSignal.timeout(OLDEST_WAIT_MS) })
     .then(own => oldestTime(own, led).finally(() => own.close()))
-    .catch(nullIfFailed)
+    .catch(ignoreFailure)
 }
 
 async function leaderReplicas(cluster: ClusterAccess, { name, partitions }: TopicInfo) {

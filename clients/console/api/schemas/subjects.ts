@@ -9,8 +9,8 @@ import {
 import { isFailure } from '../../../../protocol/failure.ts'
 import {
   type RegistryClient,
-  RegistryError,
   type SubjectVersion,
+  unlessMissing,
   type Version
 } from '../../../operations/schemas/client.ts'
 import { readEach } from '../../../operations/schemas/contents.ts'
@@ -21,13 +21,8 @@ import type { ClusterAccess } from '../cluster/cluster.ts'
 export const REFERRERS_MAX = 100
 
 /** Null for a part that has just been deleted, or that the caller may not read. */
-async function unlessHidden<T>(part: Promise<T>): Promise<T | null> {
-  try {
-    return await part
-  } catch (error) {
-    if (error instanceof RegistryError && (error.status === 403 || error.status === 404)) return null
-    throw error
-  }
+function unlessHidden<T>(part: Promise<T>): Promise<T | null> {
+  return unlessMissing(part, [403, 404])
 }
 
 /** A broker without a registry is an ordinary state for a list, and not an error. */

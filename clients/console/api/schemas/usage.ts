@@ -1,6 +1,6 @@
 // Which topics use which subjects. A registry does not know that: it follows from the names of subjects, from their
 // references, and from the schemas that records name.
-import { isFailure } from '../../../../protocol/failure.ts'
+import { ignoreFailure } from '../../../../protocol/failure.ts'
 import { readEach } from '../../../operations/schemas/contents.ts'
 import { versionsNamed } from '../../../operations/schemas/names.ts'
 import type { SubjectsOfTopic, TopicsOfSubject } from '../../contract/schemas.ts'
@@ -53,13 +53,8 @@ export async function topicsOfSubject(cluster: ClusterAccess, subject: string): 
 
 /** Empty if the records cannot be read, for lack of a permission or of a leader. */
 async function subjectsInRecords(cluster: ClusterAccess, topic: string): Promise<Set<string>> {
-  try {
-    const { records } = await findRecords(await cluster.remote(), cluster.schemas.decoder, topic, {
-      limit: RECORDS_READ
-    })
-    return new Set(records.flatMap(({ key, value }) => [key, value].flatMap(each => each?.schema?.subject ?? [])))
-  } catch (error) {
-    if (isFailure(error)) return new Set()
-    throw error
-  }
+  const search = async () =>
+    await findRecords(await cluster.remote(), cluster.schemas.decoder, topic, { limit: RECORDS_READ })
+  const records = (await search().catch(ignoreFailure))?.records ?? []
+  return new Set(records.flatMap(({ key, value }) => [key, value].flatMap(each => each?.schema?.subject ?? [])))
 }

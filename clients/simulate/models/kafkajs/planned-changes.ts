@@ -1,6 +1,6 @@
 // An administrator who makes one planned change after the other, each in a cluster that is whole: restarts, elections,
 // reassignments and added partitions.
-import { isFailure } from '../../../../protocol/failure.ts'
+import { ignoreFailure } from '../../../../protocol/failure.ts'
 import type { BrokerId, TopicPartition } from '../../../../protocol/types.ts'
 import { pause } from '../../../../storage/files/pause.ts'
 import { reassign, requestElections } from '../../../operations/requests/reassignments.ts'
@@ -71,9 +71,7 @@ export class PlannedChanges {
       history.endedStops = history.begunStops
       if (this.#isStopping) return
       await application.hurry(dice.pick(AT_A_CHANGE))
-      await this.#change().catch(error => {
-        if (!isFailure(error)) throw error
-      })
+      await this.#change().catch(ignoreFailure)
       await pause(clock, dice.below(1500))
       await this.#sendOnce(QUIET, this.#quietSends++ % this.sizes.get(QUIET)!)
     }
