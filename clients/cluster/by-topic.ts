@@ -11,9 +11,10 @@ export interface ByTopic<T> {
 /** A map whose keys come from `keyOf`. */
 export type ByKey<T> = ReadonlyMap<string, T>
 
+/** Identifies a partition in a Map or a Set. */
 export const keyOf = ({ topic, partition }: TopicPartition): string => `${topic}:${partition}`
 
-export const byTopic = <T extends TopicPartition>(places: T[]): ByTopic<T>[] =>
+export const byTopic = <T extends TopicPartition>(places: readonly T[]): ByTopic<T>[] =>
   Array.from(
     groupedBy(places, each => each.topic),
     ([topic, partitions]) => ({ topic, partitions })
@@ -21,3 +22,15 @@ export const byTopic = <T extends TopicPartition>(places: T[]): ByTopic<T>[] =>
 
 export const flatten = <T>(topics: ByTopic<T>[]): (T & { topic: string })[] =>
   topics.flatMap(({ topic, partitions }) => partitions.map(each => ({ ...each, topic })))
+
+/** The topics of a request that calls them `name`, with an entry for each partition. */
+export const byName = <T extends TopicPartition, Entry>(places: readonly T[], entryOf: (place: T) => Entry) =>
+  byTopic(places).map(({ topic, partitions }) => ({ name: topic, partitions: partitions.map(entryOf) }))
+
+/** The partitions of a response that names its topics. */
+export const flattenNamed = <T extends { readonly partitionIndex: number }>(
+  topics: readonly { readonly name: string; readonly partitions: readonly T[] }[]
+): (T & TopicPartition)[] =>
+  topics.flatMap(({ name, partitions }) =>
+    partitions.map(each => ({ ...each, topic: name, partition: each.partitionIndex }))
+  )

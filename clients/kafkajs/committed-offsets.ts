@@ -1,7 +1,7 @@
 // What OffsetCommit and TxnOffsetCommit have in common.
 
 import type { TopicPartition } from '../../protocol/types.ts'
-import { byTopic } from '../cluster/by-topic.ts'
+import { byName } from '../cluster/by-topic.ts'
 import { decisiveCode } from '../cluster/errors.ts'
 
 export interface CommittedOffset extends TopicPartition {
@@ -12,14 +12,11 @@ export interface CommittedOffset extends TopicPartition {
 }
 
 export function committedTopics(offsets: CommittedOffset[]) {
-  return byTopic(offsets).map(({ topic, partitions }) => ({
-    name: topic,
-    partitions: partitions.map(({ partition, offset, metadata, leaderEpoch }) => ({
-      partitionIndex: Number(partition),
-      committedOffset: BigInt(String(offset)),
-      committedLeaderEpoch: leaderEpoch,
-      committedMetadata: metadata ?? null
-    }))
+  return byName(offsets, ({ partition, offset, metadata, leaderEpoch }) => ({
+    partitionIndex: Number(partition),
+    committedOffset: BigInt(String(offset)),
+    committedLeaderEpoch: leaderEpoch,
+    committedMetadata: metadata ?? null
   }))
 }
 

@@ -6,7 +6,7 @@ import { listOffsets as api } from '../../protocol/messages/list-offsets.ts'
 import type { RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { TopicPartition } from '../../protocol/types.ts'
 import { withBigint } from '../cluster/bigints.ts'
-import { type ByKey, byTopic, keyOf } from '../cluster/by-topic.ts'
+import { type ByKey, byName, flattenNamed, keyOf } from '../cluster/by-topic.ts'
 import { decisiveCode, mayPass, ResponseError } from '../cluster/errors.ts'
 import type { Cluster } from './cluster.ts'
 import { kafkajsErrorOf } from './errors.ts'
@@ -44,13 +44,11 @@ export async function askLeaders(
     timestamp: BigInt(Math.trunc(timestamp))
   })
   const requests = Array.from(byLeader, async ([nodeId, led]) => {
-    const topics = byTopic(led).map(({ topic, partitions }) => ({ name: topic, partitions: partitions.map(queryOf) }))
+    const topics = byName(led, queryOf)
     try {
       const request = { replicaId: -1, ...fields, topics }
       const response = await cluster.send(nodeId, LIST_OFFSETS, request, { upTo, partitions: led })
-      const results = response.topics.flatMap(({ name: topic, partitions }) =>
-        partitions.map(each => ({ ...each, topic, partition: each.partitionIndex }))
-      )
+      const results = flattenNamed(response.topics)
       for (const each of results) if (each.errorCode === ErrorCode.NONE) offsets.set(keyOf(each), each)
       const code = decisiveCode(results.map(each => each.errorCode))
       if (code !== ErrorCode.NONE) throw new ResponseError(code, `broker ${nodeId}`)

@@ -1,7 +1,9 @@
 // Begins and lists reassignments of partitions.
+
 import type { ListPartitionReassignmentsResponse } from 'kafkajs'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { TopicPartition } from '../../../protocol/types.ts'
+import { flattenNamed } from '../../cluster/by-topic.ts'
 import type { Requests } from '../../cluster/requests.ts'
 import { listReassignments, requestReassignments } from '../../operations/requests/reassignments.ts'
 import { errorOf } from '../errors.ts'
@@ -37,9 +39,7 @@ export async function alterPartitionReassignments(
       timeoutMs: numberOf(options.timeout) ?? TIMEOUT_MS
     })
     if (errorCode !== ErrorCode.NONE) return [{ errorCode }]
-    return responses.flatMap(({ name, partitions }) =>
-      partitions.map(each => ({ topic: name, partition: each.partitionIndex, errorCode: each.errorCode }))
-    )
+    return flattenNamed(responses)
   })
   if (failed[0] === undefined) return
   if (exhausted && failed[0].errorCode === ErrorCode.NOT_CONTROLLER) throw exhausted

@@ -10,7 +10,6 @@ import {
   encodeSubscription
 } from '../../../protocol/cluster/consumer-protocol.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { groupedBy } from '../../../protocol/grouped.ts'
 import { heartbeat } from '../../../protocol/messages/heartbeat.ts'
 import { joinGroup } from '../../../protocol/messages/join-group.ts'
 import { leaveGroup } from '../../../protocol/messages/leave-group.ts'
@@ -19,6 +18,7 @@ import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { syncGroup } from '../../../protocol/messages/sync-group.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { Offset, TopicPartition } from '../../../protocol/types.ts'
+import { byName, flattenNamed, keyOf } from '../../cluster/by-topic.ts'
 import { meaningOf } from '../../cluster/errors.ts'
 import { ignore } from '../../cluster/waiting.ts'
 import { groupInfo } from './groups.ts'
@@ -106,9 +106,10 @@ export class GroupMember {
   /** Returns the committed offset of each partition, or -1 if the group has none. */
   async committed(partitions: readonly TopicPartition[]): Promise<readonly TopicPartitionOffset[]> {
     if (partitions.length === 0) return []
-    const topics = byTopic(partitions).map(([name, each]) => {
-      return { name, partitionIndexes: each.map(({ partition }) => partition) }
-    })
+    const topics = byName(partitions, each => each.partition).map(({ name, partitions }) => ({
+      name,
+      partitionIndexes: partitions
+    }))
     const request = { groupId: this.groupId, topics, requireStable: false }
     const { errorCode, topics: found } = await this.#remote.toCoordinator(
       this.groupId,
@@ -118,15 +119,13 @@ export class GroupMember {
       { upTo: FETCH_ONE_GROUP }
     )
     if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `group ${this.groupId}`, null, 'READ')
-    return partitions.map(({ topic, partition }) => {
-      const at = found.find(each => each.name === topic)?.partitions.find(each => each.partitionIndex === partition)
-      return { topic, partition, offset: at?.committedOffset ?? -1 }
-    })
+    const offsets = new Map(flattenNamed(found).map(each => [keyOf(each), each.committedOffset]))
+    return partitions.map(each => ({ ...each, offset: offsets.get(keyOf(each)) ?? -1 }))
   }
 
   /** Sets the next offset to read in a partition. This offset is committed within a second, or earlier by `commit`. */
   position(at: TopicPartitionOffset): void {
-    this.#positions.set(`${at.topic}\0${at.partition}`, at)
+    this.#positions.set(keyOf(at), at)
   }
 
   /** Commits all positions. Also waits for a commit that the heartbeat timer has started, because otherwise the member
@@ -141,12 +140,9 @@ export class GroupMember {
     const positions = [...this.#positions.values()]
     if (positions.length === 0) return true
     this.#positions.clear()
-    const topics = byTopic(positions).map(([name, each]) => ({
-      name,
-      partitions: each.map(({ partition, offset }) => {
-        return { partitionIndex: partition, committedOffset: offset, committedMetadata: '' }
-      })
-    }))
+    const topics = byName(positions, ({ partition, offset }) => {
+      return { partitionIndex: partition, committedOffset: offset, committedMetadata: '' }
+    })
     const request = { ...this.#member.identity, generationIdOrMemberEpoch: this.#member.generationId, topics }
     const codeOf = (response: ResponseOf<typeof offsetCommit>): number => {
       return response.topics.flatMap(each => each.partitions).find(each => each.errorCode !== 0)?.errorCode ?? 0
@@ -276,7 +272,3 @@ export class GroupMember {
 const NOTHING = { assignedPartitions: [] as { topic: string; partitions: number[] }[] }
 
 const isRebalance = (code: number): boolean => meaningOf(code) === 'rejoin'
-
-function byTopic<T extends TopicPartition>(partitions: readonly T[]): [string, T[]][] {
-  return [...groupedBy(partitions, each => each.topic)]
-}

@@ -1,11 +1,12 @@
 // Reads, sets and deletes the committed offsets of a group, without being a member.
+
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { groupedBy } from '../../../protocol/grouped.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetDelete } from '../../../protocol/messages/offset-delete.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import type { TopicPartition } from '../../../protocol/types.ts'
 import { withBigint } from '../../cluster/bigints.ts'
+import { byName, flattenNamed } from '../../cluster/by-topic.ts'
 import { decisiveCode, ResponseError } from '../../cluster/errors.ts'
 import type { Requests } from '../../cluster/requests.ts'
 
@@ -43,11 +44,9 @@ export async function storedOffsets(
   }
   const response = await remote.toCoordinator(groupId, wideFetch, request, codeOf, FETCH_OF_ONE_GROUP)
   if (codeOf(response) !== ErrorCode.NONE) throw new ResponseError(codeOf(response), `group ${groupId}`)
-  return response.topics.flatMap(topic =>
-    topic.partitions.map(({ partitionIndex, committedOffset, metadata }) => {
-      return { topic: topic.name, partition: partitionIndex, offset: committedOffset, metadata }
-    })
-  )
+  return flattenNamed(response.topics).map(({ topic, partition, committedOffset, metadata }) => {
+    return { topic, partition, offset: committedOffset, metadata }
+  })
 }
 
 /** Rejects with UNKNOWN_MEMBER_ID while the group has members. With `removeMembers`, moldau instead makes them join again
@@ -68,7 +67,7 @@ export async function storeOffsets(
     codeOf,
     COMMIT_BY_NAME
   )
-  const failed = outcomesOf(response).find(each => each.errorCode !== ErrorCode.NONE)
+  const failed = flattenNamed(response.topics).find(each => each.errorCode !== ErrorCode.NONE)
   if (failed === undefined) return
   throw new ResponseError(
     failed.errorCode,
@@ -82,19 +81,9 @@ export async function storeOffsets(
 export async function removeOffsets(remote: Requests, groupId: string, partitions: readonly TopicPartition[]) {
   const topics = byName(partitions, each => ({ partitionIndex: each.partition }))
   const response = await remote.toCoordinator(groupId, offsetDelete, { groupId, topics }, each => each.errorCode)
-  return [{ topic: null, errorCode: response.errorCode }, ...outcomesOf(response)]
-}
-
-function byName<T extends TopicPartition, Entry>(partitions: readonly T[], entryOf: (partition: T) => Entry) {
-  return [...groupedBy(partitions, each => each.topic)].map(([name, list]) => ({ name, partitions: list.map(entryOf) }))
-}
-
-function outcomesOf({ topics }: Response) {
-  return topics.flatMap(({ name, partitions }) =>
-    partitions.map(({ partitionIndex, errorCode }) => ({ topic: name, partition: partitionIndex, errorCode }))
-  )
+  return [{ topic: null, errorCode: response.errorCode }, ...flattenNamed(response.topics)]
 }
 
 function codeOf(response: Response): number {
-  return response.errorCode || decisiveCode(outcomesOf(response).map(each => each.errorCode))
+  return response.errorCode || decisiveCode(flattenNamed(response.topics).map(each => each.errorCode))
 }

@@ -1,4 +1,5 @@
 // Groups of all types with their members and positions, as their coordinators describe them.
+
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { deleteGroups } from '../../../protocol/messages/delete-groups.ts'
@@ -6,6 +7,7 @@ import { listGroups } from '../../../protocol/messages/list-groups.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId, Offset, TopicPartition } from '../../../protocol/types.ts'
+import { flattenNamed } from '../../cluster/by-topic.ts'
 import { Coordinator } from '../../cluster/coordinator.ts'
 import { isTransient, ResponseError } from '../../cluster/errors.ts'
 import type { Requests } from '../../cluster/requests.ts'
@@ -186,11 +188,7 @@ export function firstCode(response: { readonly groups: readonly { readonly error
 }
 
 function offsetsIn({ topics }: ResponseOf<typeof offsetFetch>['groups'][number]): readonly CommittedOffset[] {
-  return topics.flatMap(({ name, partitions }) =>
-    partitions
-      .filter(each => each.committedOffset >= 0)
-      .map(({ partitionIndex, committedOffset, metadata }) => {
-        return { topic: name, partition: partitionIndex, offset: committedOffset, metadata }
-      })
-  )
+  return flattenNamed(topics)
+    .filter(each => each.committedOffset >= 0)
+    .map(({ topic, partition, committedOffset, metadata }) => ({ topic, partition, offset: committedOffset, metadata }))
 }

@@ -1,4 +1,5 @@
 // Begins, cancels and lists reassignments of partitions (KIP-455), and elects leaders.
+
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { alterPartitionReassignments } from '../../../protocol/messages/alter-partition-reassignments.ts'
@@ -6,6 +7,7 @@ import { electLeaders } from '../../../protocol/messages/elect-leaders.ts'
 import { listPartitionReassignments } from '../../../protocol/messages/list-partition-reassignments.ts'
 import type { RequestDraft } from '../../../protocol/schema.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
+import { byName, flattenNamed } from '../../cluster/by-topic.ts'
 import { ResponseError } from '../../cluster/errors.ts'
 import { toController } from './controller.ts'
 import type { Requests } from './remote.ts'
@@ -42,14 +44,12 @@ export function requestReassignments(remote: Requests, request: RequestDraft<typ
 
 export async function reassignmentsOf(remote: Requests): Promise<readonly Reassignment[]> {
   const topics = await listReassignments(remote, { topics: null })
-  return topics.flatMap(({ name, partitions }) =>
-    partitions.map(({ partitionIndex, replicas, addingReplicas, removingReplicas }) => ({
-      topic: name,
-      partition: partitionIndex,
-      from: replicas.filter(id => !addingReplicas.includes(id)),
-      to: replicas.filter(id => !removingReplicas.includes(id))
-    }))
-  )
+  return flattenNamed(topics).map(({ topic, partition, replicas, addingReplicas, removingReplicas }) => ({
+    topic,
+    partition,
+    from: replicas.filter(id => !addingReplicas.includes(id)),
+    to: replicas.filter(id => !removingReplicas.includes(id))
+  }))
 }
 
 /** `to` is null to cancel the reassignment of a partition. */
@@ -58,22 +58,17 @@ export async function reassign(
   changes: readonly (TopicPartition & { readonly to: readonly BrokerId[] | null })[]
 ): Promise<void> {
   if (changes.length === 0) return
-  const topics = [...groupedBy(changes, each => each.topic)].map(([name, list]) => ({
-    name,
-    partitions: list.map(({ partition, to }) => ({ partitionIndex: partition, replicas: to }))
-  }))
+  const topics = byName(changes, ({ partition, to }) => ({ partitionIndex: partition, replicas: to }))
   await remote.persist(async () => {
     const { errorCode, errorMessage, responses } = await requestReassignments(remote, { topics })
     if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'reassignments', errorMessage, 'ALTER')
-    for (const { name, partitions } of responses) {
-      const failed = partitions.find(each => !HARMLESS.includes(each.errorCode))
-      if (failed === undefined) continue
-      throw new ResponseError(
-        failed.errorCode,
-        `topic ${name}, partition ${failed.partitionIndex}`,
-        failed.errorMessage
-      )
-    }
+    const failed = flattenNamed(responses).find(each => !HARMLESS.includes(each.errorCode))
+    if (failed === undefined) return
+    throw new ResponseError(
+      failed.errorCode,
+      `topic ${failed.topic}, partition ${failed.partition}`,
+      failed.errorMessage
+    )
   })
 }
 

@@ -1,11 +1,12 @@
 // The requests that create, enlarge, trim and delete topics. Each makes one attempt, and returns a result for each item.
-import { groupedBy } from '../../../protocol/grouped.ts'
+
 import { createPartitions } from '../../../protocol/messages/create-partitions.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import type { RequestDraft } from '../../../protocol/schema.ts'
 import type { Offset, TopicPartition } from '../../../protocol/types.ts'
+import { byName, flattenNamed } from '../../cluster/by-topic.ts'
 import type { SendOptions } from '../../cluster/connection.ts'
 import { toController } from './controller.ts'
 import type { Requests } from './remote.ts'
@@ -46,15 +47,8 @@ export async function requestTrim(
   timeoutMs: number
 ) {
   const responses = Array.from(await byLeader(remote, starts), ([leader, led]) => {
-    const topics = [...groupedBy(led, each => each.topic)].map(([name, list]) => ({
-      name,
-      partitions: list.map(({ partition, offset }) => ({ partitionIndex: partition, offset }))
-    }))
+    const topics = byName(led, ({ partition, offset }) => ({ partitionIndex: partition, offset }))
     return remote.to(leader, deleteRecords, { topics, timeoutMs }, { partitions: led })
   })
-  return (await Promise.all(responses))
-    .flatMap(each => each.topics)
-    .flatMap(({ name, partitions }) =>
-      partitions.map(each => ({ ...each, topic: name, partition: each.partitionIndex }))
-    )
+  return (await Promise.all(responses)).flatMap(each => flattenNamed(each.topics))
 }

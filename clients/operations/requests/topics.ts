@@ -9,6 +9,7 @@ import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import type { RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId, Offset, TimestampMs, TopicPartition } from '../../../protocol/types.ts'
 import { withBigint } from '../../cluster/bigints.ts'
+import { byName, flattenNamed } from '../../cluster/by-topic.ts'
 import { ResponseError } from '../../cluster/errors.ts'
 import type { Remote, Requests } from './remote.ts'
 
@@ -89,10 +90,7 @@ export function hintFor(word: string, names: readonly string[]): string {
   return names.length <= 10 ? `; there are ${[...names].sort().join(', ')}` : ''
 }
 
-/** Identifies a partition in a Map or a Set. */
-export function keyOf({ topic, partition }: TopicPartition): string {
-  return `${topic}\0${partition}`
-}
+export { keyOf } from '../../cluster/by-topic.ts'
 
 export interface FoundOffset extends TopicPartition {
   /** The offset of the first record with this timestamp or a later one; -1 if there is none. */
@@ -171,10 +169,8 @@ export async function askInParts<T>(
 ): Promise<T[]> {
   const found: T[] = []
   for (let from = 0; from < queries.length; from += ASKED_MAX) {
-    const topics = [...groupedBy(queries.slice(from, from + ASKED_MAX), each => each.topic)].map(([name, asked]) => ({
-      name,
-      partitions: asked.map(({ partition, timestamp }) => ({ partitionIndex: partition, timestamp }))
-    }))
+    const part = queries.slice(from, from + ASKED_MAX)
+    const topics = byName(part, ({ partition, timestamp }) => ({ partitionIndex: partition, timestamp }))
     found.push(...(await ask(topics)))
   }
   return found
@@ -195,13 +191,11 @@ async function askLeader(
   }))
   const request = { replicaId: -1, ...fields, topics: asked, timeoutMs: fields.timeoutMs ?? 30_000 }
   const { topics } = await remote.to(leader, wideListOffsets, request, { partitions: led })
-  return topics.flatMap(({ name, partitions }) =>
-    partitions.map(entry => {
-      const { partitionIndex, errorCode } = entry
-      if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `topic ${name}, partition ${partitionIndex}`)
-      return { ...entry, topic: name, partition: partitionIndex, timestamp: Number(entry.timestamp) }
-    })
-  )
+  return flattenNamed(topics).map(entry => {
+    const { topic, partition, errorCode } = entry
+    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `topic ${topic}, partition ${partition}`)
+    return { ...entry, timestamp: Number(entry.timestamp) }
+  })
 }
 
 /** From the latest metadata. */

@@ -1,4 +1,5 @@
 // Transactions as their coordinators and the partition leaders describe them, and the two ways to abort one (KIP-664).
+
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { describeProducers } from '../../../protocol/messages/describe-producers.ts'
@@ -8,6 +9,7 @@ import { listTransactions } from '../../../protocol/messages/list-transactions.t
 import { writeTxnMarkers } from '../../../protocol/messages/write-txn-markers.ts'
 import type { RequestDraft } from '../../../protocol/schema.ts'
 import type { BrokerId, Offset, TimestampMs, TopicPartition } from '../../../protocol/types.ts'
+import { flattenNamed } from '../../cluster/by-topic.ts'
 import { type Remote, ResponseError } from './remote.ts'
 
 export interface TransactionInfo {
@@ -100,13 +102,11 @@ async function askLeader(
     groupedBy(asked, each => each.topic),
     ([name, partitions]) => ({ name, partitionIndexes: [...new Set(partitions.map(each => each.partition))] })
   )
-  const request = { topics }
   const found: UndecidedRecords[] = []
-  for (const { name: topic, partitions } of (await remote.to(leader, describeProducers, request)).topics) {
-    for (const { partitionIndex: partition, activeProducers } of partitions) {
-      for (const { currentTxnStartOffset: firstOffset, ...producer } of activeProducers) {
-        if (firstOffset >= 0) found.push({ topic, partition, leader, firstOffset, ...producer })
-      }
+  const response = await remote.to(leader, describeProducers, { topics })
+  for (const { topic, partition, activeProducers } of flattenNamed(response.topics)) {
+    for (const { currentTxnStartOffset: firstOffset, ...producer } of activeProducers) {
+      if (firstOffset >= 0) found.push({ topic, partition, leader, firstOffset, ...producer })
     }
   }
   return found

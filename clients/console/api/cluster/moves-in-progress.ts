@@ -4,6 +4,7 @@ import { ignoreFailure } from '../../../../protocol/failure.ts'
 import { groupedBy } from '../../../../protocol/grouped.ts'
 import { describeLogDirs } from '../../../../protocol/messages/describe-log-dirs.ts'
 import type { BrokerId, TopicPartition } from '../../../../protocol/types.ts'
+import { flattenNamed } from '../../../cluster/by-topic.ts'
 import { nameOf } from '../../../operations/balance/layout.ts'
 import { type Reassignment, reassignmentsOf } from '../../../operations/requests/reassignments.ts'
 import type { Remote } from '../../../operations/requests/remote.ts'
@@ -61,10 +62,8 @@ function betweenDisks({ topic, partition, broker, directory, bytes }: Replica, r
 async function replicasOn(remote: Remote, broker: BrokerId): Promise<readonly Replica[]> {
   const { results } = await remote.to(broker, describeLogDirs, { topics: null }, OF_ONE_BROKER)
   return results.flatMap(({ logDir: directory, topics }) =>
-    topics.flatMap(({ name: topic, partitions }) =>
-      partitions.map(({ partitionIndex: partition, partitionSize: bytes, isFutureKey: isFuture }) => {
-        return { topic, partition, broker, directory, bytes, isFuture }
-      })
-    )
+    flattenNamed(topics).map(({ topic, partition, partitionSize: bytes, isFutureKey: isFuture }) => {
+      return { topic, partition, broker, directory, bytes, isFuture }
+    })
   )
 }

@@ -7,6 +7,7 @@ import { groupedBy } from '../../../../protocol/grouped.ts'
 import { describeConfigs } from '../../../../protocol/messages/describe-configs.ts'
 import { listOffsets } from '../../../../protocol/messages/list-offsets.ts'
 import type { BrokerId, Offset, TopicPartition } from '../../../../protocol/types.ts'
+import { flattenNamed } from '../../../cluster/by-topic.ts'
 import { RESOURCE_TYPES } from '../../../operations/requests/configs.ts'
 import type { Remote } from '../../../operations/requests/remote.ts'
 import { askInParts, END, keyOf, START, type TopicInfo } from '../../../operations/requests/topics.ts'
@@ -48,11 +49,9 @@ async function offsetsOn(
   const queries = partitions.map(each => ({ ...each, timestamp }))
   const found = await askInParts(queries, async topics => {
     const response = await remote.to(leader, listOffsets, { replicaId: -1, topics }, OF_ONE_BROKER)
-    return response.topics.flatMap(({ name: topic, partitions: entries }) =>
-      entries
-        .filter(each => each.errorCode === ErrorCode.NONE)
-        .map(each => [keyOf({ topic, partition: each.partitionIndex }), each.offset] as const)
-    )
+    return flattenNamed(response.topics)
+      .filter(each => each.errorCode === ErrorCode.NONE)
+      .map(each => [keyOf(each), each.offset] as const)
   }).catch(ignoreFailure)
   return found ?? []
 }
