@@ -194,7 +194,7 @@ async function endOf(courier: Courier, name: Topic): Promise<Offset> {
     await courier.refresh()
     const leader = courier.leaderOf(name, 0)
     const answer = leader && (await courier.ask(leader.nodeId, listOffsets, 7, request, TIMEOUT_MS))
-    const told = answer?.kind === 'answered' ? answer.response.topics[0]?.partitions[0] : undefined
+    const told = answer?.response?.topics[0]?.partitions[0]
     if (told?.errorCode === ErrorCode.NONE) return told.offset
   }
 }

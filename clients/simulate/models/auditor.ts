@@ -1,14 +1,15 @@
 // A client that asks for the committed offsets of a group at arbitrary times, as monitoring tools do. Every returned
 // offset must have been committed, and the returned offsets decrease only after a seek.
+
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import type { Courier } from '../world/courier.ts'
+import { coordinatorOf } from './coordinator-link.ts'
 import type { Group } from './group.ts'
 import type { Load } from './load.ts'
 
-const VERSIONS = { findCoordinator: 3, offsetFetch: 7 }
+const OFFSET_FETCH_VERSION = 7
 const RESPONSE_TIMEOUT_MS = 3000
 
 export interface AuditorOptions {
@@ -46,29 +47,16 @@ export class Auditor {
 
   async #ask(): Promise<void> {
     const { courier, group, topic, partitions } = this.#o
-    const find = { key: group.groupId, keyType: 0 }
-    const found = await courier.ask(
-      courier.anyNode(),
-      findCoordinator,
-      VERSIONS.findCoordinator,
-      find,
-      RESPONSE_TIMEOUT_MS
-    )
-    if (found.kind !== 'answered' || found.response.errorCode !== ErrorCode.NONE) return
+    const nodeId = await coordinatorOf(courier, { kind: 'group', key: group.groupId }, RESPONSE_TIMEOUT_MS)
+    if (nodeId === null) return
     const partitionIndexes = Array.from({ length: partitions }, (_, index) => index)
     const known = partitionIndexes.map(partition => group.known(partition))
     const request = { groupId: group.groupId, requireStable: false, topics: [{ name: topic, partitionIndexes }] }
-    const answer = await courier.ask(
-      found.response.nodeId,
-      offsetFetch,
-      VERSIONS.offsetFetch,
-      request,
-      RESPONSE_TIMEOUT_MS
-    )
+    const answer = await courier.ask(nodeId, offsetFetch, OFFSET_FETCH_VERSION, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind !== 'answered' || answer.response.errorCode !== ErrorCode.NONE) return
     // Only the current coordinator is checked strictly. A former coordinator that was paused may return older offsets
     // until it notices that it has been replaced.
-    const isPresent = this.#o.isCoordinator(found.response.nodeId)
+    const isPresent = this.#o.isCoordinator(nodeId)
     for (const { partitionIndex, errorCode, committedOffset } of answer.response.topics[0]?.partitions ?? []) {
       if (errorCode !== ErrorCode.NONE) continue
       const then = known[partitionIndex]!

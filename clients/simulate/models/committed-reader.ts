@@ -137,7 +137,7 @@ export async function fetchCommitted(
       const limits = { maxWaitMs, minBytes: 1, maxBytes }
       const request = { ...limits, isolationLevel: READ_COMMITTED, sessionId: 0, sessionEpoch: -1, topics }
       const answer = await courier.ask(leader.nodeId, fetch, FETCH_VERSION, request, RESPONSE_TIMEOUT_MS)
-      const fetched = answer.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
+      const fetched = answer.response?.responses[0]?.partitions[0]
       if (fetched?.errorCode === ErrorCode.NONE) return fetched
     }
     await pause(clock, 50 + random.below(800))

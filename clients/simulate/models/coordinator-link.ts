@@ -1,7 +1,9 @@
 // Sends the requests of a model client to the coordinator of its group, and finds the coordinator again after errors.
+
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
+import type { Target } from '../raw-producer.ts'
 import type { Courier } from '../world/courier.ts'
 import { demand } from '../world/violation.ts'
 
@@ -12,6 +14,17 @@ const UNAVAILABLE: readonly ErrorCode[] = [
   ErrorCode.COORDINATOR_NOT_AVAILABLE,
   ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
 ]
+
+/** Sends one FindCoordinator request to a random broker. Returns null if the response names no coordinator. */
+export async function coordinatorOf(
+  courier: Courier,
+  { kind, key }: Target,
+  timeoutMs: number
+): Promise<number | null> {
+  const request = { key, keyType: kind === 'group' ? 0 : 1 }
+  const { response } = await courier.askAny(findCoordinator, FIND_VERSION, request, timeoutMs)
+  return response?.errorCode === ErrorCode.NONE ? response.nodeId : null
+}
 
 export class CoordinatorLink {
   readonly courier: Courier
@@ -37,10 +50,9 @@ export class CoordinatorLink {
   ): Promise<ResponseOf<A> | null> {
     const { courier } = this
     if (this.nodeId < 0) {
-      const find = { key: this.groupId, keyType: 0 }
-      const found = await courier.ask(courier.anyNode(), findCoordinator, FIND_VERSION, find, RESPONSE_TIMEOUT_MS)
-      if (found.kind !== 'answered' || found.response.errorCode !== ErrorCode.NONE) return null
-      this.nodeId = found.response.nodeId
+      const nodeId = await coordinatorOf(courier, { kind: 'group', key: this.groupId }, RESPONSE_TIMEOUT_MS)
+      if (nodeId === null) return null
+      this.nodeId = nodeId
     }
     const answer = await courier.ask(this.nodeId, api, version, request, RESPONSE_TIMEOUT_MS + waitMs)
     if (answer.kind === 'answered' && !this.#dropsResponse()) return answer.response

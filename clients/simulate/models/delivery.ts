@@ -37,7 +37,7 @@ export async function deliver(
     const topicData = [{ name: topic, partitionData: [{ index: partition, records: Buffer.from(batch) }] }]
     const request = { acks: -1, timeoutMs: TIMEOUT_MS, topicData }
     const answer = await courier.ask(leader.nodeId, produce, PRODUCE_VERSION, request, RESPONSE_TIMEOUT_MS)
-    const told = answer.kind === 'answered' ? answer.response.responses[0]?.partitionResponses[0] : undefined
+    const told = answer.response?.responses[0]?.partitionResponses[0]
     if (told?.errorCode === ErrorCode.NONE) return told.baseOffset
     courier.forgetLeader(topic, partition)
     await pause(clock, 50 + random.below(300))
@@ -77,7 +77,7 @@ export async function askUntil<A extends Api>(
   isDone: (response: ResponseOf<A>) => boolean
 ): Promise<void> {
   for (;;) {
-    const answer = await courier.ask(courier.anyNode(), api, version, request, RESPONSE_TIMEOUT_MS)
+    const answer = await courier.askAny(api, version, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind === 'answered' && isDone(answer.response)) return
     await pause(courier.room.clock, 200)
   }

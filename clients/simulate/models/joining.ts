@@ -3,15 +3,15 @@
 
 import { decodeAssignment, encodeAssignment, encodeSubscription } from '../../../protocol/cluster/consumer-protocol.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import { joinGroup } from '../../../protocol/messages/join-group.ts'
 import { syncGroup } from '../../../protocol/messages/sync-group.ts'
 import { type MemberAssignment, RawMember } from '../../operations/requests/raw-member.ts'
 import type { Ledger } from '../checkers/replicas/ledger.ts'
 import type { Courier } from '../world/courier.ts'
+import { coordinatorOf } from './coordinator-link.ts'
 import type { Group } from './group.ts'
 
-const VERSIONS = { findCoordinator: 3, joinGroup: 7, syncGroup: 5 }
+const VERSIONS = { joinGroup: 7, syncGroup: 5 }
 const REBALANCE_MS = 12_000
 const RESPONSE_TIMEOUT_MS = 4000
 const SETTINGS = { strategies: ['range'], sessionTimeoutMs: 10_000, rebalanceTimeoutMs: REBALANCE_MS }
@@ -37,16 +37,8 @@ export interface Membership {
 /** Joins the group. Returns null after an error that can be retried. */
 export async function memberOf(o: MemberOptions, memberId: string): Promise<Membership | null> {
   const { courier, group } = o
-  const find = { key: group.groupId, keyType: 0 }
-  const found = await courier.ask(
-    courier.anyNode(),
-    findCoordinator,
-    VERSIONS.findCoordinator,
-    find,
-    RESPONSE_TIMEOUT_MS
-  )
-  if (found.kind !== 'answered' || found.response.errorCode !== ErrorCode.NONE) return null
-  const { nodeId } = found.response
+  const nodeId = await coordinatorOf(courier, { kind: 'group', key: group.groupId }, RESPONSE_TIMEOUT_MS)
+  if (nodeId === null) return null
   const member = new RawMember({ ...SETTINGS, groupId: group.groupId })
   member.memberId = memberId
   const request = member.joinRequest(encodeSubscription(1, { topics: [o.topic], ownedPartitions: [] }))

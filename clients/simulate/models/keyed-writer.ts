@@ -155,7 +155,7 @@ export class KeyedWriter {
       topics: [{ topic: KEYED_TOPIC, partitions }]
     }
     const answer = await this.#courier.ask(leader.nodeId, fetch, FETCH_VERSION, request, RESPONSE_TIMEOUT_MS)
-    const told = answer.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
+    const told = answer.response?.responses[0]?.partitions[0]
     if (told?.errorCode === ErrorCode.NONE)
       return { records: told.records ?? Buffer.alloc(0), highWatermark: told.highWatermark }
     this.#courier.forgetLeader(KEYED_TOPIC, 0)

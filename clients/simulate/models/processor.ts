@@ -12,8 +12,9 @@ import type { Attempt, Transactions } from '../checkers/transactions.ts'
 import type { Protocol } from '../raw-producer.ts'
 import { Courier } from '../world/courier.ts'
 import type { Dice } from '../world/random.ts'
+import { coordinatorOf } from './coordinator-link.ts'
 import { fetchOnce } from './reader.ts'
-import { coordinatorOf, TransactionalProducer } from './transactional-producer.ts'
+import { TransactionalProducer } from './transactional-producer.ts'
 
 export const OUTPUTS = ['invoices', 'shipments'] as const
 export const STATE_TOPIC = 'totals'
@@ -213,7 +214,7 @@ export class Processor {
   /** Sends one OffsetFetch without retries. Returns null after an error. */
   async #committedOffset(requireStable: boolean): Promise<Offset | null> {
     const { courier, input, task, transactions } = this.#o
-    const nodeId = await coordinatorOf(courier, { kind: 'group', key: GROUP })
+    const nodeId = await coordinatorOf(courier, { kind: 'group', key: GROUP }, RESPONSE_TIMEOUT_MS)
     if (nodeId === null) return null
     const request = { groupId: GROUP, requireStable, topics: [{ name: input.topic, partitionIndexes: [task] }] }
     const answer = await courier.ask(nodeId, offsetFetch, OFFSET_FETCH_VERSION, request, RESPONSE_TIMEOUT_MS)

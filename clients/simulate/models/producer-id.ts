@@ -23,7 +23,7 @@ export async function requestProducerId(
   const { clock, random } = courier.room
   while (!isStopping()) {
     const request = { transactionalId: null, transactionTimeoutMs: 60_000 }
-    const answer = await courier.ask(courier.anyNode(), initProducerId, INIT_VERSION, request, RESPONSE_TIMEOUT_MS)
+    const answer = await courier.askAny(initProducerId, INIT_VERSION, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind === 'answered' && answer.response.errorCode === ErrorCode.NONE) {
       checkProducerId(history, courier.clientId, answer.response)
       return answer.response

@@ -50,7 +50,7 @@ export async function fetchOnce(
   }
   const nodeId = nearest?.replicaId ?? leader.nodeId
   const answer = await courier.ask(nodeId, fetch, FETCH_VERSION, request, RESPONSE_TIMEOUT_MS)
-  const found = answer.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
+  const found = answer.response?.responses[0]?.partitions[0]
   if (found === undefined || found.errorCode !== ErrorCode.NONE) {
     // OFFSET_OUT_OF_RANGE is a violation only if it comes from a leader whose epoch is not older than the epoch of the
     // last record that was read. A stale leader or a follower may lack the newer records.

@@ -112,7 +112,7 @@ export class TimedWriter {
         const partitions = [{ partitionIndex: 0, timestamp }]
         const request = { replicaId: -1, isolationLevel: 0, topics: [{ name: TIMED_TOPIC, partitions }] }
         const answer = await this.#courier.ask(leader.nodeId, listOffsets, LIST_VERSION, request, RESPONSE_TIMEOUT_MS)
-        const told = answer.kind === 'answered' ? answer.response.topics[0]?.partitions[0] : undefined
+        const told = answer.response?.topics[0]?.partitions[0]
         if (told?.errorCode === ErrorCode.NONE) return told
         this.#courier.forgetLeader(TIMED_TOPIC, 0)
       }

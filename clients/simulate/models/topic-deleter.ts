@@ -145,8 +145,8 @@ export class TopicDeleter {
     for (; ; await pause(clock, RETRY_MS)) {
       const name = MISTAKE_PREFIX + (1e8 + random.below(9e8))
       const request = { topics: [{ name, numPartitions: 1, replicationFactor: -1, configs }], timeoutMs: TIMEOUT_MS }
-      const answer = await courier.ask(courier.anyNode(), createTopics, 7, request, 2 * TIMEOUT_MS)
-      const created = answer.kind === 'answered' ? answer.response.topics[0] : undefined
+      const answer = await courier.askAny(createTopics, 7, request, 2 * TIMEOUT_MS)
+      const created = answer.response?.topics[0]
       if (created?.errorCode !== ErrorCode.NONE) continue
       const victim = { name, topicId: created.topicId, acked: new Map() }
       await this.#fill(courier, victim)
@@ -209,7 +209,7 @@ export class TopicDeleter {
 
   async #ask(courier: Courier, action: 'undelete' | 'purge', { name, topicId }: Victim): Promise<string> {
     const undeleteRequest = [{ action, name: this.#softDeleted.find(topicId)!.name, topicId, newName: name }]
-    const answer = await courier.ask(courier.anyNode(), describeCluster, 2, { undeleteRequest }, RESPONSE_TIMEOUT_MS)
+    const answer = await courier.askAny(describeCluster, 2, { undeleteRequest }, RESPONSE_TIMEOUT_MS)
     return `${action} of ${name}: ${answer.kind === 'answered' ? answer.response.undeleteResponse[0]?.message : 'no answer'}`
   }
 
@@ -249,13 +249,7 @@ async function write(courier: Courier, { name, topicId, acked }: Victim, isStopp
 }
 
 async function remove(courier: Courier, { name, topicId }: Victim): Promise<string> {
-  await courier.ask(
-    courier.anyNode(),
-    deleteTopics,
-    6,
-    { topics: [{ topicId }], timeoutMs: TIMEOUT_MS },
-    2 * TIMEOUT_MS
-  )
+  await courier.askAny(deleteTopics, 6, { topics: [{ topicId }], timeoutMs: TIMEOUT_MS }, 2 * TIMEOUT_MS)
   return `${name} is being deleted`
 }
 
@@ -266,7 +260,7 @@ async function checkRecords(courier: Courier, topic: string, unread: Map<Offset,
   const partitions = [{ partition: 0, fetchOffset: Math.min(...unread.keys()), partitionMaxBytes: FETCH_BYTES }]
   const request = { maxBytes: FETCH_BYTES, minBytes: 1, maxWaitMs: 1000, topics: [{ topic, partitions }] }
   const answer = leader && (await courier.ask(leader.nodeId, fetch, 12, request, RESPONSE_TIMEOUT_MS))
-  const fetched = answer?.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
+  const fetched = answer?.response?.responses[0]?.partitions[0]
   if (fetched?.errorCode !== ErrorCode.NONE) return
   for (const { offset, value } of [...committedBatchesOf(fetched)].flatMap(each => [...each.records])) {
     const isRight = !unread.has(offset) || unread.get(offset) === String(value)

@@ -2,14 +2,13 @@
 // request after temporary errors, and returns false if the request was refused or the producer has given up.
 
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import type { Api } from '../../../protocol/schema.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { type Call, firstError, type Protocol, RawProducer, type Target } from '../raw-producer.ts'
 import type { Courier } from '../world/courier.ts'
 import { demand } from '../world/violation.ts'
+import { coordinatorOf } from './coordinator-link.ts'
 
-const FIND_VERSION = 3
 const TIMEOUT_MS = 2500
 const RESPONSE_TIMEOUT_MS = 3000
 const GIVE_UP_MS = 12_000
@@ -34,13 +33,6 @@ const REFUSALS: ReadonlySet<number> = new Set([
   ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
   ErrorCode.INVALID_PRODUCER_ID_MAPPING
 ])
-
-/** Sends one FindCoordinator request to a random broker. Returns null if the response names no coordinator. */
-export async function coordinatorOf(courier: Courier, { kind, key }: Target): Promise<number | null> {
-  const request = { key, keyType: kind === 'group' ? 0 : 1 }
-  const answer = await courier.ask(courier.anyNode(), findCoordinator, FIND_VERSION, request, RESPONSE_TIMEOUT_MS)
-  return answer.kind === 'answered' && answer.response.errorCode === ErrorCode.NONE ? answer.response.nodeId : null
-}
 
 export class TransactionalProducer extends RawProducer<boolean> {
   readonly courier: Courier
@@ -100,7 +92,9 @@ export class TransactionalProducer extends RawProducer<boolean> {
     const { courier } = this
     if (target.kind === 'topic') await courier.refresh()
     const nodeId =
-      target.kind === 'topic' ? (courier.leaderOf(target.key, 0)?.nodeId ?? null) : await coordinatorOf(courier, target)
+      target.kind === 'topic'
+        ? (courier.leaderOf(target.key, 0)?.nodeId ?? null)
+        : await coordinatorOf(courier, target, RESPONSE_TIMEOUT_MS)
     if (nodeId !== null) this.#nodes.set(target.key, nodeId)
     return nodeId
   }

@@ -71,7 +71,7 @@ async function read(courier: Courier, topic: string): Promise<View | null> {
     const topics = [{ topicId: courier.topicIdOf(topic), partitions }]
     const request = { maxWaitMs: RETRY_MS, minBytes: 1, isolationLevel: READ_COMMITTED, topics }
     const answer = await courier.ask(nodeId, fetch, 13, request, TIMEOUT_MS)
-    const fetched = answer.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
+    const fetched = answer.response?.responses[0]?.partitions[0]
     if (fetched?.errorCode !== ErrorCode.NONE) continue
     for (const batch of committedBatchesOf(fetched)) {
       end = batch.next

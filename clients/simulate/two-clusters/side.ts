@@ -81,13 +81,7 @@ export class Side {
     const topicId = this.idOf(topic)
     const courier = new Courier(this.room, 'admin')
     for (; topicId !== undefined && this.idOf(topic) === topicId; await pause(this.room.clock, RETRY_MS))
-      await courier.ask(
-        courier.anyNode(),
-        deleteTopics,
-        6,
-        { topics: [{ topicId }], timeoutMs: TIMEOUT_MS },
-        TIMEOUT_MS
-      )
+      await courier.askAny(deleteTopics, 6, { topics: [{ topicId }], timeoutMs: TIMEOUT_MS }, TIMEOUT_MS)
     courier.close()
   }
 
@@ -107,7 +101,6 @@ export class Side {
     const courier = new Courier(this.room, 'admin')
     const undeleteRequest = [{ action: 'undelete', name, topicId, newName: name }] as const
     for (; ; await pause(this.room.clock, RETRY_MS))
-      if (this.idOf(name) === undefined)
-        await courier.ask(courier.anyNode(), describeCluster, 2, { undeleteRequest }, UNDELETE_MS)
+      if (this.idOf(name) === undefined) await courier.askAny(describeCluster, 2, { undeleteRequest }, UNDELETE_MS)
   }
 }

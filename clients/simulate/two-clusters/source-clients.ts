@@ -41,7 +41,7 @@ export async function write(courier: Courier, topic: Topic, records: readonly Re
   const answer =
     leader &&
     (await courier.ask(leader.nodeId, produce, 9, { acks: -1, timeoutMs: TIMEOUT_MS, topicData }, TIMEOUT_MS + 500))
-  const response = answer?.kind === 'answered' ? answer.response.responses[0]?.partitionResponses[0] : undefined
+  const response = answer?.response?.responses[0]?.partitionResponses[0]
   if (response?.errorCode === ErrorCode.NONE) return response.baseOffset + records.length
   await courier.refresh()
   return null
@@ -98,7 +98,7 @@ export class SourceClients {
       }))
     }))
     while (!TOPICS.every(topic => courier.leaderOf(topic, 0))) {
-      await courier.ask(courier.anyNode(), createTopics, 7, { topics, timeoutMs: TIMEOUT_MS }, 2 * TIMEOUT_MS)
+      await courier.askAny(createTopics, 7, { topics, timeoutMs: TIMEOUT_MS }, 2 * TIMEOUT_MS)
       await courier.refresh()
     }
   }

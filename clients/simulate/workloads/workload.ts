@@ -166,7 +166,7 @@ export class Workload {
     const topic = { name: TOPIC, numPartitions: layout.partitions, replicationFactor, configs }
     for (;;) {
       const request = { topics: [topic], timeoutMs: 10_000 }
-      const answer = await courier.ask(courier.anyNode(), createTopics, CREATE_VERSION, request, 12_000)
+      const answer = await courier.askAny(createTopics, CREATE_VERSION, request, 12_000)
       const errorCode = answer.kind === 'answered' ? answer.response.topics[0]?.errorCode : -1
       if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) return
       await pause(courier.room.clock, 200)

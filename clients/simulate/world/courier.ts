@@ -23,9 +23,9 @@ export interface Room {
 export type Answer<A extends Api> =
   | { readonly kind: 'answered'; readonly response: ResponseOf<A> }
   /** The request was not sent, so the broker has not handled it. */
-  | { readonly kind: 'unsent' }
+  | { readonly kind: 'unsent'; readonly response?: undefined }
   /** The request was sent, but no response came. The broker may have handled it. */
-  | { readonly kind: 'lost' }
+  | { readonly kind: 'lost'; readonly response?: undefined }
 
 export interface Leader {
   readonly nodeId: number
@@ -75,6 +75,11 @@ export class Courier {
     return { kind: 'lost' }
   }
 
+  /** Like `ask`, to a random broker. */
+  askAny<A extends Api>(api: A, version: number, request: RequestDraft<A>, timeoutMs: number): Promise<Answer<A>> {
+    return this.ask(this.anyNode(), api, version, request, timeoutMs)
+  }
+
   /** Returns the leader of a partition, or null if no leader is known. */
   leaderOf(topic: string, partition: number): Leader | null {
     return this.#leaders.get(`${topic}-${partition}`) ?? null
@@ -116,7 +121,7 @@ export class Courier {
 
   async #refresh(): Promise<void> {
     const request = { topics: null, allowAutoTopicCreation: false }
-    const answer = await this.ask(this.anyNode(), metadata, METADATA_VERSION, request, METADATA_TIMEOUT_MS)
+    const answer = await this.askAny(metadata, METADATA_VERSION, request, METADATA_TIMEOUT_MS)
     if (answer.kind !== 'answered') return
     for (const { nodeId, host, port } of answer.response.brokers) this.#addresses.set(nodeId, { host, port })
     for (const topic of answer.response.topics) {

@@ -1,7 +1,7 @@
 // Scenes in which the wall clocks of brokers are wrong. clock-stories.test.ts plays them.
 import assert from 'node:assert/strict'
-import { CoordinatorLink } from '../../../clients/simulate/models/coordinator-link.ts'
-import { coordinatorOf, TransactionalProducer } from '../../../clients/simulate/models/transactional-producer.ts'
+import { CoordinatorLink, coordinatorOf } from '../../../clients/simulate/models/coordinator-link.ts'
+import { TransactionalProducer } from '../../../clients/simulate/models/transactional-producer.ts'
 import type { Courier } from '../../../clients/simulate/world/courier.ts'
 import type { SimNode } from '../../../clients/simulate/world/node.ts'
 import type { SimulatedCluster } from '../../../clients/simulate/world/world.ts'
@@ -139,7 +139,7 @@ class Scene {
 
   async #coordinatorOf(kind: 'group' | 'transaction', key: string): Promise<number> {
     for (;;) {
-      const id = await coordinatorOf(this.#courier, { kind, key })
+      const id = await coordinatorOf(this.#courier, { kind, key }, 3000)
       if (id !== null) return id
       await pause(this.#courier.room.clock, 100)
     }

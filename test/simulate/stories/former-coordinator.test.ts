@@ -3,8 +3,9 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'tap'
+import { coordinatorOf } from '../../../clients/simulate/models/coordinator-link.ts'
 import { createOwnTopic } from '../../../clients/simulate/models/delivery.ts'
-import { coordinatorOf, TransactionalProducer } from '../../../clients/simulate/models/transactional-producer.ts'
+import { TransactionalProducer } from '../../../clients/simulate/models/transactional-producer.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { endTxn } from '../../../protocol/messages/end-txn.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
@@ -23,17 +24,17 @@ function afterReplacement(kind: keyof typeof KEYS, ask: Ask): Promise<void> {
     const { clock } = courier.room
     const producer = new TransactionalProducer(courier, KEYS.transaction, 0)
     await createOwnTopic(courier, TOPIC, {})
-    await coordinatorOf(courier, { kind: 'group', key: KEYS.group })
+    await coordinatorOf(courier, { kind: 'group', key: KEYS.group }, 3000)
     const offset = { partitionIndex: 0, committedOffset: 1, committedMetadata: null }
     assert((await producer.init(LIMIT_MS)) && (await producer.addOffsets(KEYS.group)))
     assert((await producer.txnOffsetCommit(KEYS.group, TOPIC, offset)) && (await producer.endTxn(true)))
     await pause(clock, 1000)
-    const former = world.node((await coordinatorOf(courier, { kind, key: KEYS[kind] })) ?? -1)
+    const former = world.node((await coordinatorOf(courier, { kind, key: KEYS[kind] }, 3000)) ?? -1)
     for (const { host } of world.nodes.filter(each => each !== former)) {
       world.network.cut(former.host, host)
       world.network.cut(host, former.host)
     }
-    while (((await coordinatorOf(courier, { kind, key: KEYS[kind] })) ?? former.id) === former.id)
+    while (((await coordinatorOf(courier, { kind, key: KEYS[kind] }, 3000)) ?? former.id) === former.id)
       await pause(clock, 500)
     await ask(producer, former.id)
   })

@@ -94,7 +94,7 @@ export class Operator {
     const { courier, topic } = this.#o
     const topicPartitions = partitions === null ? null : [{ topic, partitions }]
     const request = { electionType: PREFERRED, topicPartitions, timeoutMs: TIMEOUT_MS }
-    const answer = await courier.ask(courier.anyNode(), electLeaders, VERSIONS.elect, request, RESPONSE_TIMEOUT_MS)
+    const answer = await courier.askAny(electLeaders, VERSIONS.elect, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind !== 'answered') return
     this.#said('ElectLeaders', answer.response.errorCode)
     for (const { partitionResult } of answer.response.replicaElectionResults) {
@@ -104,25 +104,14 @@ export class Operator {
 
   /** Reassigns partitions. `replicasOf` returns the new replicas, or null to cancel a reassignment. */
   async #move(indexes: readonly number[], replicasOf: () => number[] | null): Promise<void> {
-    await this.#moved(indexes, replicasOf)
-  }
-
-  async #moved(indexes: readonly number[], replicasOf: () => number[] | null): Promise<boolean> {
     const { courier, topic } = this.#o
     const partitions = indexes.map(partitionIndex => ({ partitionIndex, replicas: replicasOf() }))
     const request = { timeoutMs: TIMEOUT_MS, topics: [{ name: topic, partitions }] }
-    const answer = await courier.ask(
-      courier.anyNode(),
-      alterPartitionReassignments,
-      VERSIONS.alter,
-      request,
-      RESPONSE_TIMEOUT_MS
-    )
-    if (answer.kind !== 'answered') return false
+    const answer = await courier.askAny(alterPartitionReassignments, VERSIONS.alter, request, RESPONSE_TIMEOUT_MS)
+    if (answer.kind !== 'answered') return
     const { errorCode, responses } = answer.response
     const codes = [errorCode, ...responses.flatMap(each => each.partitions.map(one => one.errorCode))]
     for (const code of codes) this.#said('AlterPartitionReassignments', code)
-    return codes.every(code => code === ErrorCode.NONE)
   }
 
   async #configure(): Promise<void> {
@@ -140,14 +129,8 @@ export class Operator {
       validateOnly: false
     }
     operations.begin(name)
-    const answer = await courier.ask(
-      courier.anyNode(),
-      incrementalAlterConfigs,
-      VERSIONS.configs,
-      request,
-      RESPONSE_TIMEOUT_MS
-    )
-    const code = answer.kind === 'answered' ? answer.response.responses[0]?.errorCode : undefined
+    const answer = await courier.askAny(incrementalAlterConfigs, VERSIONS.configs, request, RESPONSE_TIMEOUT_MS)
+    const code = answer.response?.responses[0]?.errorCode
     if (code !== undefined) this.#said('IncrementalAlterConfigs', code)
     operations.end(name, code, known => ({ ...known, minInsyncReplicas: value }))
   }
@@ -159,8 +142,8 @@ export class Operator {
     const topic = { name, numPartitions: 1, replicationFactor: this.#o.replicationFactor }
     const request = { topics: [topic], timeoutMs: TIMEOUT_MS }
     operations.begin(name)
-    const answer = await courier.ask(courier.anyNode(), createTopics, VERSIONS.create, request, RESPONSE_TIMEOUT_MS)
-    const code = answer.kind === 'answered' ? answer.response.topics[0]?.errorCode : undefined
+    const answer = await courier.askAny(createTopics, VERSIONS.create, request, RESPONSE_TIMEOUT_MS)
+    const code = answer.response?.topics[0]?.errorCode
     if (code !== undefined) this.#said('CreateTopics', code)
     operations.end(name, code, () => ({ isThere: true }))
     if (code === ErrorCode.NONE) this.#own.push(name)
@@ -173,8 +156,8 @@ export class Operator {
     this.#own = others
     const request = { topicNames: [name], timeoutMs: TIMEOUT_MS }
     operations.begin(name)
-    const answer = await courier.ask(courier.anyNode(), deleteTopics, VERSIONS.delete, request, RESPONSE_TIMEOUT_MS)
-    const code = answer.kind === 'answered' ? answer.response.responses[0]?.errorCode : undefined
+    const answer = await courier.askAny(deleteTopics, VERSIONS.delete, request, RESPONSE_TIMEOUT_MS)
+    const code = answer.response?.responses[0]?.errorCode
     if (code !== undefined) this.#said('DeleteTopics', code)
     operations.end(name, code, () => ({ isThere: false }))
   }
@@ -182,15 +165,13 @@ export class Operator {
   async #isSettled(): Promise<boolean> {
     const { courier, partitions, topic } = this.#o
     const node = courier.anyNode()
-    const told = await courier.ask(
-      ...([node, metadata, VERSIONS.metadata] as const),
-      ...([{ topics: [{ name: topic }], allowAutoTopicCreation: false }, RESPONSE_TIMEOUT_MS] as const)
-    )
+    const asked = { topics: [{ name: topic }], allowAutoTopicCreation: false }
+    const told = await courier.ask(node, metadata, VERSIONS.metadata, asked, RESPONSE_TIMEOUT_MS)
     if (told.kind !== 'answered') return false
     const known = told.response.topics[0]?.partitions ?? []
     const isWhole = ({ replicaNodes }: (typeof known)[number]) => replicaNodes.length === this.#o.replicationFactor
     if (known.length < partitions || !known.every(isWhole)) {
-      await this.#moved(
+      await this.#move(
         known.filter(each => !isWhole(each)).map(each => each.partitionIndex),
         () => this.#shuffled()
       )
@@ -198,9 +179,7 @@ export class Operator {
     }
     const request = { timeoutMs: TIMEOUT_MS, topics: null }
     const answer = await courier.ask(node, listPartitionReassignments, VERSIONS.list, request, RESPONSE_TIMEOUT_MS)
-    return (
-      answer.kind === 'answered' && answer.response.errorCode === ErrorCode.NONE && answer.response.topics.length === 0
-    )
+    return answer.response?.errorCode === ErrorCode.NONE && answer.response.topics.length === 0
   }
 
   #shuffled(): number[] {

@@ -62,26 +62,14 @@ export class ReplicaAdder {
       { name: PAIRS_TOPIC, numPartitions: -1, replicationFactor: -1, assignments, configs: this.#configs }
     ]
     const request = { topics, timeoutMs: TIMEOUT_MS }
-    const answer = await this.#courier.ask(
-      this.#courier.anyNode(),
-      createTopics,
-      VERSIONS.create,
-      request,
-      RESPONSE_TIMEOUT_MS
-    )
+    const answer = await this.#courier.askAny(createTopics, VERSIONS.create, request, RESPONSE_TIMEOUT_MS)
     const errorCode = answer.kind === 'answered' ? answer.response.topics[0]?.errorCode : -1
     return errorCode === ErrorCode.NONE || errorCode === ErrorCode.TOPIC_ALREADY_EXISTS
   }
 
   async #look(): Promise<void> {
     const request = { topics: [{ name: PAIRS_TOPIC }], allowAutoTopicCreation: false }
-    const answer = await this.#courier.ask(
-      this.#courier.anyNode(),
-      metadata,
-      VERSIONS.metadata,
-      request,
-      RESPONSE_TIMEOUT_MS
-    )
+    const answer = await this.#courier.askAny(metadata, VERSIONS.metadata, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind !== 'answered') return
     const live = answer.response.brokers.map(({ nodeId }) => nodeId)
     const wanted = (answer.response.topics[0]?.partitions ?? []).flatMap(
@@ -95,13 +83,7 @@ export class ReplicaAdder {
 
   async #reassign(partitions: { partitionIndex: number; replicas: BrokerId[] }[]): Promise<void> {
     const request = { timeoutMs: TIMEOUT_MS, topics: [{ name: PAIRS_TOPIC, partitions }] }
-    const answer = await this.#courier.ask(
-      this.#courier.anyNode(),
-      alterPartitionReassignments,
-      VERSIONS.alter,
-      request,
-      RESPONSE_TIMEOUT_MS
-    )
+    const answer = await this.#courier.askAny(alterPartitionReassignments, VERSIONS.alter, request, RESPONSE_TIMEOUT_MS)
     if (answer.kind !== 'answered') return
     const { errorCode, responses } = answer.response
     const codes = [errorCode, ...responses.flatMap(each => each.partitions.map(one => one.errorCode))]

@@ -125,11 +125,11 @@ export class VoterChanger {
   #add(courier: Courier, key: VoterKey): Promise<number> {
     const listeners = [{ name: 'CONTROLLER', host: hostOf(idOfVoter(key)), port: CONTROLLER_PORT }]
     const request = { ...fieldsOf(key), timeoutMs: TIMEOUT_MS, listeners }
-    return this.#await(key, courier.ask(courier.anyNode(), addRaftVoter, 0, request, RESPONSE_TIMEOUT_MS))
+    return this.#await(key, courier.askAny(addRaftVoter, 0, request, RESPONSE_TIMEOUT_MS))
   }
 
   #remove(courier: Courier, key: VoterKey): Promise<number> {
-    return this.#await(key, courier.ask(courier.anyNode(), removeRaftVoter, 0, fieldsOf(key), RESPONSE_TIMEOUT_MS))
+    return this.#await(key, courier.askAny(removeRaftVoter, 0, fieldsOf(key), RESPONSE_TIMEOUT_MS))
   }
 
   /** Tracks a request to add or remove a voter as pending, and returns the error code of its response. */

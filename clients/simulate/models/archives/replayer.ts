@@ -86,7 +86,7 @@ export class Replayer {
     const topics = [{ topic: this.#archive.topic, partitions }]
     const request = { maxWaitMs: 300, minBytes: 1, maxBytes, isolationLevel, topics }
     const answer = await this.#courier.ask(nodeId, fetch, FETCH_VERSION, request, RESPONSE_TIMEOUT_MS)
-    return answer.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
+    return answer.response?.responses[0]?.partitions[0]
   }
 
   /** Returns the next offset. */

@@ -141,7 +141,7 @@ async function readAll(
     const from = { partition, currentLeaderEpoch: leaderEpoch, fetchOffset, partitionMaxBytes: 1 << 20 }
     const request = { sessionEpoch: -1, isolationLevel: 1, topics: [{ topic, partitions: [from] }] }
     const answer = await courier.ask(nodeId, fetch, FETCH_VERSION, request, RESPONSE_TIMEOUT_MS)
-    const fetched = answer.kind === 'answered' ? answer.response.responses[0]?.partitions[0] : undefined
+    const fetched = answer.response?.responses[0]?.partitions[0]
     if (fetched?.errorCode !== ErrorCode.NONE) continue
     const bytes = fetched.records ?? Buffer.alloc(0)
     let aborted = fetched.abortedTransactions ?? []
