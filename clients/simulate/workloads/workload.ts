@@ -253,15 +253,7 @@ export class Workload {
       this.#writing.push(writer.run().catch(onFailed))
     }
     for (const [partition, ledger] of ledgers.entries()) {
-      const name = `reader-${partition}`
-      const reader = new Reader({
-        name,
-        courier: this.#courier(name),
-        topic: TOPIC,
-        ledger,
-        partition,
-        nearest: this.#nearest()
-      })
+      const reader = this.#reader(`reader-${partition}`, ledger, partition)
       this.#readers.set(ledger.name, reader)
       this.#onlookers.push(reader)
       this.#run(reader, onFailed)
@@ -437,19 +429,15 @@ export class Workload {
     await Promise.all(this.#verifiers.map(each => each.verify?.()))
   }
 
+  #reader(name: string, ledger: Ledger, partition: number): Reader {
+    return new Reader({ name, courier: this.#courier(name), topic: TOPIC, ledger, partition, nearest: this.#nearest() })
+  }
+
   /** Reads all partitions from the beginning. Returns the offset up to which each partition was read. */
   async readBack(): Promise<Map<string, number>> {
     const readTo = new Map<string, number>()
     const read = this.ledgers.map(async (ledger, partition) => {
-      const name = `last-reader-${partition}`
-      const reader = new Reader({
-        name,
-        courier: this.#courier(name),
-        topic: TOPIC,
-        ledger,
-        partition,
-        nearest: this.#nearest()
-      })
+      const reader = this.#reader(`last-reader-${partition}`, ledger, partition)
       await reader.run(ledger.end)
       readTo.set(ledger.name, reader.position)
     })

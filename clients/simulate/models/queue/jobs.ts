@@ -7,13 +7,14 @@ import { deleteRecords } from '../../../../protocol/messages/delete-records.ts'
 import { describeShareGroupOffsets } from '../../../../protocol/messages/describe-share-group-offsets.ts'
 import { fetch } from '../../../../protocol/messages/fetch.ts'
 import { incrementalAlterConfigs } from '../../../../protocol/messages/incremental-alter-configs.ts'
-import { baseOffset, batchesOf, isControl, lastOffset, producerId } from '../../../../protocol/records/batch.ts'
+import { batchesOf } from '../../../../protocol/records/batch.ts'
 import { decodeRecords, type LogRecord } from '../../../../protocol/records/records.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import { pause } from '../../../../storage/files/pause.ts'
 import type { DeadLetter } from '../../checkers/groups/deliveries.ts'
 import type { Job } from '../../checkers/groups/job-order.ts'
 import type { Courier } from '../../world/courier.ts'
+import { committedBatchesOf } from '../committed-reader.ts'
 import { CoordinatorLink } from '../coordinator-link.ts'
 import { askUntil, createOwnTopic } from '../delivery.ts'
 import { DEAD_LETTER_TOPIC, type GroupSettings } from './plan.ts'
@@ -143,15 +144,9 @@ async function readAll(
     const answer = await courier.ask(nodeId, fetch, FETCH_VERSION, request, RESPONSE_TIMEOUT_MS)
     const fetched = answer.response?.responses[0]?.partitions[0]
     if (fetched?.errorCode !== ErrorCode.NONE) continue
-    const bytes = fetched.records ?? Buffer.alloc(0)
-    let aborted = fetched.abortedTransactions ?? []
-    for (const at of batchesOf(bytes)) {
-      const own = aborted.filter(
-        each => each.producerId === producerId(bytes, at) && each.firstOffset <= baseOffset(bytes, at)
-      )
-      if (isControl(bytes, at)) aborted = aborted.filter(each => !own.includes(each))
-      else if (own.length === 0) records.push(...decodeRecords(bytes, at))
-      fetchOffset = lastOffset(bytes, at) + 1
+    for (const batch of committedBatchesOf(fetched)) {
+      if (batch.isDelivered) records.push(...batch.records)
+      fetchOffset = batch.next
     }
     if (fetchOffset >= fetched.highWatermark) return records
   }
