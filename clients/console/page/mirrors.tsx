@@ -2,7 +2,7 @@
 import type { MirrorList, MirrorRow } from '../contract/mirrors.ts'
 import { FindingNotice } from './components/finding.tsx'
 import { ListStatus } from './components/forms.tsx'
-import { type Column, Empty, Problem, Table, Terminal, Title } from './components/ui.tsx'
+import { type Column, Empty, Fact, Problem, Table, Terminal, Title } from './components/ui.tsx'
 import { useData } from './state/api.ts'
 import { linkTo } from './state/router.ts'
 import { bytes, capital, count, duration, perSecond, plural, time } from './text/format.ts'
@@ -92,49 +92,34 @@ function Facts({ mirror }: { mirror: MirrorRow }) {
   const { state, promotedMs, lagRecords, lagMs, groups, rate } = mirror
   return (
     <dl class="facts">
-      <div>
-        <dt>State</dt>
-        <dd>
-          <State state={state} />
-          {promotedMs !== null && <small>{time(promotedMs)}</small>}
-        </dd>
-      </div>
+      <Fact name="State">
+        <State state={state} />
+        {promotedMs !== null && <small>{time(promotedMs)}</small>}
+      </Fact>
       {promotedMs === null && (
-        <div>
-          <dt>Lag</dt>
-          <dd>
-            {lagRecords === null ? 'not known' : plural(lagRecords, 'record')}
-            {lagMs !== null && `, ${duration(lagMs)}`}
-            {rate !== null && <small>at most {perSecond(bytes(rate))}</small>}
-          </dd>
-        </div>
+        <Fact name="Lag">
+          {lagRecords === null ? 'not known' : plural(lagRecords, 'record')}
+          {lagMs !== null && `, ${duration(lagMs)}`}
+          {rate !== null && <small>at most {perSecond(bytes(rate))}</small>}
+        </Fact>
       )}
       {groups !== null && (
-        <div>
-          <dt>Groups</dt>
-          <dd>
-            {count(groups.count)}
-            <small>{groups.ageMs === null ? 'not all copied yet' : `copied ${duration(groups.ageMs)} ago`}</small>
-          </dd>
-        </div>
+        <Fact name="Groups">
+          {count(groups.count)}
+          <small>{groups.ageMs === null ? 'not all copied yet' : `copied ${duration(groups.ageMs)} ago`}</small>
+        </Fact>
       )}
-      <div>
-        <dt>Topics</dt>
-        <dd>
-          {count(mirror.topicCount)}
-          <small>
-            {mirror.pattern}
-            {mirror.excluded !== '' && ` except ${mirror.excluded}`}
-          </small>
-        </dd>
-      </div>
-      <div>
-        <dt>Source</dt>
-        <dd>
-          {mirror.from.join(', ')}
-          <small>{mirror.security}</small>
-        </dd>
-      </div>
+      <Fact name="Topics">
+        {count(mirror.topicCount)}
+        <small>
+          {mirror.pattern}
+          {mirror.excluded !== '' && ` except ${mirror.excluded}`}
+        </small>
+      </Fact>
+      <Fact name="Source">
+        {mirror.from.join(', ')}
+        <small>{mirror.security}</small>
+      </Fact>
     </dl>
   )
 }

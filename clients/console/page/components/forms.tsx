@@ -218,3 +218,23 @@ export function Choice({
 export function ListStatus({ data, error }: { data: unknown; error: string | null }) {
   return error === null ? data === null && <Loading /> : <Problem text={error} />
 }
+
+interface CheckboxProps {
+  readonly checked: boolean
+  readonly disabled?: boolean
+  readonly set: (checked: boolean) => void
+  readonly children: ComponentChildren
+}
+
+export function Checkbox({ checked, disabled = false, set, children }: CheckboxProps) {
+  return (
+    <label class="check">
+      <input type="checkbox" checked={checked} disabled={disabled} onChange={() => set(!checked)} />
+      {children}
+    </label>
+  )
+}
+
+export function SearchInput({ label, hint = 'Search by name', value, set }: InputProps) {
+  return <input type="search" placeholder={hint} aria-label={label} value={value} onInput={inputOf(set)} />
+}

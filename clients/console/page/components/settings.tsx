@@ -10,8 +10,8 @@ import { amountText } from '../text/setting-value.ts'
 import { commandLine } from '../text/terminal.ts'
 import { type AmountUnit, editableDuration, readAmount } from '../text/typed-amount.ts'
 import { AmountField } from './amount-field.tsx'
-import { ActionDialog, TextField } from './forms.tsx'
-import { type Column, Empty, inputOf, Table } from './ui.tsx'
+import { ActionDialog, Checkbox, SearchInput, TextField } from './forms.tsx'
+import { type Column, Empty, Table } from './ui.tsx'
 
 interface Owner {
   readonly type: 'topic' | 'group' | 'broker'
@@ -86,13 +86,7 @@ export function Settings({ owner, settings, mayChange, bootstrap, reload }: Prop
   return (
     <div class="settings">
       <div class="filter">
-        <input
-          type="search"
-          placeholder="Search settings"
-          aria-label="Search settings"
-          value={search}
-          onInput={inputOf(setSearch)}
-        />
+        <SearchInput label="Search settings" hint="Search settings" value={search} set={setSearch} />
         <span class="muted">
           {count(settings.filter(each => each.source !== 'default').length)} changed, shown first
         </span>
@@ -160,10 +154,9 @@ function Change({ owner, setting, bootstrap, onClose }: ChangeProps) {
       {description !== null && <p>{description}</p>}
       {!isReset && <ValueField setting={setting} value={typed} set={setEdited} />}
       {isSetHere && (
-        <label class="check">
-          <input type="checkbox" checked={isReset} onChange={() => setReset(!isReset)} />
+        <Checkbox checked={isReset} set={setReset}>
           Use the default
-        </label>
+        </Checkbox>
       )}
       {loss !== null && (
         <p class="notice warning" role="alert">

@@ -281,3 +281,13 @@ export function Field({ label, hint, children }: FieldProps) {
 export function inputOf(set: (value: string) => void) {
   return (event: Event): void => set((event.currentTarget as HTMLInputElement).value)
 }
+
+/** One entry of a list of facts. */
+export function Fact({ name, children }: { name: string; children: ComponentChildren }) {
+  return (
+    <div>
+      <dt>{name}</dt>
+      <dd>{children}</dd>
+    </div>
+  )
+}

@@ -2,8 +2,8 @@
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { DeadLetter, DeadLetterList } from '../../contract/jobs.ts'
 import { pathOf } from '../../contract/paths.ts'
-import { ListStatus } from '../components/forms.tsx'
-import { type Column, Empty, inputOf, Table } from '../components/ui.tsx'
+import { ListStatus, SearchInput } from '../components/forms.tsx'
+import { type Column, Empty, Table } from '../components/ui.tsx'
 import { ReadAsText } from '../records/filter-notices.tsx'
 import { queryText, useData } from '../state/api.ts'
 import { filtersOf } from '../text/conditions.ts'
@@ -76,13 +76,7 @@ export function DeadLetterTable({ group, pending, filter, setFilter, redrive, di
     <section class="jobs">
       <h2>Dead letters</h2>
       <form class="filter" role="search" aria-label="Dead letters" onSubmit={search}>
-        <input
-          type="search"
-          aria-label="Filter the dead letters"
-          placeholder="Text, or key=customer-1"
-          value={typed}
-          onInput={inputOf(setTyped)}
-        />
+        <SearchInput label="Filter the dead letters" hint="Text, or key=customer-1" value={typed} set={setTyped} />
         <button>Search</button>
         {redrive && filter !== '' && rows.length > 0 && (
           <button type="button" onClick={() => redrive({ filters })}>

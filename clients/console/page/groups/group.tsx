@@ -7,7 +7,7 @@ import { Chart } from '../components/chart.tsx'
 import { DiscardedJobs, FindingNotice } from '../components/finding.tsx'
 import { ActionDialog } from '../components/forms.tsx'
 import { Settings } from '../components/settings.tsx'
-import { type Column, Empty, Loading, LongTable, Problem, Table, Title } from '../components/ui.tsx'
+import { type Column, Empty, Fact, Loading, LongTable, Problem, Table, Title } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
 import { OutageContext } from '../state/outage.ts'
 import { type May, usePermissions } from '../state/permissions.ts'
@@ -158,31 +158,19 @@ function Details({ data, may, open, filter, setFilter }: PartProps & { setFilter
       <Troubles troubles={data.troubles} queue={queue} />
       {queue !== null && <QueueFacts queue={queue} />}
       <dl class="facts">
-        <div>
-          <dt>Time lag</dt>
-          <dd>{duration(data.lag === 0 ? 0 : data.behindMs)}</dd>
-        </div>
-        <div>
-          <dt>Lag</dt>
-          <dd>
-            {count(data.lag)}{' '}
-            <small>
-              <Trend group={progress} />
-            </small>
-          </dd>
-        </div>
-        <div>
-          <dt>Members</dt>
-          <dd>
-            {count(data.members.length)} <small>type: {typeText(data.type)}</small>
-          </dd>
-        </div>
-        <div>
-          <dt>State</dt>
-          <dd>
-            <State group={progress} /> <small>{data.protocol && `assignor: ${data.protocol}`}</small>
-          </dd>
-        </div>
+        <Fact name="Time lag">{duration(data.lag === 0 ? 0 : data.behindMs)}</Fact>
+        <Fact name="Lag">
+          {count(data.lag)}{' '}
+          <small>
+            <Trend group={progress} />
+          </small>
+        </Fact>
+        <Fact name="Members">
+          {count(data.members.length)} <small>type: {typeText(data.type)}</small>
+        </Fact>
+        <Fact name="State">
+          <State group={progress} /> <small>{data.protocol && `assignor: ${data.protocol}`}</small>
+        </Fact>
         {queue === null && deadLetters?.topic && <DeadLetterFact deadLetters={deadLetters} />}
       </dl>
       <Charts data={data} />

@@ -1,7 +1,9 @@
 // The list of groups with their lag in records and in time.
+
 import { useContext } from 'preact/hooks'
 import type { GroupList, GroupRow } from '../../contract/groups.ts'
-import { type Column, Empty, inputOf, Loading, NoneYet, Problem, Table, Title } from '../components/ui.tsx'
+import { SearchInput } from '../components/forms.tsx'
+import { type Column, Empty, Loading, NoneYet, Problem, Table, Title } from '../components/ui.tsx'
 import { queryText, useList } from '../state/api.ts'
 import { OutageContext } from '../state/outage.ts'
 import { linkTo, type Place, showInstead } from '../state/router.ts'
@@ -123,13 +125,7 @@ export function GroupsPage({ place }: { place: Place }) {
     <>
       <Title text="Groups" />
       <form class="filter" role="search" onSubmit={(event: Event) => event.preventDefault()}>
-        <input
-          type="search"
-          placeholder="Search by name"
-          aria-label="Search groups by name"
-          value={search}
-          onInput={inputOf(text => show({ search: text }))}
-        />
+        <SearchInput label="Search groups by name" value={search} set={text => show({ search: text })} />
       </form>
       {error !== null && <Problem text={error} />}
       <OutageContext.Provider value={error !== null || data?.isCurrent === false ? 'total' : outage}>

@@ -3,7 +3,7 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Queue } from '../../contract/groups.ts'
 import { type JobRates, jobRates, type Reading } from '../../contract/job-rates.ts'
 import { Chart } from '../components/chart.tsx'
-import { type Column, Empty, LongTable, Problem } from '../components/ui.tsx'
+import { type Column, Empty, Fact, LongTable, Problem } from '../components/ui.tsx'
 import { linkTo } from '../state/router.ts'
 import { count, short, time } from '../text/format.ts'
 
@@ -35,34 +35,17 @@ export function QueueFacts({ queue: { partitions, deadLetters, isOrdered } }: { 
         <Problem text={`Dead letters cannot be written, so failed records stay in the queue: ${fault}`} />
       ))}
       <dl class="facts">
-        <div>
-          <dt>Waiting</dt>
-          <dd>{total('waiting')}</dd>
-        </div>
-        <div>
-          <dt>Delayed</dt>
-          <dd>
-            {total('delayed')} <small>scheduled or backing off</small>
-          </dd>
-        </div>
-        <div>
-          <dt>In progress</dt>
-          <dd>{total('inWork')}</dd>
-        </div>
+        <Fact name="Waiting">{total('waiting')}</Fact>
+        <Fact name="Delayed">
+          {total('delayed')} <small>scheduled or backing off</small>
+        </Fact>
+        <Fact name="In progress">{total('inWork')}</Fact>
         {isOrdered && (
-          <div>
-            <dt>Blocked</dt>
-            <dd>
-              {total('blocked')} <small>ordered by key</small>
-            </dd>
-          </div>
+          <Fact name="Blocked">
+            {total('blocked')} <small>ordered by key</small>
+          </Fact>
         )}
-        {discarded > 0 && (
-          <div>
-            <dt>Discarded</dt>
-            <dd>{count(discarded)}</dd>
-          </div>
-        )}
+        {discarded > 0 && <Fact name="Discarded">{count(discarded)}</Fact>}
         <DeadLetterFact deadLetters={deadLetters} />
       </dl>
     </>
@@ -71,12 +54,9 @@ export function QueueFacts({ queue: { partitions, deadLetters, isOrdered } }: { 
 
 export function DeadLetterFact({ deadLetters }: Pick<Queue, 'deadLetters'>) {
   return (
-    <div>
-      <dt>Dead letters</dt>
-      <dd>
-        <DeadLetters deadLetters={deadLetters} />
-      </dd>
-    </div>
+    <Fact name="Dead letters">
+      <DeadLetters deadLetters={deadLetters} />
+    </Fact>
   )
 }
 

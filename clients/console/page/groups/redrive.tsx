@@ -2,7 +2,7 @@
 import { useState } from 'preact/hooks'
 import type { Group, RedriveResult } from '../../contract/groups.ts'
 import { pathOf } from '../../contract/paths.ts'
-import { PreviewDialog } from '../components/forms.tsx'
+import { Checkbox, PreviewDialog } from '../components/forms.tsx'
 import { type Column, Table } from '../components/ui.tsx'
 import { request } from '../state/api.ts'
 import { capital, plural } from '../text/format.ts'
@@ -58,10 +58,9 @@ export function RedriveDialog({ data: { group, type, deadLetters }, selection, a
       {plan.risks.length > 0 && (
         <>
           <p class="notice warning">{plan.risks.join(' ')}</p>
-          <label class="check">
-            <input type="checkbox" checked={isConfirmed} onChange={() => setConfirmed(!isConfirmed)} />
+          <Checkbox checked={isConfirmed} set={setConfirmed}>
             Send them anyway
-          </label>
+          </Checkbox>
         </>
       )}
     </>

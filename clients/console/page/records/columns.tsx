@@ -4,7 +4,7 @@ import { isArray, isObject, type Json } from '../../../../protocol/schema-format
 import { FilterRefusal, quoted } from '../../../operations/records/filter/syntax.ts'
 import { COLUMNS_MAX, parseColumns } from '../../contract/columns.ts'
 import type { RecordView } from '../../contract/contract.ts'
-import { ActionDialog, TextField } from '../components/forms.tsx'
+import { ActionDialog, Checkbox, TextField } from '../components/forms.tsx'
 import { goTo } from '../state/router.ts'
 import { Mistake } from './filter-notices.tsx'
 import { parsedJson } from './json.tsx'
@@ -60,15 +60,14 @@ function ColumnsDialog({ topic, question, records, onClose }: Props & { onClose:
       <fieldset class="choices" disabled={refusal !== null}>
         <legend>Fields of the listed records</legend>
         {offered.map(name => (
-          <label class="check" key={name}>
-            <input
-              type="checkbox"
-              checked={names.includes(name)}
-              disabled={names.length === COLUMNS_MAX && !names.includes(name)}
-              onChange={() => toggle(name)}
-            />
+          <Checkbox
+            key={name}
+            checked={names.includes(name)}
+            disabled={names.length === COLUMNS_MAX && !names.includes(name)}
+            set={() => toggle(name)}
+          >
             <code>{name}</code>
-          </label>
+          </Checkbox>
         ))}
       </fieldset>
       <TextField

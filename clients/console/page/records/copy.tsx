@@ -1,7 +1,7 @@
 // The dialog that writes a record again. It sends only what the user has changed, and all else keeps its bytes.
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Bytes, CopyChanges, RecordView } from '../../contract/contract.ts'
-import { TextField } from '../components/forms.tsx'
+import { Checkbox, TextField } from '../components/forms.tsx'
 import { Field, inputOf } from '../components/ui.tsx'
 import { type ChoiceProps, SchemaFields, schemaFlags, useSchemaChoices } from '../schemas/schema-choice.tsx'
 import { bytes, plural } from '../text/format.ts'
@@ -128,10 +128,9 @@ function PartFields({ side, original, schema, text, setTyped, isNull, setNull }:
         </Field>
       )}
       {text !== null && !isNull && <SchemaFields side={side} {...schema} />}
-      <label class="check">
-        <input type="checkbox" checked={isNull} onChange={() => setNull(!isNull)} />
+      <Checkbox checked={isNull} set={setNull}>
         {side === 'Key' ? 'No key' : 'No value (deletes the key in a compacted topic)'}
-      </label>
+      </Checkbox>
     </div>
   )
 }
@@ -145,12 +144,11 @@ function KeptHeaders(props: { original: RecordView; dropped: number[]; setDroppe
     <fieldset class="choices">
       <legend>Keep these headers</legend>
       {original.headers.map(({ key, value }, index) => (
-        <label class="check">
-          <input type="checkbox" checked={!dropped.includes(index)} onChange={() => toggle(index)} />
+        <Checkbox checked={!dropped.includes(index)} set={() => toggle(index)}>
           <code>
             {key}=<Preview of={value} />
           </code>
-        </label>
+        </Checkbox>
       ))}
       {original.moreHeaders !== undefined && (
         <span class="muted">and {plural(original.moreHeaders, 'further header')}</span>

@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { RecordDraft } from '../../contract/contract.ts'
-import { ActionDialog } from '../components/forms.tsx'
+import { ActionDialog, Checkbox } from '../components/forms.tsx'
 import { Field, inputOf } from '../components/ui.tsx'
 import { SchemaFields, schemaFlags, useSchemaChoices } from '../schemas/schema-choice.tsx'
 import { request } from '../state/api.ts'
@@ -64,10 +64,9 @@ export function Produce({ topic, partitions, bootstrap, onClose }: ProduceProps)
         <textarea rows={8} spellcheck={false} disabled={isDeletion} value={value} onInput={inputOf(setValue)} />
       </Field>
       {!isDeletion && <SchemaFields side="Value" {...schemas.value} />}
-      <label class="check">
-        <input type="checkbox" checked={isDeletion} onChange={() => setDeletion(!isDeletion)} />
+      <Checkbox checked={isDeletion} set={setDeletion}>
         No value (deletes the key in a compacted topic)
-      </label>
+      </Checkbox>
       <div class="fields">
         <Field label="Headers" hint="One on each line: name=value">
           <textarea rows={2} spellcheck={false} value={headers} onInput={inputOf(setHeaders)} />

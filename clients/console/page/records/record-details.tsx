@@ -2,7 +2,7 @@
 
 import { useEffect, useState } from 'preact/hooks'
 import type { Bytes, RecordView } from '../../contract/contract.ts'
-import { CopyButton, Problem } from '../components/ui.tsx'
+import { CopyButton, Fact, Problem } from '../components/ui.tsx'
 import { TYPE_NAMES } from '../schemas/words.ts'
 import { get, messageOf, queryText } from '../state/api.ts'
 import { linkTo } from '../state/router.ts'
@@ -54,22 +54,10 @@ export function RecordDetails({
   return (
     <div class="details">
       <dl class="facts">
-        <div>
-          <dt>Time</dt>
-          <dd>{time(record.timestamp, true)}</dd>
-        </div>
-        <div>
-          <dt>Partition</dt>
-          <dd>{partition}</dd>
-        </div>
-        <div>
-          <dt>Offset</dt>
-          <dd>{offset}</dd>
-        </div>
-        <div>
-          <dt>Size</dt>
-          <dd>{bytes((whole.key?.size ?? 0) + (whole.value?.size ?? 0))}</dd>
-        </div>
+        <Fact name="Time">{time(record.timestamp, true)}</Fact>
+        <Fact name="Partition">{partition}</Fact>
+        <Fact name="Offset">{offset}</Fact>
+        <Fact name="Size">{bytes((whole.key?.size ?? 0) + (whole.value?.size ?? 0))}</Fact>
       </dl>
       {error !== null && <Problem text={error} />}
       {record.key !== null && (

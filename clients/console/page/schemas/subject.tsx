@@ -5,7 +5,7 @@ import { useState } from 'preact/hooks'
 import { pathOf } from '../../contract/paths.ts'
 import type { Level, Subject, TopicsOfSubject } from '../../contract/schemas.ts'
 import { ActionDialog, Choice, ListStatus, useFields } from '../components/forms.tsx'
-import { inputOf, Title } from '../components/ui.tsx'
+import { Fact, inputOf, Title } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
 import { usePermissions } from '../state/permissions.ts'
 import { goTo, linkTo, type Place } from '../state/router.ts'
@@ -65,23 +65,12 @@ export function SubjectPage({ subject, place, bootstrap }: SubjectProps) {
 function Facts({ data: { subject, versions, compatibility, mode } }: { data: Subject }) {
   return (
     <dl class="facts">
-      <div>
-        <dt>Versions</dt>
-        <dd>{count(versions.length)}</dd>
-      </div>
-      <div>
-        <dt>Compatibility</dt>
-        <dd>
-          {compatibility.level} {!compatibility.isSetHere && <span class="tag">inherited</span>}
-          <small>{LEVEL_MEANINGS[compatibility.level as Level]}</small>
-        </dd>
-      </div>
-      {mode !== 'READWRITE' && (
-        <div>
-          <dt>Mode</dt>
-          <dd>{mode}</dd>
-        </div>
-      )}
+      <Fact name="Versions">{count(versions.length)}</Fact>
+      <Fact name="Compatibility">
+        {compatibility.level} {!compatibility.isSetHere && <span class="tag">inherited</span>}
+        <small>{LEVEL_MEANINGS[compatibility.level as Level]}</small>
+      </Fact>
+      {mode !== 'READWRITE' && <Fact name="Mode">{mode}</Fact>}
       <div>
         <dt>Topics</dt>
         <Topics subject={subject} />

@@ -2,8 +2,8 @@
 
 import { pathOf } from '../../contract/paths.ts'
 import type { SubjectList, SubjectRow, SubjectsOfTopic } from '../../contract/schemas.ts'
-import { ListStatus } from '../components/forms.tsx'
-import { type Column, Empty, inputOf, NoneYet, Table, Terminal, Title } from '../components/ui.tsx'
+import { ListStatus, SearchInput } from '../components/forms.tsx'
+import { type Column, Empty, NoneYet, Table, Terminal, Title } from '../components/ui.tsx'
 import { queryText, useData, useList } from '../state/api.ts'
 import { type May, usePermissions } from '../state/permissions.ts'
 import { linkTo, type Place, showInstead } from '../state/router.ts'
@@ -48,13 +48,7 @@ export function SubjectsPage({ place, bootstrap }: { place: Place; bootstrap: st
       </Title>
       {!list.data?.noRegistry && (
         <form class="filter" role="search" onSubmit={(event: Event) => event.preventDefault()}>
-          <input
-            type="search"
-            placeholder="Search by name"
-            aria-label="Search subjects by name"
-            value={search}
-            onInput={inputOf(text => show({ search: text }))}
-          />
+          <SearchInput label="Search subjects by name" value={search} set={text => show({ search: text })} />
         </form>
       )}
       <ListStatus {...list} />

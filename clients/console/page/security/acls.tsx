@@ -3,8 +3,8 @@
 import { useState } from 'preact/hooks'
 import { OPERATIONS_OF, WILDCARD } from '../../../../protocol/acls.ts'
 import type { Acl, AclList } from '../../contract/security.ts'
-import { ActionDialog, ListStatus } from '../components/forms.tsx'
-import { type Column, Empty, inputOf, Table } from '../components/ui.tsx'
+import { ActionDialog, Checkbox, ListStatus, SearchInput } from '../components/forms.tsx'
+import { type Column, Empty, Table } from '../components/ui.tsx'
 import { queryText, request, useList } from '../state/api.ts'
 import { usePermissions } from '../state/permissions.ts'
 import { linkTo, type Place, showInstead } from '../state/router.ts'
@@ -66,12 +66,11 @@ export function Acls({ place, bootstrap }: { place: Place; bootstrap: string }) 
     <>
       {status}
       <div class="filter">
-        <input
-          type="search"
-          placeholder="Search: alice write orders"
-          aria-label="Search ACLs"
+        <SearchInput
+          label="Search ACLs"
+          hint="Search: alice write orders"
           value={search}
-          onInput={inputOf(text => showInstead(linkTo(place.path, { search: text })))}
+          set={text => showInstead(linkTo(place.path, { search: text }))}
         />
         {mayAlter && (
           <div class="actions">
@@ -142,14 +141,13 @@ function Add({ permission, bootstrap, onClose }: DialogProps & Pick<Acl, 'permis
       <fieldset class="operations">
         <legend>Operations</legend>
         {offered.map(each => (
-          <label class="check" key={each}>
-            <input
-              type="checkbox"
-              checked={checked[each] === true}
-              onChange={() => setChecked({ ...checked, [each]: !checked[each] })}
-            />
+          <Checkbox
+            key={each}
+            checked={checked[each] === true}
+            set={() => setChecked({ ...checked, [each]: !checked[each] })}
+          >
             {operationText(each)}
-          </label>
+          </Checkbox>
         ))}
       </fieldset>
       <p class="muted">{ADVICE[permission]}</p>

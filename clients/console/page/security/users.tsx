@@ -3,8 +3,8 @@
 import { useState } from 'preact/hooks'
 import { pathOf } from '../../contract/paths.ts'
 import type { NewPassword, User, UserList } from '../../contract/security.ts'
-import { ActionDialog, ListStatus, TextField } from '../components/forms.tsx'
-import { type Column, CopyButton, Dialog, Empty, inputOf, Table } from '../components/ui.tsx'
+import { ActionDialog, ListStatus, SearchInput, TextField } from '../components/forms.tsx'
+import { type Column, CopyButton, Dialog, Empty, Table } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
 import { usePermissions } from '../state/permissions.ts'
 import { linkTo } from '../state/router.ts'
@@ -65,13 +65,7 @@ export function Users({ bootstrap }: { bootstrap: string }) {
       {rows !== undefined && (
         <>
           <div class="filter">
-            <input
-              type="search"
-              placeholder="Search by name"
-              aria-label="Search users"
-              value={search}
-              onInput={inputOf(setSearch)}
-            />
+            <SearchInput label="Search users" value={search} set={setSearch} />
             {mayAlter && (
               <button class="main" onClick={() => setDialog({ view: Password, user: '' })}>
                 Add a user

@@ -3,7 +3,7 @@
 import { useState } from 'preact/hooks'
 import type { TopicDraft } from '../../contract/contract.ts'
 import { AmountField } from '../components/amount-field.tsx'
-import { ActionDialog } from '../components/forms.tsx'
+import { ActionDialog, Checkbox } from '../components/forms.tsx'
 import { Field, inputOf } from '../components/ui.tsx'
 import { request } from '../state/api.ts'
 import { goTo, linkTo } from '../state/router.ts'
@@ -68,10 +68,9 @@ export function CreateTopic({ bootstrap, onClose }: { bootstrap: string; onClose
           set={setRetention}
         />
       </div>
-      <label class="check">
-        <input type="checkbox" checked={isCompact} onChange={() => setCompact(!isCompact)} />
+      <Checkbox checked={isCompact} set={setCompact}>
         Keep the last record of each key (compaction)
-      </label>
+      </Checkbox>
       {isCompact && expires && (
         <p class="notice warning">The last record of a key is also deleted after {retention}.</p>
       )}

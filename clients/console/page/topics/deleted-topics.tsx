@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks'
 import type { DeletedTopic, DeletedTopicList, Undeleted } from '../../contract/deleted-topics.ts'
-import { ActionDialog } from '../components/forms.tsx'
+import { ActionDialog, Checkbox } from '../components/forms.tsx'
 import { type Column, Dialog, Field, inputOf, Table } from '../components/ui.tsx'
 import { ApiError, request, useList } from '../state/api.ts'
 import { usePermissions } from '../state/permissions.ts'
@@ -142,10 +142,9 @@ function Undelete({
       >
         <input required autofocus spellcheck={false} value={typed} onInput={inputOf(setName)} />
       </Field>
-      <label class="check">
-        <input type="checkbox" checked={keepExpired} onChange={() => setKeepExpired(!keepExpired)} />
+      <Checkbox checked={keepExpired} set={setKeepExpired}>
         Keep expired records (sets retention.ms=-1 if there are any)
-      </label>
+      </Checkbox>
     </ActionDialog>
   )
 }

@@ -5,7 +5,7 @@ import type { Topic } from '../../contract/contract.ts'
 import { DiscardedJobs } from '../components/finding.tsx'
 import { ActionDialog, TextField } from '../components/forms.tsx'
 import { Settings } from '../components/settings.tsx'
-import { type Column, Empty, Loading, Problem, Table, Title } from '../components/ui.tsx'
+import { type Column, Empty, Fact, Loading, Problem, Table, Title } from '../components/ui.tsx'
 import { Messages } from '../records/messages.tsx'
 import { Produce } from '../records/produce.tsx'
 import { ReplayDialog } from '../records/replay.tsx'
@@ -136,25 +136,13 @@ function Facts({ data }: { data: Topic }) {
   const tiers = data.partitions.flatMap(each => each.tiers ?? [])
   return (
     <dl class="facts">
-      <div>
-        <dt>{RECORDS}</dt>
-        <dd>{count(data.partitions.some(each => each.end === null) ? null : records)}</dd>
-      </div>
-      <div>
-        <dt>{tiers.length > 0 ? 'On the disks of all replicas' : 'Size of all replicas'}</dt>
-        <dd>{bytes(data.bytes)}</dd>
-      </div>
+      <Fact name={RECORDS}>{count(data.partitions.some(each => each.end === null) ? null : records)}</Fact>
+      <Fact name={tiers.length > 0 ? 'On the disks of all replicas' : 'Size of all replicas'}>{bytes(data.bytes)}</Fact>
       {tiers.length > 0 && <Tiers tiers={tiers} />}
-      <div>
-        <dt>In</dt>
-        <dd>
-          {perSecond(short(data.recordsIn))}, {perSecond(bytes(data.bytesIn))}
-        </dd>
-      </div>
-      <div>
-        <dt>Oldest record</dt>
-        <dd>{time(data.oldest)}</dd>
-      </div>
+      <Fact name="In">
+        {perSecond(short(data.recordsIn))}, {perSecond(bytes(data.bytesIn))}
+      </Fact>
+      <Fact name="Oldest record">{time(data.oldest)}</Fact>
       {data.deletion !== null && <Deletion {...data.deletion} />}
     </dl>
   )
@@ -163,28 +151,19 @@ function Facts({ data }: { data: Topic }) {
 function Tiers({ tiers }: Parameters<typeof UploadLag>[0]) {
   return (
     <>
-      <div>
-        <dt>In the object store</dt>
-        <dd>{bytes(tiers.reduce((sum, each) => sum + each.remoteBytes, 0))}</dd>
-      </div>
-      <div>
-        <dt>Upload lag</dt>
-        <dd>
-          <UploadLag tiers={tiers} />
-        </dd>
-      </div>
+      <Fact name="In the object store">{bytes(tiers.reduce((sum, each) => sum + each.remoteBytes, 0))}</Fact>
+      <Fact name="Upload lag">
+        <UploadLag tiers={tiers} />
+      </Fact>
     </>
   )
 }
 
 function Deletion({ atMs, why }: NonNullable<Topic['deletion']>) {
   return (
-    <div>
-      <dt>Next retention deletion</dt>
-      <dd>
-        {atMs === null ? 'nothing' : atMs <= Date.now() ? 'within minutes' : time(atMs)} <small>{why}</small>
-      </dd>
-    </div>
+    <Fact name="Next retention deletion">
+      {atMs === null ? 'nothing' : atMs <= Date.now() ? 'within minutes' : time(atMs)} <small>{why}</small>
+    </Fact>
   )
 }
 

@@ -2,7 +2,8 @@
 
 import { useContext, useState } from 'preact/hooks'
 import type { TopicList, TopicRow } from '../../contract/contract.ts'
-import { type Column, Empty, inputOf, Loading, NoneYet, Problem, Table, Title } from '../components/ui.tsx'
+import { Checkbox, SearchInput } from '../components/forms.tsx'
+import { type Column, Empty, Loading, NoneYet, Problem, Table, Title } from '../components/ui.tsx'
 import { queryText, useList } from '../state/api.ts'
 import { OutageContext } from '../state/outage.ts'
 import { usePermissions } from '../state/permissions.ts'
@@ -89,17 +90,10 @@ export function TopicsPage({ place, bootstrap }: { place: Place; bootstrap: stri
         )}
       </Title>
       <form class="filter" role="search" onSubmit={(event: Event) => event.preventDefault()}>
-        <input
-          type="search"
-          placeholder="Search by name"
-          aria-label="Search topics by name"
-          value={search}
-          onInput={inputOf(text => show({ search: text, shown: '' }))}
-        />
-        <label class="check">
-          <input type="checkbox" checked={internal} onChange={() => show({ internal: internal ? '' : 'yes' })} />
+        <SearchInput label="Search topics by name" value={search} set={text => show({ search: text, shown: '' })} />
+        <Checkbox checked={internal} set={() => show({ internal: internal ? '' : 'yes' })}>
           internal topics
-        </label>
+        </Checkbox>
       </form>
       {error !== null && <Problem text={error} />}
       {data === null ? error === null && <Loading /> : <List data={data} search={search} sort={sort} show={show} />}
