@@ -1,12 +1,11 @@
 // One broker: its state, disks, connections by client, certificates and settings.
 
 import type { ComponentChildren } from 'preact'
-import { useState } from 'preact/hooks'
 import type { BrokerDetails, BrokerRow } from '../../contract/cluster.ts'
 import { pathOf } from '../../contract/paths.ts'
 import { ActionDialog, ListStatus } from '../components/forms.tsx'
 import { Settings } from '../components/settings.tsx'
-import { type Column, Empty, Table, Title } from '../components/ui.tsx'
+import { type Column, Empty, Table, Title, useDialog } from '../components/ui.tsx'
 import { CertificateTable } from '../security/certificates.tsx'
 import { request, useData } from '../state/api.ts'
 import type { May } from '../state/permissions.ts'
@@ -40,11 +39,7 @@ export function BrokerState({ broker: { state, disks, outOfSync } }: { broker: B
 export function BrokerPage(props: Props) {
   const { id, part, may, bootstrap } = props
   const { data, error, reload } = useData<BrokerDetails>(pathOf('broker', id), REFRESH_MS)
-  const [dialog, setDialog] = useState<'drain' | 'uncordon' | null>(null)
-  const close = (): void => {
-    setDialog(null)
-    reload()
-  }
+  const [dialog, setDialog, close] = useDialog<'drain' | 'uncordon'>(reload)
   return (
     <>
       <p class="path">

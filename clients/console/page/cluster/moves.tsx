@@ -1,8 +1,7 @@
 // The moves of partitions in progress, and the balance or drain to which they belong.
-import { useState } from 'preact/hooks'
 import type { MoveRun, Moves } from '../../contract/cluster.ts'
 import { ActionDialog, ListStatus } from '../components/forms.tsx'
-import { type Column, Empty, Table } from '../components/ui.tsx'
+import { type Column, Empty, Table, useDialog } from '../components/ui.tsx'
 import { queryText, request, useData } from '../state/api.ts'
 import type { May } from '../state/permissions.ts'
 import { linkTo } from '../state/router.ts'
@@ -57,13 +56,9 @@ const COLUMNS: readonly Column<Move>[] = [
 export function MovesTab({ may, bootstrap }: { may: May; bootstrap: string }) {
   const { data, error, reload } = useData<Moves>('moves', REFRESH_MS)
   // The run that the dialog was opened for.
-  const [stopping, setStopping] = useState<{ runId: string } | null>(null)
+  const [stopping, setStopping, close] = useDialog<{ runId: string }>(reload)
   if (data === null || error !== null) return <ListStatus data={data} error={error && capital(error)} />
   const { isRunning, run, moves, throttle } = data
-  const close = (): void => {
-    setStopping(null)
-    reload()
-  }
   return (
     <>
       {isRunning && run?.state !== 'running' ? <OtherRun /> : run !== null && <Run run={run} />}

@@ -11,7 +11,7 @@ import { commandLine } from '../text/terminal.ts'
 import { type AmountUnit, editableDuration, readAmount } from '../text/typed-amount.ts'
 import { AmountField } from './amount-field.tsx'
 import { ActionDialog, Checkbox, SearchInput, TextField } from './forms.tsx'
-import { type Column, Empty, Table } from './ui.tsx'
+import { type Column, Empty, Table, useDialog } from './ui.tsx'
 
 interface Owner {
   readonly type: 'topic' | 'group' | 'broker'
@@ -67,7 +67,7 @@ function Value({ setting }: { setting: Setting }) {
 
 export function Settings({ owner, settings, mayChange, bootstrap, reload }: Props) {
   const [search, setSearch] = useState('')
-  const [changed, setChanged] = useState<Setting | null>(null)
+  const [changed, setChanged, close] = useDialog<Setting>(reload)
   const change: Column<Setting> = {
     name: '',
     cell: each =>
@@ -92,17 +92,7 @@ export function Settings({ owner, settings, mayChange, bootstrap, reload }: Prop
         </span>
       </div>
       <Table label="Settings" columns={columns} rows={rows} keyOf={(each: Setting) => each.name} />
-      {changed !== null && (
-        <Change
-          owner={owner}
-          setting={changed}
-          bootstrap={bootstrap}
-          onClose={() => {
-            setChanged(null)
-            reload()
-          }}
-        />
-      )}
+      {changed !== null && <Change owner={owner} setting={changed} bootstrap={bootstrap} onClose={close} />}
     </div>
   )
 }

@@ -291,3 +291,13 @@ export function Fact({ name, children }: { name: string; children: ComponentChil
     </div>
   )
 }
+
+/** What the open dialog is about, or null. `reload` is called when it closes, because it may have changed something. */
+export function useDialog<T>(reload?: () => void) {
+  const [dialog, setDialog] = useState<T | null>(null)
+  const close = (): void => {
+    setDialog(null)
+    reload?.()
+  }
+  return [dialog, setDialog, close] as const
+}

@@ -7,7 +7,7 @@ import { Chart } from '../components/chart.tsx'
 import { DiscardedJobs, FindingNotice } from '../components/finding.tsx'
 import { ActionDialog } from '../components/forms.tsx'
 import { Settings } from '../components/settings.tsx'
-import { type Column, Empty, Fact, Loading, LongTable, Problem, Table, Title } from '../components/ui.tsx'
+import { type Column, Empty, Fact, Loading, LongTable, Problem, Table, Title, useDialog } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
 import { OutageContext } from '../state/outage.ts'
 import { type May, usePermissions } from '../state/permissions.ts'
@@ -44,7 +44,7 @@ interface PartProps {
 
 export function GroupPage({ group, bootstrap }: { group: string; bootstrap: string }) {
   const { data, error, reload } = useData<Group>(pathOf('group', group), REFRESH_MS)
-  const [dialog, setDialog] = useState<Action | null>(null)
+  const [dialog, setDialog, close] = useDialog<Action>(reload)
   const [filter, setFilter] = useState('')
   const outage = useContext(OutageContext)
   const deadLetterTopic = data?.deadLetters?.topic
@@ -52,10 +52,6 @@ export function GroupPage({ group, bootstrap }: { group: string; bootstrap: stri
     [...topicsOf(data), ...(deadLetterTopic ? [deadLetterTopic] : [])],
     [group, `${group}.redrive`]
   )
-  const close = (): void => {
-    setDialog(null)
-    reload()
-  }
   return (
     <>
       <p class="path">

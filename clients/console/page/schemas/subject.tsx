@@ -1,11 +1,10 @@
 // One subject: its compatibility level, the topics that use it, and one version or the difference between two.
 
 import { Fragment } from 'preact'
-import { useState } from 'preact/hooks'
 import { pathOf } from '../../contract/paths.ts'
 import type { Level, Subject, TopicsOfSubject } from '../../contract/schemas.ts'
 import { ActionDialog, Choice, ListStatus, useFields } from '../components/forms.tsx'
-import { Fact, inputOf, Title } from '../components/ui.tsx'
+import { Fact, inputOf, Title, useDialog } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
 import { usePermissions } from '../state/permissions.ts'
 import { goTo, linkTo, type Place } from '../state/router.ts'
@@ -27,16 +26,12 @@ interface SubjectProps {
 
 export function SubjectPage({ subject, place, bootstrap }: SubjectProps) {
   const { data, error, reload } = useData<Subject>(pathOf('subject', subject), REFRESH_MS)
-  const [isChanging, setChanging] = useState(false)
+  const [isChanging, setChanging, close] = useDialog<true>(reload)
   const may = usePermissions(data?.rightsOf ? [data.rightsOf] : [])
   const mayChange =
     data !== null && (data.rightsOf === null ? may.cluster('ALTER') : may.topic(data.rightsOf, 'ALTER_CONFIGS'))
   const mayRegister =
     data?.mode === 'READWRITE' && (data.rightsOf === null ? may.cluster('ALTER') : may.topic(data.rightsOf, 'WRITE'))
-  const close = (): void => {
-    setChanging(false)
-    reload()
-  }
   return (
     <>
       <p class="path">

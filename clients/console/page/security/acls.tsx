@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import { OPERATIONS_OF, WILDCARD } from '../../../../protocol/acls.ts'
 import type { Acl, AclList } from '../../contract/security.ts'
 import { ActionDialog, Checkbox, ListStatus, SearchInput } from '../components/forms.tsx'
-import { type Column, Empty, Table } from '../components/ui.tsx'
+import { type Column, Empty, Table, useDialog } from '../components/ui.tsx'
 import { queryText, request, useList } from '../state/api.ts'
 import { usePermissions } from '../state/permissions.ts'
 import { linkTo, type Place, showInstead } from '../state/router.ts'
@@ -46,14 +46,10 @@ const COLUMNS: readonly Column<Acl>[] = [
 export function Acls({ place, bootstrap }: { place: Place; bootstrap: string }) {
   const search = place.query.get('search') ?? ''
   const { data, error, reload } = useList<AclList>(`acls${queryText({ search })}`, REFRESH_MS)
-  const [dialog, setDialog] = useState<Acl['permission'] | Acl | null>(null)
+  const [dialog, setDialog, onClose] = useDialog<Acl['permission'] | Acl>(reload)
   const mayAlter = usePermissions().cluster('ALTER')
   const status = <ListStatus data={data} error={error} />
   if (data === null) return status
-  const onClose = (): void => {
-    setDialog(null)
-    reload()
-  }
   const remove = (acl: Acl) => (
     <div class="actions">
       <button class="small danger" aria-label="Remove" title="Remove" onClick={() => setDialog(acl)}>

@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import type { Quota, QuotaList } from '../../contract/security.ts'
 import { AmountField } from '../components/amount-field.tsx'
 import { ActionDialog, Choice, ListStatus, TextField, useFields } from '../components/forms.tsx'
-import { type Column, Empty, Table } from '../components/ui.tsx'
+import { type Column, Empty, Table, useDialog } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
 import { usePermissions } from '../state/permissions.ts'
 import { bytes } from '../text/format.ts'
@@ -33,14 +33,10 @@ const isInBytes = (limit: string): boolean => limit.endsWith('_byte_rate')
 
 export function Quotas({ bootstrap }: { bootstrap: string }) {
   const { data, error, reload } = useData<QuotaList>('quotas', REFRESH_MS)
-  const [dialog, setDialog] = useState<{ quota?: Quota } | null>(null)
+  const [dialog, setDialog, close] = useDialog<{ quota?: Quota }>(reload)
   const mayChange = usePermissions().cluster('ALTER_CONFIGS')
   const status = <ListStatus data={data} error={error} />
   if (data === null) return status
-  const close = (): void => {
-    setDialog(null)
-    reload()
-  }
   const columns: readonly Column<Quota>[] = [
     { name: 'For', cell: each => <span class="value">{each.text}</span> },
     {

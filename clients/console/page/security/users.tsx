@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import { pathOf } from '../../contract/paths.ts'
 import type { NewPassword, User, UserList } from '../../contract/security.ts'
 import { ActionDialog, ListStatus, SearchInput, TextField } from '../components/forms.tsx'
-import { type Column, CopyButton, Dialog, Empty, Table } from '../components/ui.tsx'
+import { type Column, CopyButton, Dialog, Empty, Table, useDialog } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
 import { usePermissions } from '../state/permissions.ts'
 import { linkTo } from '../state/router.ts'
@@ -24,11 +24,7 @@ export function Users({ bootstrap }: { bootstrap: string }) {
   const { data, error, reload } = useData<UserList>('users', REFRESH_MS)
   const mayAlter = usePermissions().cluster('ALTER')
   const [search, setSearch] = useState('')
-  const [dialog, setDialog] = useState<{ view: typeof Delete; user: string } | null>(null)
-  const close = (): void => {
-    setDialog(null)
-    reload()
-  }
+  const [dialog, setDialog, close] = useDialog<{ view: typeof Delete; user: string }>(reload)
   const columns: readonly Column<User>[] = [
     {
       name: 'User',

@@ -3,7 +3,7 @@
 import { useState } from 'preact/hooks'
 import type { DeletedTopic, DeletedTopicList, Undeleted } from '../../contract/deleted-topics.ts'
 import { ActionDialog, Checkbox } from '../components/forms.tsx'
-import { type Column, Dialog, Field, inputOf, Table } from '../components/ui.tsx'
+import { type Column, Dialog, Field, inputOf, Table, useDialog } from '../components/ui.tsx'
 import { ApiError, request, useList } from '../state/api.ts'
 import { usePermissions } from '../state/permissions.ts'
 import { goTo, linkTo } from '../state/router.ts'
@@ -39,13 +39,9 @@ interface Props {
 }
 
 export function DeletedTopics({ matches, bootstrap, onChange }: Props) {
-  const [chosen, setChosen] = useState<DeletedTopic | null>(null)
+  const [chosen, setChosen, close] = useDialog<DeletedTopic>(onChange)
   const { data } = useList<DeletedTopicList>('deleted-topics', REFRESH_MS)
   const found = data?.topics.filter(each => matches(each.topic)) ?? []
-  const close = (): void => {
-    setChosen(null)
-    onChange?.()
-  }
   return (
     <>
       {found.length > 0 && <List found={found} onChoose={setChosen} />}

@@ -3,7 +3,7 @@
 import { useState } from 'preact/hooks'
 import type { Partition, Topic } from '../../contract/contract.ts'
 import { ActionDialog } from '../components/forms.tsx'
-import { type Column, Field, inputOf, LongTable } from '../components/ui.tsx'
+import { type Column, Field, inputOf, LongTable, useDialog } from '../components/ui.tsx'
 import { request } from '../state/api.ts'
 import { linkTo } from '../state/router.ts'
 import { bytes, count, duration, NONE, plural } from '../text/format.ts'
@@ -48,7 +48,7 @@ interface Props {
 }
 
 export function Partitions({ data, mayAdd, bootstrap, reload }: Props) {
-  const [isAdding, setAdding] = useState(false)
+  const [isAdding, setAdding, close] = useDialog<true>(reload)
   const { topic, partitions } = data
   const columns: readonly Column<Partition>[] = [
     {
@@ -76,16 +76,7 @@ export function Partitions({ data, mayAdd, bootstrap, reload }: Props) {
         <div class="actions">{mayAdd && <button onClick={() => setAdding(true)}>Add partitions</button>}</div>
       </div>
       <LongTable label="Partitions" columns={columns} rows={partitions} keyOf={(each: Partition) => each.partition} />
-      {isAdding && (
-        <Add
-          data={data}
-          bootstrap={bootstrap}
-          onClose={() => {
-            setAdding(false)
-            reload()
-          }}
-        />
-      )}
+      {isAdding && <Add data={data} bootstrap={bootstrap} onClose={close} />}
     </>
   )
 }

@@ -5,7 +5,7 @@ import type { Topic } from '../../contract/contract.ts'
 import { DiscardedJobs } from '../components/finding.tsx'
 import { ActionDialog, TextField } from '../components/forms.tsx'
 import { Settings } from '../components/settings.tsx'
-import { type Column, Empty, Fact, Loading, Problem, Table, Title } from '../components/ui.tsx'
+import { type Column, Empty, Fact, Loading, Problem, Table, Title, useDialog } from '../components/ui.tsx'
 import { Messages } from '../records/messages.tsx'
 import { Produce } from '../records/produce.tsx'
 import { ReplayDialog } from '../records/replay.tsx'
@@ -30,16 +30,12 @@ interface TopicProps {
 
 export function TopicPage({ topic, place, bootstrap }: TopicProps) {
   const { data, error, status, reload } = useData<Topic>(`topics/${encodeURIComponent(topic)}`, REFRESH_MS)
-  const [dialog, setDialog] = useState<'produce' | 'replay' | 'delete' | null>(null)
+  const [dialog, setDialog, close] = useDialog<'produce' | 'replay' | 'delete'>(reload)
   const may = usePermissions([topic])
   const mayRead = may.topic(topic, 'READ')
   const mayWrite = may.topic(topic, 'WRITE') && data?.mirror === undefined && !data?.isInternal
   const mayDelete = may.topic(topic, 'DELETE') && !data?.isInternal
   const tab = place.path[2] ?? 'records'
-  const close = (): void => {
-    setDialog(null)
-    reload()
-  }
   const common = { topic, bootstrap, onClose: close }
   const path = (
     <p class="path">

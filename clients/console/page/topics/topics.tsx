@@ -1,9 +1,9 @@
 // The list of topics. Searching, sorting and paging are done by the broker.
 
-import { useContext, useState } from 'preact/hooks'
+import { useContext } from 'preact/hooks'
 import type { TopicList, TopicRow } from '../../contract/contract.ts'
 import { Checkbox, SearchInput } from '../components/forms.tsx'
-import { type Column, Empty, Loading, NoneYet, Problem, Table, Title } from '../components/ui.tsx'
+import { type Column, Empty, Loading, NoneYet, Problem, Table, Title, useDialog } from '../components/ui.tsx'
 import { queryText, useList } from '../state/api.ts'
 import { OutageContext } from '../state/outage.ts'
 import { usePermissions } from '../state/permissions.ts'
@@ -67,7 +67,6 @@ export function State({ topic }: { topic: Pick<TopicRow, 'withoutLeader' | 'outO
 }
 
 export function TopicsPage({ place, bootstrap }: { place: Place; bootstrap: string }) {
-  const [isCreating, setCreating] = useState(false)
   const may = usePermissions()
   const search = place.query.get('search') ?? ''
   const sort = place.query.get('sort') ?? 'name'
@@ -77,6 +76,7 @@ export function TopicsPage({ place, bootstrap }: { place: Place; bootstrap: stri
     `topics${queryText({ search, sort, internal, hideSchemas: !internal, limit: Math.min(1000, shown) })}`,
     REFRESH_MS
   )
+  const [isCreating, setCreating, close] = useDialog<true>(reload)
   const show = (changes: Record<string, string>): void => {
     showInstead(linkTo(['topics'], { ...Object.fromEntries(place.query), ...changes }))
   }
@@ -98,15 +98,7 @@ export function TopicsPage({ place, bootstrap }: { place: Place; bootstrap: stri
       {error !== null && <Problem text={error} />}
       {data === null ? error === null && <Loading /> : <List data={data} search={search} sort={sort} show={show} />}
       <DeletedTopics matches={name => name.toLowerCase().includes(search.trim().toLowerCase())} bootstrap={bootstrap} />
-      {isCreating && (
-        <CreateTopic
-          bootstrap={bootstrap}
-          onClose={() => {
-            setCreating(false)
-            reload()
-          }}
-        />
-      )}
+      {isCreating && <CreateTopic bootstrap={bootstrap} onClose={close} />}
     </>
   )
 }
