@@ -3,7 +3,7 @@
 import type { ComponentChildren } from 'preact'
 import type { BrokerDetails, BrokerRow } from '../../contract/cluster.ts'
 import { pathOf } from '../../contract/paths.ts'
-import { ActionDialog, ListStatus } from '../components/forms.tsx'
+import { ActionDialog, type CommandProps, ListStatus } from '../components/forms.tsx'
 import { Settings } from '../components/settings.tsx'
 import { type Column, Empty, Table, Title, useDialog } from '../components/ui.tsx'
 import { CertificateTable } from '../security/certificates.tsx'
@@ -73,15 +73,7 @@ export function BrokerPage(props: Props) {
 
 const CORDONED = 'cordoned.log.dirs'
 
-function Uncordon({
-  data: { id, settings },
-  bootstrap,
-  onClose
-}: {
-  data: BrokerDetails
-  bootstrap: string
-  onClose: () => void
-}) {
+function Uncordon({ data: { id, settings }, bootstrap, onClose }: CommandProps & { data: BrokerDetails }) {
   // A value in the broker's file cannot be removed from here, only overridden.
   const value = settings?.find(each => each.name === CORDONED)?.isSetHere === false ? '' : null
   const words = value === null ? ['delete', `broker:${id}`, CORDONED] : ['set', `broker:${id}`, `${CORDONED}=`]

@@ -1,7 +1,7 @@
 // The dialog of a balance or a drain. It shows the plan first, and then begins exactly that plan.
 import { useState } from 'preact/hooks'
 import type { MovePreview, MoveRequest } from '../../contract/cluster.ts'
-import { PreviewDialog, TextField } from '../components/forms.tsx'
+import { type CommandProps, PreviewDialog, TextField } from '../components/forms.tsx'
 import { type Column, Table } from '../components/ui.tsx'
 import { ApiError, request } from '../state/api.ts'
 import type { May } from '../state/permissions.ts'
@@ -9,11 +9,9 @@ import { goTo, linkTo } from '../state/router.ts'
 import { bytes, capital, count, duration, NONE, plural } from '../text/format.ts'
 import { commandLine } from '../text/terminal.ts'
 
-interface Props {
+interface Props extends CommandProps {
   /** The broker to drain. Null for a balance. */
   readonly drain: number | null
-  readonly bootstrap: string
-  readonly onClose: () => void
 }
 
 export const mayMove = (may: May): boolean => may.cluster('ALTER') && may.cluster('ALTER_CONFIGS')

@@ -3,6 +3,12 @@ import type { ComponentChildren } from 'preact'
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { Dialog, Field, inputOf, Loading, Problem, Terminal, useAction } from './ui.tsx'
 
+/** Of a dialog that shows its equivalent command. */
+export interface CommandProps {
+  readonly bootstrap: string
+  readonly onClose: () => void
+}
+
 interface FormProps {
   readonly title: string
   readonly isDangerous?: boolean

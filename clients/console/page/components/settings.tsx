@@ -10,7 +10,7 @@ import { amountText } from '../text/setting-value.ts'
 import { commandLine } from '../text/terminal.ts'
 import { type AmountUnit, editableDuration, readAmount } from '../text/typed-amount.ts'
 import { AmountField } from './amount-field.tsx'
-import { ActionDialog, Checkbox, SearchInput, TextField } from './forms.tsx'
+import { ActionDialog, Checkbox, type CommandProps, SearchInput, TextField } from './forms.tsx'
 import { type Column, Empty, Table, useDialog } from './ui.tsx'
 
 interface Owner {
@@ -97,11 +97,9 @@ export function Settings({ owner, settings, mayChange, bootstrap, reload }: Prop
   )
 }
 
-interface ChangeProps {
+interface ChangeProps extends CommandProps {
   readonly owner: Owner
   readonly setting: Setting
-  readonly bootstrap: string
-  readonly onClose: () => void
 }
 
 type Loss = NonNullable<SettingsResult['loss']>

@@ -5,7 +5,7 @@ import type { Group } from '../../contract/groups.ts'
 import { pathOf } from '../../contract/paths.ts'
 import { Chart } from '../components/chart.tsx'
 import { DiscardedJobs, FindingNotice } from '../components/finding.tsx'
-import { ActionDialog } from '../components/forms.tsx'
+import { ActionDialog, type CommandProps } from '../components/forms.tsx'
 import { Settings } from '../components/settings.tsx'
 import { type Column, Empty, Fact, Loading, LongTable, Problem, Table, Title, useDialog } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
@@ -17,6 +17,7 @@ import { capital, count, duration, short, shortIds, time } from '../text/format.
 import { commandLine } from '../text/terminal.ts'
 import { DeadLetterTable } from './dead-letters.tsx'
 import { State, Trend, typeText } from './groups.tsx'
+import { linkToRecord } from './job-cells.tsx'
 import { Jobs } from './jobs.tsx'
 import { DeadLetterFact, JobsPerSecond, QueueFacts, QueuePartitions } from './queue.tsx'
 import { PauseDialog, RetriesDialog } from './queue-dialogs.tsx'
@@ -260,16 +261,7 @@ function Partitions({ data }: { data: Group }) {
           'not committed yet'
         ) : (
           <>
-            <a
-              href={linkTo(['topics', each.topic], {
-                view: 'offset',
-                from: String(each.committed),
-                partition: String(each.partition)
-              })}
-            >
-              {count(each.committed)}
-            </a>{' '}
-            of {count(each.end)}
+            <a href={linkToRecord({ ...each, offset: each.committed })}>{count(each.committed)}</a> of {count(each.end)}
           </>
         )
     },
@@ -339,7 +331,7 @@ function Rebalances({ history }: Pick<Group, 'history'>) {
   )
 }
 
-function Delete({ data, bootstrap, onClose }: { data: Group; bootstrap: string; onClose: () => void }) {
+function Delete({ data, bootstrap, onClose }: CommandProps & { data: Group }) {
   const { group, queue, lag } = data
   return (
     <ActionDialog

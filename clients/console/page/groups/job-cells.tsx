@@ -7,6 +7,9 @@ import { count, NONE } from '../text/format.ts'
 
 export const placeText = ({ topic, partition, offset }: JobPlace): string => `${topic}:${partition} at ${count(offset)}`
 
+export const linkToRecord = ({ topic, partition, offset }: JobPlace): string =>
+  linkTo(['topics', topic], { view: 'offset', from: String(offset), partition: String(partition) })
+
 export const RECORD_COLUMNS: readonly Column<JobPlace & Pick<Job, 'record'>>[] = [
   {
     name: 'Key',
@@ -18,15 +21,7 @@ export const RECORD_COLUMNS: readonly Column<JobPlace & Pick<Job, 'record'>>[] =
           </code>
         )}
         <small>
-          <a
-            href={linkTo(['topics', each.topic], {
-              view: 'offset',
-              from: String(each.offset),
-              partition: String(each.partition)
-            })}
-          >
-            {placeText(each)}
-          </a>
+          <a href={linkToRecord(each)}>{placeText(each)}</a>
         </small>
       </>
     )

@@ -4,15 +4,13 @@ import { useState } from 'preact/hooks'
 import type { Group, GroupChange } from '../../contract/groups.ts'
 import { pathOf } from '../../contract/paths.ts'
 import { AmountField } from '../components/amount-field.tsx'
-import { ActionDialog, Choice, TextField, useFields } from '../components/forms.tsx'
+import { ActionDialog, Choice, type CommandProps, TextField, useFields } from '../components/forms.tsx'
 import { ApiError, request } from '../state/api.ts'
 import { commandLine, flag } from '../text/terminal.ts'
 import { editableDuration } from '../text/typed-amount.ts'
 
-interface Props {
+interface Props extends CommandProps {
   readonly data: Group
-  readonly bootstrap: string
-  readonly onClose: () => void
 }
 
 const DELIVERIES = 'share.delivery.count.limit'

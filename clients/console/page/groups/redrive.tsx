@@ -2,7 +2,7 @@
 import { useState } from 'preact/hooks'
 import type { Group, RedriveResult } from '../../contract/groups.ts'
 import { pathOf } from '../../contract/paths.ts'
-import { Checkbox, PreviewDialog } from '../components/forms.tsx'
+import { Checkbox, type CommandProps, PreviewDialog } from '../components/forms.tsx'
 import { type Column, Table } from '../components/ui.tsx'
 import { request } from '../state/api.ts'
 import { capital, plural } from '../text/format.ts'
@@ -15,12 +15,10 @@ export interface Selection {
   readonly filters?: readonly string[]
 }
 
-interface Props {
+interface Props extends CommandProps {
   readonly data: Group
   readonly selection: Selection
   readonly action: 'redrive' | 'dismiss'
-  readonly bootstrap: string
-  readonly onClose: () => void
 }
 
 type Example = RedriveResult['examples'][number]

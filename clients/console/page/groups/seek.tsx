@@ -4,7 +4,7 @@
 import { useState } from 'preact/hooks'
 import type { SeekRequest, SeekResult } from '../../contract/groups.ts'
 import { pathOf } from '../../contract/paths.ts'
-import { PreviewDialog, TimeField } from '../components/forms.tsx'
+import { type CommandProps, PreviewDialog, TimeField } from '../components/forms.tsx'
 import { type Column, Field, inputOf, Table } from '../components/ui.tsx'
 import { NoteList } from '../records/filter-notices.tsx'
 import { request } from '../state/api.ts'
@@ -48,17 +48,7 @@ function requestOf(place: Place, value: string, topics: string): SeekRequest {
   }
 }
 
-export function SeekDialog({
-  group,
-  isQueue,
-  bootstrap,
-  onClose
-}: {
-  group: string
-  isQueue: boolean
-  bootstrap: string
-  onClose: () => void
-}) {
+export function SeekDialog({ group, isQueue, bootstrap, onClose }: CommandProps & { group: string; isQueue: boolean }) {
   const [place, setPlace] = useState<Place>('time')
   const [value, setValue] = useState('')
   const [topics, setTopics] = useState('')

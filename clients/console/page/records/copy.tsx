@@ -1,7 +1,7 @@
 // The dialog that writes a record again. It sends only what the user has changed, and all else keeps its bytes.
 import { useEffect, useRef, useState } from 'preact/hooks'
 import type { Bytes, CopyChanges, RecordView } from '../../contract/contract.ts'
-import { Checkbox, TextField } from '../components/forms.tsx'
+import { Checkbox, type CommandProps, TextField } from '../components/forms.tsx'
 import { Field, inputOf } from '../components/ui.tsx'
 import { type ChoiceProps, SchemaFields, schemaFlags, useSchemaChoices } from '../schemas/schema-choice.tsx'
 import { bytes, plural } from '../text/format.ts'
@@ -17,11 +17,9 @@ const COMMAND_LENGTH_MAX = 4096
 
 type Side = 'Key' | 'Value'
 
-interface CopyProps {
+interface CopyProps extends CommandProps {
   readonly topic: string
-  readonly bootstrap: string
   readonly original: RecordView
-  readonly onClose: () => void
 }
 
 export function CopyDialog({ topic, bootstrap, original, onClose }: CopyProps) {

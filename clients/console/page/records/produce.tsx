@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import type { RecordDraft } from '../../contract/contract.ts'
-import { ActionDialog, Checkbox } from '../components/forms.tsx'
+import { ActionDialog, Checkbox, type CommandProps } from '../components/forms.tsx'
 import { Field, inputOf } from '../components/ui.tsx'
 import { SchemaFields, schemaFlags, useSchemaChoices } from '../schemas/schema-choice.tsx'
 import { request } from '../state/api.ts'
@@ -24,11 +24,9 @@ export function useListRefresh(): <T>(writing: Promise<T>) => Promise<T> {
   }
 }
 
-interface ProduceProps {
+interface ProduceProps extends CommandProps {
   readonly topic: string
   readonly partitions: number
-  readonly bootstrap: string
-  readonly onClose: () => void
 }
 
 export function Produce({ topic, partitions, bootstrap, onClose }: ProduceProps) {

@@ -1,7 +1,7 @@
 // The dialog that copies a range of records to another topic or to the same one: first a preview, then the progress.
 import { useEffect, useState } from 'preact/hooks'
 import type { Replay, ReplayRequest } from '../../contract/contract.ts'
-import { PreviewDialog, TimeField } from '../components/forms.tsx'
+import { type CommandProps, PreviewDialog, TimeField } from '../components/forms.tsx'
 import { Field, inputOf, Problem, useAction } from '../components/ui.tsx'
 import { ApiError, messageOf, request } from '../state/api.ts'
 import { linkTo } from '../state/router.ts'
@@ -14,10 +14,8 @@ import { useListRefresh } from './produce.tsx'
 const REFRESH_MS = 500
 const AN_HOUR_MS = 3_600_000
 
-interface DialogProps {
+interface DialogProps extends CommandProps {
   readonly topic: string
-  readonly bootstrap: string
-  readonly onClose: () => void
 }
 
 interface Form {

@@ -3,7 +3,7 @@
 import { Fragment } from 'preact'
 import { pathOf } from '../../contract/paths.ts'
 import type { Level, Subject, TopicsOfSubject } from '../../contract/schemas.ts'
-import { ActionDialog, Choice, ListStatus, useFields } from '../components/forms.tsx'
+import { ActionDialog, Choice, type CommandProps, ListStatus, useFields } from '../components/forms.tsx'
 import { Fact, inputOf, Title, useDialog } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
 import { usePermissions } from '../state/permissions.ts'
@@ -160,15 +160,7 @@ function Versions({
 
 const LEVEL_OPTIONS = { '': 'Inherited', ...Object.fromEntries(Object.keys(LEVEL_MEANINGS).map(each => [each, each])) }
 
-function ChangeLevel({
-  data: { subject, compatibility },
-  bootstrap,
-  onClose
-}: {
-  data: Subject
-  bootstrap: string
-  onClose: () => void
-}) {
+function ChangeLevel({ data: { subject, compatibility }, bootstrap, onClose }: CommandProps & { data: Subject }) {
   const { isChanged, field } = useFields({ level: compatibility.isSetHere ? compatibility.level : '' })
   const { value: level, set: setLevel } = field('level')
   const save = async (): Promise<void> => {

@@ -3,7 +3,7 @@
 import { useState } from 'preact/hooks'
 import { OPERATIONS_OF, WILDCARD } from '../../../../protocol/acls.ts'
 import type { Acl, AclList } from '../../contract/security.ts'
-import { ActionDialog, Checkbox, ListStatus, SearchInput } from '../components/forms.tsx'
+import { ActionDialog, Checkbox, type CommandProps, ListStatus, SearchInput } from '../components/forms.tsx'
 import { type Column, Empty, Table, useDialog } from '../components/ui.tsx'
 import { queryText, request, useList } from '../state/api.ts'
 import { usePermissions } from '../state/permissions.ts'
@@ -104,17 +104,12 @@ export function Acls({ place, bootstrap }: { place: Place; bootstrap: string }) 
   )
 }
 
-interface DialogProps {
-  readonly bootstrap: string
-  readonly onClose: () => void
-}
-
 const ADVICE = {
   ALLOW: 'A producer needs Write on its topics. A consumer needs Read on its topics and on its group.',
   DENY: 'A Deny ACL overrides every Allow ACL. It does not apply to super users.'
 }
 
-function Add({ permission, bootstrap, onClose }: DialogProps & Pick<Acl, 'permission'>) {
+function Add({ permission, bootstrap, onClose }: CommandProps & Pick<Acl, 'permission'>) {
   const [typed, setSubject] = useState(NO_SUBJECT)
   const subject = trimmed(typed)
   const [checked, setChecked] = useState<Readonly<Record<string, boolean>>>({})
@@ -151,7 +146,7 @@ function Add({ permission, bootstrap, onClose }: DialogProps & Pick<Acl, 'permis
   )
 }
 
-function Remove({ acl, bootstrap, onClose }: DialogProps & { acl: Acl }) {
+function Remove({ acl, bootstrap, onClose }: CommandProps & { acl: Acl }) {
   return (
     <ActionDialog
       title="Remove an ACL"

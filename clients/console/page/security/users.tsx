@@ -3,7 +3,7 @@
 import { useState } from 'preact/hooks'
 import { pathOf } from '../../contract/paths.ts'
 import type { NewPassword, User, UserList } from '../../contract/security.ts'
-import { ActionDialog, ListStatus, SearchInput, TextField } from '../components/forms.tsx'
+import { ActionDialog, type CommandProps, ListStatus, SearchInput, TextField } from '../components/forms.tsx'
 import { type Column, CopyButton, Dialog, Empty, Table, useDialog } from '../components/ui.tsx'
 import { request, useData } from '../state/api.ts'
 import { usePermissions } from '../state/permissions.ts'
@@ -13,11 +13,9 @@ import { commandLine, flag } from '../text/terminal.ts'
 
 const REFRESH_MS = 5000
 
-interface DialogProps {
+interface DialogProps extends CommandProps {
   /** The user name. Empty when the dialog adds a new user. */
   readonly user: string
-  readonly bootstrap: string
-  readonly onClose: () => void
 }
 
 export function Users({ bootstrap }: { bootstrap: string }) {

@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks'
 import type { DeletedTopic, DeletedTopicList, Undeleted } from '../../contract/deleted-topics.ts'
-import { ActionDialog, Checkbox } from '../components/forms.tsx'
+import { ActionDialog, Checkbox, type CommandProps } from '../components/forms.tsx'
 import { type Column, Dialog, Field, inputOf, Table, useDialog } from '../components/ui.tsx'
 import { ApiError, request, useList } from '../state/api.ts'
 import { usePermissions } from '../state/permissions.ts'
@@ -78,15 +78,7 @@ function List({ found, onChoose }: { found: DeletedTopic[]; onChoose: (topic: De
   )
 }
 
-function Undelete({
-  deleted: { topic, topicId },
-  bootstrap,
-  onClose
-}: {
-  deleted: DeletedTopic
-  bootstrap: string
-  onClose: () => void
-}) {
+function Undelete({ deleted: { topic, topicId }, bootstrap, onClose }: CommandProps & { deleted: DeletedTopic }) {
   const [typed, setName] = useState(topic)
   const name = typed.trim()
   const [keepExpired, setKeepExpired] = useState(true)

@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks'
 import type { Partition, Topic } from '../../contract/contract.ts'
-import { ActionDialog } from '../components/forms.tsx'
+import { ActionDialog, type CommandProps } from '../components/forms.tsx'
 import { type Column, Field, inputOf, LongTable, useDialog } from '../components/ui.tsx'
 import { request } from '../state/api.ts'
 import { linkTo } from '../state/router.ts'
@@ -101,15 +101,7 @@ function Replicas({ partition: { replicas, inSync } }: { partition: Partition })
   })
 }
 
-function Add({
-  data: { topic, partitions },
-  bootstrap,
-  onClose
-}: {
-  data: Topic
-  bootstrap: string
-  onClose: () => void
-}) {
+function Add({ data: { topic, partitions }, bootstrap, onClose }: CommandProps & { data: Topic }) {
   const [total, setTotal] = useState(String(partitions.length + 1))
   return (
     <ActionDialog

@@ -3,7 +3,7 @@
 import { useRef, useState } from 'preact/hooks'
 import type { Topic } from '../../contract/contract.ts'
 import { DiscardedJobs } from '../components/finding.tsx'
-import { ActionDialog, TextField } from '../components/forms.tsx'
+import { ActionDialog, type CommandProps, TextField } from '../components/forms.tsx'
 import { Settings } from '../components/settings.tsx'
 import { type Column, Empty, Fact, Loading, Problem, Table, Title, useDialog } from '../components/ui.tsx'
 import { Messages } from '../records/messages.tsx'
@@ -176,17 +176,7 @@ function Groups({ data: { groups } }: { data: Topic }) {
   return <Table label="Groups" columns={GROUP_COLUMNS} rows={groups} keyOf={(each: GroupOfTopic) => each.group} />
 }
 
-function Delete({
-  data,
-  topic,
-  bootstrap,
-  onClose
-}: {
-  data: Topic | null
-  topic: string
-  bootstrap: string
-  onClose: () => void
-}) {
+function Delete({ data, topic, bootstrap, onClose }: CommandProps & { data: Topic | null; topic: string }) {
   const [typed, setTyped] = useState('')
   // A refresh of the page must not turn the dialog to a later topic of the same name.
   const shown = useRef(data)
