@@ -12,7 +12,7 @@ import { ofTopic, settingsOf } from '../operations/requests/configs.ts'
 import { unlessDenied } from '../operations/requests/denied.ts'
 import { boundsOf } from '../operations/requests/places.ts'
 import type { Remote } from '../operations/requests/remote.ts'
-import { keyOf, topicsOf } from '../operations/requests/topics.ts'
+import { allPartitions, keyOf, topicsOf } from '../operations/requests/topics.ts'
 import { ignoredRetention } from '../operations/retention-change.ts'
 import { addPartitions, createEach, deleteEach } from '../operations/topics.ts'
 import { allJobsIn, discardWarnings } from '../operations/unfinished-jobs.ts'
@@ -125,15 +125,11 @@ async function list(flags: Flags & { internal?: boolean; deleted?: boolean }): P
 
 async function described(remote: Remote, names: readonly string[]) {
   const topics = await topicsOf(remote, names)
-  const led = topics.flatMap(({ name, partitions }) =>
-    partitions.filter(each => each.leader >= 0).map(({ partition }) => ({ topic: name, partition }))
-  )
+  const led = allPartitions(topics).filter(each => each.leader >= 0)
   const bounds = await boundsOf(remote, led)
   const complete = new Map<string, readonly BrokerId[]>()
-  for (const { name: topic, partitions } of topics) {
-    for (const { partition } of partitions.filter(each => each.leader < 0))
-      complete.set(keyOf({ topic, partition }), await completeReplicas(remote, { topic, partition }))
-  }
+  for (const each of allPartitions(topics))
+    if (each.leader < 0) complete.set(keyOf(each), await completeReplicas(remote, each))
   const resources = topics.map(each => ofTopic(each.name))
   const settings = await unlessDenied(settingsOf(remote, resources), null)
   const tiers = await Promise.all(

@@ -9,7 +9,7 @@ import { unlessDenied } from './requests/denied.ts'
 import { boundsOf } from './requests/places.ts'
 import { type Remote, ResponseError } from './requests/remote.ts'
 import { shareOffsets } from './requests/share-offsets.ts'
-import { type TopicInfo, topicsOf } from './requests/topics.ts'
+import { allPartitions, type TopicInfo, topicsOf } from './requests/topics.ts'
 
 export interface DeadLetterStatus {
   /** Null if the group has no dead-letter topic. */
@@ -87,10 +87,7 @@ export async function pendingSpans(remote: Remote, group: string, info: TopicInf
     if (failed !== undefined) throw new ResponseError(failed.errorCode, `group ${progressGroupOf(group)}`)
     return new Map(offsets.map(each => [each.partition, each]))
   })
-  const bounds = await boundsOf(
-    remote,
-    partitions.map(partition => ({ topic, partition }))
-  )
+  const bounds = await boundsOf(remote, allPartitions([info]))
   return bounds.map(({ partition, start, end }) => {
     const { offset = 0, finished = [] } = progress.get(partition) ?? {}
     const { from, skipped } = progressAt(Math.max(0, offset), finished)

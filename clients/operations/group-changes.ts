@@ -27,7 +27,7 @@ import { boundsOf } from './requests/places.ts'
 import { type Remote, ResponseError } from './requests/remote.ts'
 import { setShareOffsets, shareOffsets } from './requests/share-offsets.ts'
 import { requestCreation } from './requests/topic-changes.ts'
-import { type TopicInfo, topicsOf } from './requests/topics.ts'
+import { allPartitions, type TopicInfo, topicsOf } from './requests/topics.ts'
 import { checkSettingNames, type SettingChanges, splitChanges } from './settings.ts'
 import { createEach, whenKnown } from './topics.ts'
 
@@ -186,12 +186,10 @@ async function prepareTopic(remote: Remote, name: string, group: string, given?:
 }
 
 /** Records that were deleted before the group began to use the topic must not count as its expired dead letters. */
-async function skipEarlierDeletions(remote: Remote, group: string, { name, partitions }: TopicInfo): Promise<void> {
+async function skipEarlierDeletions(remote: Remote, group: string, info: TopicInfo): Promise<void> {
+  const { name, partitions } = info
   if (partitions.some(each => each.leader < 0) || (await deadLetterTopicOf(remote, group)) === name) return
-  const bounds = await boundsOf(
-    remote,
-    partitions.map(({ partition }) => ({ topic: name, partition }))
-  )
+  const bounds = await boundsOf(remote, allPartitions([info]))
   const starts = bounds.flatMap(({ partition, start }) => (start > 0 ? { topic: name, partition, offset: start } : []))
   if (starts.length === 0) return
   const progress = await shareOffsets(remote, progressGroupOf(group))

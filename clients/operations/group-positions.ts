@@ -15,7 +15,7 @@ import type { GroupInfo } from './requests/group-types.ts'
 import { lagOf, type Position, positionsOf } from './requests/groups.ts'
 import { boundsOf } from './requests/places.ts'
 import { type Remote, ResponseError } from './requests/remote.ts'
-import { END, keyOf, offsetsAt, type TopicInfo, topicsOf } from './requests/topics.ts'
+import { allPartitions, END, keyOf, offsetsAt, type TopicInfo, topicsOf } from './requests/topics.ts'
 
 const READS_AT_ONCE = 32
 /** For one position. A large aborted transaction must not hold up the whole report. */
@@ -47,12 +47,7 @@ export async function ledPartitions<T extends TopicPartition>(
 }
 
 function leadersOf(topics: readonly TopicInfo[]): ReadonlyMap<string, BrokerId> {
-  const leaders = new Map<string, BrokerId>()
-  for (const { name, partitions } of topics) {
-    for (const { partition, leader } of partitions)
-      if (leader >= 0) leaders.set(keyOf({ topic: name, partition }), leader)
-  }
-  return leaders
+  return new Map(allPartitions(topics).flatMap(each => (each.leader < 0 ? [] : [[keyOf(each), each.leader] as const])))
 }
 
 /** Returns the end offset of each partition that has a leader. */

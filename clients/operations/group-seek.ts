@@ -22,7 +22,7 @@ import { readSpans } from './requests/reader.ts'
 import { hasErrorCode, type Remote } from './requests/remote.ts'
 import { setShareOffsets } from './requests/share-offsets.ts'
 import { deletionWarnings, spansOf } from './requests/spans.ts'
-import { keyOf, offsetsAt, topicsOf } from './requests/topics.ts'
+import { allPartitions, keyOf, offsetsAt, topicsOf } from './requests/topics.ts'
 import { discardedEndOf, discardText, jobsText, unfinishedJobs } from './unfinished-jobs.ts'
 
 /** A distance from the committed offset. */
@@ -147,7 +147,7 @@ async function ownPartitions(
     const which = `topics on which this user lacks Read: ${listed(hidden, NAMED_MAX, each => `${each.name}`)}`
     throw new MoldauError('ERR_REQUEST_FAILED', `group ${info.group} also reads ${which}; name the topics to move`)
   }
-  return topics.flatMap(({ name, partitions }) => partitions.map(each => ({ topic: name, ...each })))
+  return allPartitions(topics)
 }
 
 /** Rejects unless all chosen partitions can be moved. A shift omits only empty ones without a commit. */

@@ -8,7 +8,7 @@ import { groupedBy } from '../../protocol/grouped.ts'
 import { describeTransactions } from '../../protocol/messages/describe-transactions.ts'
 import type { BrokerId, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { type Remote, ResponseError } from './requests/remote.ts'
-import { keyOf, type TopicInfo, topicsOf } from './requests/topics.ts'
+import { allPartitions, keyOf, type TopicInfo, topicsOf } from './requests/topics.ts'
 import { type TransactionInfo, transactionsOf, type UndecidedRecords, undecidedIn } from './requests/transactions.ts'
 
 export const HANGING = 'Hanging'
@@ -35,9 +35,7 @@ export async function openTransactions(remote: Remote): Promise<readonly OpenTra
   }
   const topics = await topicsOf(remote, null)
   const coordinators = coordinatorsIn(topics)
-  const all = topics.flatMap(({ name, partitions }) =>
-    partitions.map(({ partition, leader }) => ({ topic: name, partition, leader }))
-  )
+  const all = allPartitions(topics)
   const undecided = await undecidedIn(
     remote,
     all.filter(({ leader }) => leader >= 0)

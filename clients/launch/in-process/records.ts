@@ -13,9 +13,9 @@ import { pause } from '../../cluster/pause.ts'
 import { type TopicRecord, topicRecord } from '../../operations/records/topic-record.ts'
 import { groupInfo, positionsOf } from '../../operations/requests/groups.ts'
 import { boundsOf } from '../../operations/requests/places.ts'
-import { readSpans, type Span } from '../../operations/requests/reader.ts'
+import { hasRecords, readSpans } from '../../operations/requests/reader.ts'
 import { Remote, ResponseError } from '../../operations/requests/remote.ts'
-import { partitionOf, topicsOf } from '../../operations/requests/topics.ts'
+import { allPartitions, partitionOf, topicsOf } from '../../operations/requests/topics.ts'
 import { RecordWriter } from '../../operations/requests/writer.ts'
 import { RegistryClient } from '../../operations/schemas/client.ts'
 import { registryOf } from '../../operations/schemas/through-broker.ts'
@@ -120,8 +120,7 @@ export async function registerSchemasIn(access: Access, schemas: GivenSchemas | 
 }
 
 async function recordsOf(remote: Remote, name: string): Promise<readonly TopicRecord[]> {
-  const [topic] = await topicsOf(remote, [name])
-  const partitions = (topic?.partitions ?? []).map(({ partition }) => ({ topic: name, partition }))
+  const partitions = allPartitions(await topicsOf(remote, [name]))
   const bounds = await boundsOf(remote, partitions, 'read_committed')
   const spans = bounds.map(({ partition, start, end }) => ({ topic: name, partition, from: start, to: end }))
   const found: TopicRecord[] = []
@@ -157,18 +156,10 @@ async function unreadOf(remote: Remote, group: string): Promise<readonly string[
   const unread: string[] = []
   for (const { topic, partition, start, end } of bounds) {
     const from = committed.find(each => each.topic === topic && each.partition === partition)?.offset ?? start
-    if (from < end && (await hasRecord(remote, { topic, partition, from, to: end }))) {
+    // Transaction markers and aborted records take up offsets too, but a consumer need not commit past them.
+    if (from < end && (await hasRecords(remote, { topic, partition, from, to: end }))) {
       unread.push(`${topic}-${partition} is at ${from} of ${end}`)
     }
   }
   return unread
-}
-
-/** True if the span contains a record that a consumer would receive. Transaction markers and aborted records also take
- *  up offsets, but a consumer need not commit past them. */
-async function hasRecord(remote: Remote, span: Span): Promise<boolean> {
-  for await (const { records } of readSpans(remote, [span], { isolation: 'read_committed' })) {
-    if (records.length > 0) return true
-  }
-  return false
 }

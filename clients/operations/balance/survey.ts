@@ -1,4 +1,5 @@
 // Asks the brokers for what the planner needs: racks, machines, free space, and the size and load of each partition.
+
 import type { Clock } from '../../../broker/runtime/clock.ts'
 import { loadOf } from '../../../broker/runtime/load.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -8,6 +9,7 @@ import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
 import { pause } from '../../../storage/files/pause.ts'
+import { flattenNamed } from '../../cluster/by-topic.ts'
 import { type Requests, ResponseError } from '../requests/remote.ts'
 import { topicsOf } from '../requests/topics.ts'
 import { type BrokerFacts, type Layout, nameOf, type PartitionFacts } from './layout.ts'
@@ -140,13 +142,9 @@ export async function disksOf(
   )
   if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `broker ${id}`, null, 'DESCRIBE')
   const usable = results.filter(each => each.errorCode === ErrorCode.NONE && !each.isCordoned)
-  const replicas = results
-    .flatMap(each => each.topics)
-    .flatMap(({ name, partitions }) =>
-      partitions
-        .filter(each => !each.isFutureKey)
-        .map(each => ({ topic: name, partition: each.partitionIndex, bytes: each.partitionSize }))
-    )
+  const replicas = flattenNamed(results.flatMap(each => each.topics))
+    .filter(each => !each.isFutureKey)
+    .map(({ topic, partition, partitionSize: bytes }) => ({ topic, partition, bytes }))
   // A negative number means that the free space is unknown.
   const free = new Map(
     usable.map(({ device, logDir, usableBytes }) => [

@@ -6,6 +6,7 @@ import { ignoreFailure } from '../../../protocol/failure.ts'
 import { listed } from '../../../protocol/listing.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
+import { flattenNamed } from '../../cluster/by-topic.ts'
 import { ledPartitions } from '../group-positions.ts'
 import { bytesText, plural } from '../quantities.ts'
 import { ofTopic, settingsOf } from '../requests/configs.ts'
@@ -123,16 +124,14 @@ async function disksOf(remote: Remote, broker: BrokerId): Promise<Disk[]> {
   return results.flatMap(({ errorCode, logDir, isCordoned, topics, usableBytes: freeBytes, totalBytes }) => {
     const isOffline = errorCode === ErrorCode.KAFKA_STORAGE_ERROR
     if (freeBytes < 0 && !isOffline) return []
-    const replicas = topics.flatMap(({ name, partitions }) =>
-      partitions.map(({ partitionIndex: partition, partitionSize: bytes, tiers: [tiers] }) => {
-        const growth = tiers && {
-          ageMs: (Math.max(1, bytes) / Math.max(1, tiers.bytesPerDay)) * DAY_MS,
-          retentionMs: tiers.localRetentionMs,
-          retentionBytes: tiers.localRetentionBytes
-        }
-        return { topic: name, partition, bytes, ...(growth && { growth }) }
-      })
-    )
+    const replicas = flattenNamed(topics).map(({ topic, partition, partitionSize: bytes, tiers: [tiers] }) => {
+      const growth = tiers && {
+        ageMs: (Math.max(1, bytes) / Math.max(1, tiers.bytesPerDay)) * DAY_MS,
+        retentionMs: tiers.localRetentionMs,
+        retentionBytes: tiers.localRetentionBytes
+      }
+      return { topic, partition, bytes, ...(growth && { growth }) }
+    })
     return [
       {
         broker,

@@ -4,7 +4,7 @@ import { listed } from '../../../protocol/listing.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import { plural } from '../quantities.ts'
 import type { Remote } from '../requests/remote.ts'
-import { type PartitionInfo, type TopicInfo, topicsOf } from '../requests/topics.ts'
+import { allPartitions, type PartitionInfo, type TopicInfo, topicsOf } from '../requests/topics.ts'
 import { intolerance, type Minimums, minimumsOf } from '../write-tolerance.ts'
 import { isOut, type NodeState, type Nodes } from './conditions.ts'
 import { type Finding, unchecked } from './finding.ts'
@@ -21,9 +21,7 @@ export async function checkPartitions(
 ): Promise<readonly Finding[]> {
   // Internal topics are sorted last, because a finding names only the first few partitions.
   const topics = [...(await topicsOf(remote, null))].sort((a, b) => Number(a.isInternal) - Number(b.isInternal))
-  const all = topics.flatMap(({ name, partitions }) =>
-    partitions.map(each => ({ ...each, topic: name, name: `${name}-${each.partition}` }))
-  )
+  const all = allPartitions(topics).map(each => ({ ...each, name: `${each.topic}-${each.partition}` }))
   if (!found.hasController) return withoutController(all, found.nodes)
   const behind = all.filter(each => each.isr.length < each.replicas.length)
   const minimum = await minimumsOf(remote, topics)

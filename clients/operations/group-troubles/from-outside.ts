@@ -14,7 +14,7 @@ import { classicPartitions } from '../requests/group-types.ts'
 import { committedOffsets, listedGroups, type Position } from '../requests/groups.ts'
 import { boundsOf } from '../requests/places.ts'
 import type { Remote } from '../requests/remote.ts'
-import { keyOf, topicsOf } from '../requests/topics.ts'
+import { allPartitions, keyOf, topicsOf } from '../requests/topics.ts'
 
 export type DescribedEntry = ResponseOf<typeof describeGroups>['groups'][number]
 
@@ -41,11 +41,7 @@ export async function judgeFromOutside(remote: Remote, all: readonly DescribedEn
     return { entry, members, committed, topics: new Set(topics) }
   })
   const names = new Set(groups.flatMap(each => [...each.topics]))
-  const led = (await topicsOf(remote, null))
-    .filter(each => names.has(each.name))
-    .flatMap(({ name: topic, partitions }) =>
-      partitions.filter(each => each.leader >= 0).map(({ partition }) => ({ topic, partition }))
-    )
+  const led = allPartitions(await topicsOf(remote, null)).filter(each => names.has(each.topic) && each.leader >= 0)
   const bounds = await boundsOf(remote, led, 'read_committed')
   return new Map(groups.map(each => [each.entry.groupId, verdictOn(each, bounds)]))
 }

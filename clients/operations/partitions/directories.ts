@@ -1,10 +1,12 @@
 // The log directories of brokers, and moves of replicas between the directories of one broker (KIP-113).
+
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { alterReplicaLogDirs } from '../../../protocol/messages/alter-replica-log-dirs.ts'
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
+import { byName, flattenNamed } from '../../cluster/by-topic.ts'
 import { type Requests, ResponseError } from '../requests/remote.ts'
 import { keyOf } from '../requests/topics.ts'
 
@@ -62,12 +64,13 @@ export async function directoriesOf(remote: Requests, broker: BrokerId): Promise
     spareBytes: each.spareBytes < 0 ? null : each.spareBytes,
     deletedBytes: each.deletedBytes,
     device: each.device,
-    replicas: each.topics
-      .flatMap(({ name: topic, partitions }) =>
-        partitions.map(({ partitionIndex: partition, partitionSize: bytes, isFutureKey: isFuture }) => {
-          return { topic, partition, bytes, isFuture }
-        })
-      )
+    replicas: flattenNamed(each.topics)
+      .map(({ topic, partition, partitionSize: bytes, isFutureKey: isFuture }) => ({
+        topic,
+        partition,
+        bytes,
+        isFuture
+      }))
       .sort((a, b) => a.topic.localeCompare(b.topic, 'en') || a.partition - b.partition)
   }))
 }
@@ -106,9 +109,7 @@ export async function beginDirectoryMoves(
 ): Promise<ReadonlyMap<string, string>> {
   const dirs = [...groupedBy(moves, each => each.to)].map(([path, list]) => ({
     path,
-    topics: [...groupedBy(list, each => each.topic)].map(([name, ofTopic]) => {
-      return { name, partitions: ofTopic.map(each => each.partition) }
-    })
+    topics: byName(list, each => each.partition)
   }))
   const { results } = await remote.persist(() => remote.to(broker, alterReplicaLogDirs, { dirs }))
   const refusals = new Map<string, string>()

@@ -64,6 +64,9 @@ export async function topicsOf(remote: Requests, names: readonly string[] | null
   })
 }
 
+export const allPartitions = (topics: readonly TopicInfo[]): (TopicPartition & PartitionInfo)[] =>
+  topics.flatMap(({ name, partitions }) => partitions.map(each => ({ topic: name, ...each })))
+
 /** Throws ERR_REQUEST_FAILED for a topic that only brokers may write to. Brokers create these topics when they need them,
  *  so the name is refused even if the topic does not exist. */
 export function checkWritable(name: string): void {

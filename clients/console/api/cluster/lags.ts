@@ -9,7 +9,7 @@ import { isOnSchedule } from '../../../operations/queue-status.ts'
 import { unlessDenied } from '../../../operations/requests/denied.ts'
 import { lagOf } from '../../../operations/requests/groups.ts'
 import type { Remote } from '../../../operations/requests/remote.ts'
-import { keyOf, topicsOf } from '../../../operations/requests/topics.ts'
+import { allPartitions, keyOf, topicsOf } from '../../../operations/requests/topics.ts'
 import type { Group } from '../../contract/groups.ts'
 import { joined, type LagPoint } from './history.ts'
 
@@ -192,10 +192,8 @@ async function queuesAmong(remote: Remote, groups: readonly ExaminedGroup[], beh
 }
 
 async function leaderlessPartitions(remote: Remote): Promise<ReadonlySet<string>> {
-  const keys = (await topicsOf(remote, null)).flatMap(({ name: topic, partitions }) =>
-    partitions.filter(each => each.leader < 0).map(({ partition }) => keyOf({ topic, partition }))
-  )
-  return new Set(keys)
+  const all = allPartitions(await topicsOf(remote, null))
+  return new Set(all.filter(each => each.leader < 0).map(keyOf))
 }
 
 function timeKey(group: string, partition: TopicPartition): string {

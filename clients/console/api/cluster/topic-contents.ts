@@ -10,7 +10,7 @@ import type { BrokerId, Offset, TopicPartition } from '../../../../protocol/type
 import { flattenNamed } from '../../../cluster/by-topic.ts'
 import { RESOURCE_TYPES } from '../../../operations/requests/configs.ts'
 import type { Remote } from '../../../operations/requests/remote.ts'
-import { askInParts, END, keyOf, START, type TopicInfo } from '../../../operations/requests/topics.ts'
+import { allPartitions, askInParts, END, keyOf, START, type TopicInfo } from '../../../operations/requests/topics.ts'
 import type { TopicRow } from '../../contract/contract.ts'
 import { OF_ONE_BROKER } from './one-broker.ts'
 
@@ -21,8 +21,7 @@ const PARTITIONS_MAX = 5000
 
 /** Returns one entry for each topic, in their order. */
 export async function contentsOf(remote: Remote, topics: readonly TopicInfo[]): Promise<readonly Contents[]> {
-  const led = topics
-    .flatMap(({ name, partitions }) => partitions.map(({ partition, leader }) => ({ topic: name, partition, leader })))
+  const led = allPartitions(topics)
     .filter(each => each.leader >= 0)
     .slice(0, PARTITIONS_MAX)
   const offsetsAt = async (timestamp: number): Promise<ReadonlyMap<string, Offset>> => {

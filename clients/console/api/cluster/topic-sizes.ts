@@ -4,6 +4,7 @@ import { ignoreFailure } from '../../../../protocol/failure.ts'
 import { describeLogDirs } from '../../../../protocol/messages/describe-log-dirs.ts'
 import type { ResponseOf } from '../../../../protocol/schema.ts'
 import type { BrokerId } from '../../../../protocol/types.ts'
+import { flattenNamed } from '../../../cluster/by-topic.ts'
 import type { Remote } from '../../../operations/requests/remote.ts'
 import { keyOf } from '../../../operations/requests/topics.ts'
 import { OF_ONE_BROKER } from './one-broker.ts'
@@ -25,16 +26,16 @@ export async function topicSizes(remote: Remote): Promise<Sizes> {
   const countedInStore = new Set<string>()
   await Promise.all(
     brokers.map(async ({ nodeId }) => {
-      for (const { name, partitions } of await replicasOn(remote, nodeId, null)) {
-        for (const { partitionIndex: partition, partitionSize, tiers } of partitions) {
-          topics.set(name, (topics.get(name) ?? 0) + partitionSize)
-          const key = keyOf({ topic: name, partition })
-          replicas.set(key, (replicas.get(key) ?? new Map<BrokerId, number>()).set(nodeId, partitionSize))
-          // All replicas of a partition report the same remote log.
-          if (tiers[0] === undefined || countedInStore.has(key)) continue
-          countedInStore.add(key)
-          store.set(name, (store.get(name) ?? 0) + tiers[0].remoteBytes)
-        }
+      for (const { topic: name, partition, partitionSize, tiers } of flattenNamed(
+        await replicasOn(remote, nodeId, null)
+      )) {
+        topics.set(name, (topics.get(name) ?? 0) + partitionSize)
+        const key = keyOf({ topic: name, partition })
+        replicas.set(key, (replicas.get(key) ?? new Map<BrokerId, number>()).set(nodeId, partitionSize))
+        // All replicas of a partition report the same remote log.
+        if (tiers[0] === undefined || countedInStore.has(key)) continue
+        countedInStore.add(key)
+        store.set(name, (store.get(name) ?? 0) + tiers[0].remoteBytes)
       }
     })
   )

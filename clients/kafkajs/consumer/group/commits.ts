@@ -6,8 +6,7 @@ import { offsetCommit } from '../../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
 import type { TopicPartition, Uuid } from '../../../../protocol/types.ts'
 import { withBigint } from '../../../cluster/bigints.ts'
-import type { ByKey } from '../../../cluster/by-topic.ts'
-import { byTopic, flatten, keyOf } from '../../../cluster/by-topic.ts'
+import { type ByKey, byTopic, flatten, flattenNamed, keyOf } from '../../../cluster/by-topic.ts'
 import type { Connection } from '../../../cluster/connection.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
 import { isLost } from '../../../cluster/errors.ts'
@@ -221,25 +220,11 @@ export class Commits {
         ])
       )
       this.#coordinator.check(response.errorCode)
-      for (const { name: topic, partitions } of response.topics) {
-        for (const {
-          partitionIndex: partition,
-          committedOffset,
-          committedLeaderEpoch,
-          metadata,
-          errorCode
-        } of partitions) {
-          const position = {
-            topic,
-            partition,
-            offset: Number(committedOffset),
-            leaderEpoch: committedLeaderEpoch,
-            metadata
-          }
-          positions.set(keyOf(position), position)
-          if (errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT) positions.delete(keyOf(position))
-          else this.#coordinator.check(errorCode)
-        }
+      for (const each of flattenNamed(response.topics)) {
+        const { topic, partition, committedOffset, committedLeaderEpoch: leaderEpoch, metadata, errorCode } = each
+        positions.set(keyOf(each), { topic, partition, offset: Number(committedOffset), leaderEpoch, metadata })
+        if (errorCode === ErrorCode.UNSTABLE_OFFSET_COMMIT) positions.delete(keyOf(each))
+        else this.#coordinator.check(errorCode)
       }
       return positions
     })
