@@ -15,7 +15,7 @@ import type { GroupInfo } from './requests/group-types.ts'
 import { lagOf, type Position, positionsOf } from './requests/groups.ts'
 import { boundsOf } from './requests/places.ts'
 import { type Remote, ResponseError } from './requests/remote.ts'
-import { allPartitions, END, keyOf, offsetsAt, type TopicInfo, topicsOf } from './requests/topics.ts'
+import { allPartitions, END, keyOf, offsetsAt, queriesAt, type TopicInfo, topicsOf } from './requests/topics.ts'
 
 const READS_AT_ONCE = 32
 /** For one position. A large aborted transaction must not hold up the whole report. */
@@ -57,10 +57,7 @@ export async function endsOf(
 ): Promise<ReadonlyMap<string, Offset>> {
   const all = new Map(partitions.map(({ topic, partition }) => [keyOf({ topic, partition }), { topic, partition }]))
   const led = await ledPartitions(remote, [...all.values()])
-  const found = await offsetsAt(
-    remote,
-    led.map(each => ({ ...each, timestamp: END }))
-  )
+  const found = await offsetsAt(remote, queriesAt(led, END))
   return new Map(found.map(each => [keyOf(each), each.offset]))
 }
 

@@ -22,7 +22,7 @@ import { readSpans } from './requests/reader.ts'
 import { hasErrorCode, type Remote } from './requests/remote.ts'
 import { setShareOffsets } from './requests/share-offsets.ts'
 import { deletionWarnings, spansOf } from './requests/spans.ts'
-import { allPartitions, keyOf, offsetsAt, topicsOf } from './requests/topics.ts'
+import { allPartitions, keyOf, offsetsAt, queriesAt, topicsOf } from './requests/topics.ts'
 import { discardedEndOf, discardText, jobsText, unfinishedJobs } from './unfinished-jobs.ts'
 
 /** A distance from the committed offset. */
@@ -234,10 +234,7 @@ async function shifted(
   if (by.kind === 'records') return positions.map(each => inside(each, each.offset + by.count))
   const known = await timesAt(remote, positions, 'any')
   const times = await Promise.all(positions.map((each, index) => known[index] ?? timeInStore(remote, each)))
-  const newest = await offsetsAt(
-    remote,
-    positions.map(({ topic, partition }) => ({ topic, partition, timestamp: NEWEST }))
-  )
+  const newest = await offsetsAt(remote, queriesAt(positions, NEWEST))
   const newestTimes = new Map(newest.map(each => [keyOf(each), each.timestamp]))
   const found = await offsetsAt(
     remote,

@@ -4,7 +4,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { byTopicAndPartition, ledPartitions } from './group-positions.ts'
 import type { Remote } from './requests/remote.ts'
-import { END, type ListedOffset, listedOffsets } from './requests/topics.ts'
+import { END, type ListedOffset, listedOffsets, queriesAt } from './requests/topics.ts'
 
 export interface QueuePartition extends TopicPartition {
   readonly waiting: number
@@ -77,7 +77,7 @@ export async function leaderViews(
   includeLastErrors = false
 ): Promise<LeaderView[]> {
   const led = await ledPartitions(remote, partitions)
-  const queries = led.map(({ topic, partition }) => ({ topic, partition, timestamp: END }))
+  const queries = queriesAt(led, END)
   return (await listedOffsets(remote, queries, { shareGroupId: group, includeLastErrors }))
     .flatMap(({ topic, partition, offset, sharePartitions }) =>
       sharePartitions.map(view => ({ ...view, topic, partition, highWatermark: offset }))

@@ -12,7 +12,15 @@ import { hasErrorCode, type Remote, type RemoteOptions } from '../operations/req
 import { setShareOffsets, shareOffsets } from '../operations/requests/share-offsets.ts'
 import { timeLimits } from '../operations/requests/time-limits.ts'
 import { together } from '../operations/requests/together.ts'
-import { END, offsetsAt, START, type TopicInfo, topicsOf } from '../operations/requests/topics.ts'
+import {
+  allPartitions,
+  END,
+  offsetsAt,
+  queriesAt,
+  START,
+  type TopicInfo,
+  topicsOf
+} from '../operations/requests/topics.ts'
 import { requestDefaults } from './defaults.ts'
 import type { QueueOptions } from './options.ts'
 import { applyPolicy, untilApplied } from './policy.ts'
@@ -98,11 +106,7 @@ async function setStarts(
   const { group, from } = options
   if (topics.length === 0 || (from === undefined && (await unlessDenied(resetSetting(remote, group), null))?.isSetHere))
     return
-  const timestamp = from === 'end' ? END : START
-  const queries = topics.flatMap(({ name, partitions }) =>
-    partitions.map(({ partition }) => ({ topic: name, partition, timestamp }))
-  )
-  const offsets = await offsetsAt(remote, queries)
+  const offsets = await offsetsAt(remote, queriesAt(allPartitions(topics), from === 'end' ? END : START))
   try {
     await setShareOffsets(remote, group, offsets, { isInitial: true })
   } catch (error) {

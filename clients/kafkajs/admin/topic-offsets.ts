@@ -3,7 +3,7 @@ import type { Logger, SeekEntry } from 'kafkajs'
 import type { TopicPartition } from '../../../protocol/types.ts'
 import type { Requests } from '../../cluster/requests.ts'
 import { requestTrim } from '../../operations/requests/topic-changes.ts'
-import { END, offsetsAt, START } from '../../operations/requests/topics.ts'
+import { END, offsetsAt, queriesAt, START } from '../../operations/requests/topics.ts'
 import { errorOf, nonRetriable } from '../errors.ts'
 import { int64Of, type OptionsOf, TIMEOUT_MS } from './arguments.ts'
 import { newError, type Outcome, settle } from './failures.ts'
@@ -37,11 +37,7 @@ export async function fetchTopicOffsetsByTimestamp(
 }
 
 async function lookUp(requests: Requests, partitions: readonly TopicPartition[], timestamp: number) {
-  const found = await offsetsAt(
-    requests,
-    partitions.map(each => ({ ...each, timestamp })),
-    'read_committed'
-  )
+  const found = await offsetsAt(requests, queriesAt(partitions, timestamp), 'read_committed')
   return new Map(found.map(each => [each.partition, each.offset]))
 }
 

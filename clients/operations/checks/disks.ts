@@ -12,7 +12,7 @@ import { bytesText, plural } from '../quantities.ts'
 import { ofTopic, settingsOf } from '../requests/configs.ts'
 import { isDenied } from '../requests/denied.ts'
 import { mayPass, type Remote } from '../requests/remote.ts'
-import { keyOf, offsetsAt } from '../requests/topics.ts'
+import { keyOf, offsetsAt, queriesAt } from '../requests/topics.ts'
 import type { Nodes } from './conditions.ts'
 import type { Finding } from './finding.ts'
 import { type Survey, statusesOf } from './observations.ts'
@@ -209,10 +209,7 @@ async function growthOf(
   const led = await ledPartitions(remote, partitions)
   const names = [...new Set(led.map(each => each.topic))]
   const [oldest, settings] = await Promise.all([
-    offsetsAt(
-      remote,
-      led.map(({ topic, partition }) => ({ topic, partition, timestamp: 0 }))
-    ),
+    offsetsAt(remote, queriesAt(led, 0)),
     settingsOf(remote, names.map(ofTopic), SETTINGS)
   ])
   const byTopic = new Map(

@@ -5,7 +5,7 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../../protocol/types.ts'
 import { type Bounds, type Lookups, type Place, parseIsoTime, resolvePlaces } from '../ranges.ts'
 import type { Remote, Requests } from './remote.ts'
-import { END, type FoundOffset, type Isolation, keyOf, listedOffsets, offsetsAt, START } from './topics.ts'
+import { END, type Isolation, keyOf, listedOffsets, offsetsAt, queriesAt, START } from './topics.ts'
 
 export const PLACES = 'an offset (4), the last records (-10), a time (2026-12-18T09:00), an age (2h), start or end'
 
@@ -72,22 +72,15 @@ export async function boundsOf(
   partitions: readonly TopicPartition[],
   isolation?: Isolation
 ): Promise<readonly Bounds[]> {
-  const [starts, ends] = await Promise.all(
-    [START, END].map(timestamp => {
-      const queries = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp }))
-      return offsetsAt(remote, queries, isolation)
-    })
-  )
-  const startOf = byPartition(starts)
-  const endOf = byPartition(ends)
+  const offsetsFor = async (timestamp: number): Promise<ReadonlyMap<string, Offset>> => {
+    const found = await offsetsAt(remote, queriesAt(partitions, timestamp), isolation)
+    return new Map(found.map(each => [keyOf(each), each.offset]))
+  }
+  const [startOf, endOf] = await Promise.all([offsetsFor(START), offsetsFor(END)])
   return partitions.map(each => {
     const { topic, partition } = each
     return { topic, partition, start: startOf.get(keyOf(each)) ?? 0, end: endOf.get(keyOf(each)) ?? 0 }
   })
-}
-
-function byPartition(found: readonly FoundOffset[] = []): ReadonlyMap<string, Offset> {
-  return new Map(found.map(each => [keyOf(each), each.offset]))
 }
 
 /** Returns the offset of a place in each partition, in the order of `bounds`. A place before the start or after the end
@@ -99,7 +92,7 @@ export async function offsetsOf(remote: Remote, place: Place, bounds: readonly B
 /** `isolation` is that of the reader. A leader searches its log for half of `timeoutMs` at most. */
 export function lookupsOf(remote: Requests, isolation: Isolation = 'read_committed', timeoutMs?: number): Lookups {
   const ask = async (partitions: readonly TopicPartition[], timestamp: number, fields = {}) => {
-    const queries = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp }))
+    const queries = queriesAt(partitions, timestamp)
     const found = new Map((await listedOffsets(remote, queries, fields)).map(each => [keyOf(each), each]))
     return partitions.map(each => found.get(keyOf(each)))
   }

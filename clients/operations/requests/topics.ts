@@ -116,6 +116,10 @@ export async function offsetsAt(
   return listed.map(({ topic, partition, offset, timestamp }) => ({ topic, partition, offset, timestamp }))
 }
 
+/** The queries for one timestamp in all these partitions. */
+export const queriesAt = (partitions: readonly TopicPartition[], timestamp: number): OffsetQuery[] =>
+  partitions.map(({ topic, partition }) => ({ topic, partition, timestamp }))
+
 export type ListedOffset = TopicPartition & ResponseOf<typeof listOffsets>['topics'][number]['partitions'][number]
 type RequestFields = Pick<
   RequestDraft<typeof listOffsets>,

@@ -11,7 +11,7 @@ import { ofTopic, settingsOf } from '../../../operations/requests/configs.ts'
 import { unlessDenied } from '../../../operations/requests/denied.ts'
 import { boundsOf } from '../../../operations/requests/places.ts'
 import type { Remote } from '../../../operations/requests/remote.ts'
-import { keyOf, offsetsAt, type TopicInfo, topicsOf } from '../../../operations/requests/topics.ts'
+import { keyOf, offsetsAt, queriesAt, type TopicInfo, topicsOf } from '../../../operations/requests/topics.ts'
 import { ignoredRetention } from '../../../operations/retention-change.ts'
 import { addPartitions, createEach, deleteEach } from '../../../operations/topics.ts'
 import { SettingsResult, Topic, TopicChange, TopicDraft, TopicList, type TopicRow } from '../../contract/contract.ts'
@@ -241,10 +241,7 @@ function retentionOf(settings: readonly { readonly name: string; readonly value:
 
 async function oldestTime(remote: Remote, led: readonly { topic: string; partition: number }[]) {
   if (led.length === 0 || led.length > ASKED_MAX) return null
-  const found = await offsetsAt(
-    remote,
-    led.map(each => ({ ...each, timestamp: FIRST_TIME }))
-  )
+  const found = await offsetsAt(remote, queriesAt(led, FIRST_TIME))
   const times = found.map(each => each.timestamp).filter(each => each >= 0)
   return times.length === 0 ? null : Math.min(...times)
 }
