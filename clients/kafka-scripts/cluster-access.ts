@@ -57,11 +57,7 @@ export async function withCluster<T>(
     ...timeLimits(properties, origin)
   }
   const remote = await whenReachable(() => Remote.connect(options), waitMs ?? options.apiTimeoutMs ?? WAIT_MS)
-  try {
-    return await action(remote)
-  } finally {
-    remote.close()
-  }
+  return await remote.closingAfter(action)
 }
 
 async function whenReachable(connect: () => Promise<Remote>, waitMs: number): Promise<Remote> {

@@ -121,11 +121,7 @@ export async function withRemote<T>(
   }
   const connecting = given === null ? connectToDefault(options) : Remote.connect(options)
   const remote = await connecting.catch(error => withAdvice(error, profile))
-  try {
-    return await action(remote, properties)
-  } finally {
-    remote.close()
-  }
+  return await remote.closingAfter(() => action(remote, properties))
 }
 
 async function connectToDefault(options: RemoteOptions): Promise<Remote> {

@@ -118,11 +118,7 @@ async function applyTo(nodes: readonly NodeLayout[], secured: SecuredCluster | n
   const addresses = nodes.map(({ host, port, brokerPort }) => ({ host, port: brokerPort ?? port }))
   const remote = await Remote.connect({ addresses, ...(secured && { network: secured.network }) })
   const target = { brokers: nodes.length, administrator: secured?.administrator.name }
-  try {
-    await apply(remote, target, line => say(printable(line)))
-  } finally {
-    remote.close()
-  }
+  await remote.closingAfter(() => apply(remote, target, line => say(printable(line))))
 }
 
 async function openConsole(cluster: LocalCluster): Promise<string | null> {

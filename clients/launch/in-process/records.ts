@@ -87,11 +87,7 @@ export function inspectionOf(access: Access): Inspection {
 export async function withRemote<T>(access: Access, work: (remote: Remote) => Promise<T>): Promise<T> {
   const network = await clientNetwork(access.properties())
   const remote = await Remote.connect({ addresses: access.addresses, network, clientId: KIT_CLIENT_ID })
-  try {
-    return await work(remote)
-  } finally {
-    remote.close()
-  }
+  return await remote.closingAfter(work)
 }
 
 /** Creates the topics that do not exist. */

@@ -135,10 +135,6 @@ export function reasonInOutage(error: MoldauError, nodes: Nodes): string {
 export async function examine(remote: Remote, silenceMs?: number): Promise<readonly NamedFinding[]> {
   const diagnosis = await diagnose(remote, silenceMs)
   const reader = await readerFor(remote, diagnosis)
-  try {
-    const findings = ordered(diagnosis.causes, await runChecks(reader, diagnosis, ALL_CHECKS))
-    return findings.map(({ about, ...finding }) => finding)
-  } finally {
-    reader.close()
-  }
+  const checked = await reader.closingAfter(() => runChecks(reader, diagnosis, ALL_CHECKS))
+  return ordered(diagnosis.causes, checked).map(({ about, ...finding }) => finding)
 }

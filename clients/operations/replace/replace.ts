@@ -57,11 +57,7 @@ export async function replaceTopic<Origin>(
   watch: Watch = {}
 ): Promise<Replaced> {
   const remote = await outer.another({ clientId: REPLACING_CLIENT_ID })
-  try {
-    return await new Replacement(remote, recovery, watch).run()
-  } finally {
-    remote.close()
-  }
+  return await remote.closingAfter(() => new Replacement(remote, recovery, watch).run())
 }
 
 export function boundsOfAll(

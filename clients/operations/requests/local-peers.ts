@@ -17,10 +17,6 @@ export async function localPeersOf(first: Address): Promise<Address[]> {
 
 async function isPeer(candidate: Address, first: Address): Promise<boolean> {
   const remote = await Remote.connect({ addresses: [candidate], ...LIMITS })
-  try {
-    const { brokers } = await remote.any(describeCluster, { includeFencedBrokers: true })
-    return [first, candidate].every(({ port }) => brokers.some(each => isLoopback(each.host) && each.port === port))
-  } finally {
-    remote.close()
-  }
+  const { brokers } = await remote.closingAfter(() => remote.any(describeCluster, { includeFencedBrokers: true }))
+  return [first, candidate].every(({ port }) => brokers.some(each => isLoopback(each.host) && each.port === port))
 }

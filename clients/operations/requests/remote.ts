@@ -96,6 +96,15 @@ export class Remote extends ClusterRequests {
     this.cluster.close()
   }
 
+  /** Closes the client when `work` has ended. */
+  async closingAfter<T>(work: (remote: Remote) => Promise<T>): Promise<T> {
+    try {
+      return await work(this)
+    } finally {
+      this.close()
+    }
+  }
+
   /** The address of the broker that gets the requests of `any`. */
   get address(): Address {
     return (this.current as Broker).address

@@ -46,10 +46,14 @@ export class ChangingClients {
   }
 
   #close(address: string): void {
-    this.#clients.get(address)?.then(
-      remote => remote.close(),
-      () => {}
-    )
+    closeWhenConnected(this.#clients.get(address))
     this.#clients.delete(address)
   }
+}
+
+export function closeWhenConnected(connecting: Promise<Remote> | null | undefined): void {
+  connecting?.then(
+    remote => remote.close(),
+    () => {}
+  )
 }

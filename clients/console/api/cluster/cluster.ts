@@ -22,7 +22,7 @@ import { Previews } from '../previews.ts'
 import { Replays } from '../records/replays.ts'
 import { Writes } from '../records/writes.ts'
 import { Cached } from './cached.ts'
-import { ChangingClients } from './changing-clients.ts'
+import { ChangingClients, closeWhenConnected } from './changing-clients.ts'
 import { groupFindings } from './group-findings.ts'
 import { trafficHistory } from './history.ts'
 import { Lags } from './lags.ts'
@@ -198,10 +198,7 @@ export class ClusterAccess {
   #disconnect(): void {
     this.nodes.reset()
     this.changing.close()
-    this.#remote?.then(
-      remote => remote.close(),
-      () => {}
-    )
+    closeWhenConnected(this.#remote)
     this.#remote = null
   }
 

@@ -1,8 +1,10 @@
 // The latest survey of the nodes, and a client that knows from it which brokers not to wait for.
+
 import { setTimeout as pause } from 'node:timers/promises'
 import { type Diagnosis, diagnose, isOutage, readerFor, unusable } from '../../../operations/checks/index.ts'
 import type { Remote } from '../../../operations/requests/remote.ts'
 import { Cached } from './cached.ts'
+import { closeWhenConnected } from './changing-clients.ts'
 
 const KEEP_MS = 2000
 /** In an outage, a request waits for figures until it is this old, but for at least SHORTEST_WAIT_MS. */
@@ -66,17 +68,14 @@ export class Surveys {
   }
 
   #closeReader(): void {
-    this.#reader?.remote.then(
-      remote => remote.close(),
-      () => {}
-    )
+    closeWhenConnected(this.#reader?.remote)
     this.#reader = null
   }
 
   async #survey(): Promise<Diagnosis> {
     // A new connection, because the shared one may be held up by a request that waits for a controller.
     const remote = await this.#connect()
-    const found = await diagnose(remote).finally(() => remote.close())
+    const found = await remote.closingAfter(diagnose)
     const conditions = JSON.stringify([found.nodes, found.hasController, found.causes.length])
     if (this.#conditions !== null && conditions !== this.#conditions) this.#onChange()
     this.#conditions = conditions
