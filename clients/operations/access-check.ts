@@ -6,7 +6,7 @@ import { addressOf } from '../../protocol/address-ranges.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { aclText, coded, listAcls, type NamedAcl, named, resourceText } from './requests/acls.ts'
-import { settingsOf } from './requests/configs.ts'
+import { ofBroker, settingsOf } from './requests/configs.ts'
 import { type Remote, ResponseError } from './requests/remote.ts'
 
 export interface AccessQuestion {
@@ -107,8 +107,7 @@ export async function authorizerSettings(remote: Remote): Promise<Omit<AccessRul
   const [broker] = (await remote.metadata([])).brokers
   if (broker === undefined) return hidden
   try {
-    const resource = { type: 'broker', name: String(broker.nodeId) } as const
-    const [settings = []] = await settingsOf(remote, [resource], [SUPER_USERS, ALLOW_EVERYONE])
+    const [settings = []] = await settingsOf(remote, [ofBroker(broker.nodeId)], [SUPER_USERS, ALLOW_EVERYONE])
     const values = Object.fromEntries(settings.map(each => [each.name, each.value]))
     const { [SUPER_USERS]: superUsers = '', [ALLOW_EVERYONE]: allows = 'false' } = values
     return { superUsers, allowsIfNoAcl: allows === null ? null : allows.toLowerCase() === 'true' }

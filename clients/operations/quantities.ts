@@ -40,3 +40,5 @@ export function durationText(ms: number): string {
 export function plural(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`
 }
+
+export const sum = (amounts: readonly number[]): number => amounts.reduce((total, each) => total + each, 0)

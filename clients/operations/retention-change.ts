@@ -6,7 +6,7 @@ import { listed } from '../../protocol/listing.ts'
 import { ConfigSource } from '../../protocol/messages/describe-configs.ts'
 import { internalLoss, schemasTopicOf } from './internal.ts'
 import { directoriesOf } from './partitions/directories.ts'
-import { bytesText, durationText } from './quantities.ts'
+import { bytesText, durationText, sum } from './quantities.ts'
 import type { Bounds } from './ranges.ts'
 import { type Resource, settingsOf } from './requests/configs.ts'
 import { boundsOf } from './requests/places.ts'
@@ -182,10 +182,6 @@ function reasonsOf({ ms, bytes, isCompacted }: Limits): string[] {
     ...(bytes < NONE ? [`the oldest beyond ${bytesText(bytes)} in a partition`] : []),
     ...(isCompacted ? ['all but the last of each key'] : [])
   ]
-}
-
-function sum(amounts: readonly number[]): number {
-  return amounts.reduce((total, each) => total + each, 0)
 }
 
 /** A warning if a topic has just got a limit that its cleanup policy ignores. */

@@ -1,11 +1,13 @@
 // `moldau dev`: a cluster of real brokers on this machine, to try out failures. Ctrl-C stops all brokers cleanly, and a
 // second Ctrl-C ends them at once. If a broker cannot start, the command ends with that broker's error.
+
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { openLocalConsole, USUAL_PORT } from '../../../broker/net/local-console.ts'
 import { onEndSignals } from '../../../broker/runtime/signals.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { Latch } from '../../cluster/waiting.ts'
 import { printable } from '../../commands/base/print.ts'
 import { Remote } from '../../operations/requests/remote.ts'
 import type { LocalApply } from '../local-apply.ts'
@@ -94,16 +96,16 @@ async function run(
       if (apply !== null) await applyTo(nodes, secured, apply)
       return isInSync
     })
-    const outcome = await Promise.race([prepared, failed, ended.asked])
+    const outcome = await Promise.race([prepared, failed, ended.opened.then(() => 'asked' as const)])
     if (outcome !== 'asked') {
       isReady = true
       const tookMs = performance.now() - startedAt
       greet(cluster, { ...options, secured, takenPorts, consoleUrl, logFile: log.path, tookMs })
       if (!outcome) say('has replicas that are not in sync yet; status shows more')
-      listen(orders, ended.ask)
+      listen(orders, () => ended.open())
     }
     log.release()
-    await ended.asked
+    await ended.opened
     orders.end()
     say('stopping')
     await Promise.all([cluster.stop(), started.catch(() => {})])
@@ -127,26 +129,14 @@ async function openConsole(cluster: LocalCluster): Promise<string | null> {
   return await openLocalConsole(() => cluster.places().flatMap(each => each.consolePort ?? []))
 }
 
-interface Ending {
-  readonly asked: Promise<'asked'>
-  readonly ask: () => void
-}
-
-function endOnSignals(cluster: LocalCluster): Ending {
-  let wasAsked = false
-  let ask: () => void = () => {}
-  const asked = new Promise<'asked'>(resolve => {
-    ask = () => {
-      wasAsked = true
-      resolve('asked')
-    }
-  })
+function endOnSignals(cluster: LocalCluster): Latch {
+  const ending = new Latch()
   onEndSignals(process, ['SIGINT', 'SIGTERM', 'SIGHUP'], code => {
-    if (!wasAsked) return ask()
+    if (!ending.isOpen) return ending.open()
     say('exits immediately')
     void cluster.kill().then(() => process.exit(code))
   })
-  return { asked, ask: () => ask() }
+  return ending
 }
 
 /** Reads one command per line. Without a terminal the cluster runs until it is stopped. */

@@ -5,6 +5,7 @@ import { type Network, nodeNetwork } from '../../../broker/net/network.ts'
 import { METADATA_TOPIC } from '../../../protocol/constants.ts'
 import { describeQuorum } from '../../../protocol/messages/describe-quorum.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
+import { within } from '../../cluster/waiting.ts'
 import { type Connection, connect } from '../../connection.ts'
 
 export interface PartitionView {
@@ -95,13 +96,7 @@ export class Watch {
   }
 
   async #ask<T>(place: Place, limitMs: number, ask: (connection: Connection) => Promise<T>): Promise<T | null> {
-    let timer: NodeJS.Timeout | undefined
-    const late = new Promise<null>(resolve => {
-      timer = setTimeout(() => resolve(null), limitMs)
-    })
-    const asked = this.#open(place).then(ask)
-    const answer = await Promise.race([asked, late]).catch(() => null)
-    clearTimeout(timer)
+    const answer = (await within(limitMs, this.#open(place).then(ask)).catch(() => null)) ?? null
     if (answer === null) this.#forget(place)
     return answer
   }

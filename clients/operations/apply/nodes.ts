@@ -3,7 +3,7 @@ import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { unregister } from '../balance/membership.ts'
-import { alterSettings, type Resource, settingsOf } from '../requests/configs.ts'
+import { alterSettings, ofBroker, settingsOf } from '../requests/configs.ts'
 import { addVoter, checkCandidate, describeQuorum } from '../requests/quorum.ts'
 import type { Remote } from '../requests/remote.ts'
 import { topicsOf } from '../requests/topics.ts'
@@ -13,8 +13,6 @@ const CORDONED = 'cordoned.log.dirs'
 
 /** The node may be starting, or adding itself, so a later attempt may succeed. */
 export class VoterNotAdded extends MoldauError {}
-
-const ofBroker = (id: BrokerId): Resource => ({ type: 'broker', name: String(id) })
 
 export async function planBrokers(remote: Remote, ids: readonly BrokerId[]): Promise<Plan> {
   const { brokers } = await remote.any(describeCluster, { includeFencedBrokers: true })

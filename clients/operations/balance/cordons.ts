@@ -2,13 +2,11 @@
 // cordoned.log.dirs is saved in moldau.balance.cordoned, so that a command on any machine can restore it.
 import { readList } from '../../../broker/config/settings/setting.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
-import { ALL_BROKERS, alterList, alterSettings, type Resource, settingsOf } from '../requests/configs.ts'
+import { ALL_BROKERS, alterList, alterSettings, ofBroker, settingsOf } from '../requests/configs.ts'
 import type { Requests } from '../requests/remote.ts'
 
 const CORDONED = 'moldau.balance.cordoned'
 const DIRECTORIES = 'cordoned.log.dirs'
-
-const ofBroker = (id: BrokerId): Resource => ({ type: 'broker', name: String(id) })
 
 /** Only a running broker can change its settings. */
 async function runningBrokers(remote: Requests): Promise<readonly BrokerId[]> {

@@ -1,8 +1,8 @@
 // Decides from surveys whether a mirror can be promoted without a loss, and says what a promotion at once may lose.
 import { someOf } from '../../../protocol/calls/mirror.ts'
-import { ageText, plural } from '../quantities.ts'
+import { ageText, plural, sum } from '../quantities.ts'
 import { commandText } from '../shell-command.ts'
-import { highest, type MirrorStatus, partitionsOf, reportsOf, type Survey, sum } from './status.ts'
+import { highest, type MirrorStatus, partitionsOf, reportsOf, type Survey } from './status.ts'
 import { troublesOf, troubleText } from './troubles.ts'
 
 export interface Observation {

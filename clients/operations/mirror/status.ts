@@ -1,8 +1,10 @@
 // Merges the reports of all brokers into one status for each mirror. Runs in the browser too.
+
 import type { BrokerMirrors, MirrorReport, PartitionReport, PartitionState } from '../../../protocol/calls/mirror.ts'
 import type { Mirror, Stop } from '../../../protocol/calls/mirror-description.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
+import { sum } from '../quantities.ts'
 import { commandText } from '../shell-command.ts'
 
 export interface Survey {
@@ -218,10 +220,6 @@ function oldest(rounds: readonly { readonly ageMs: number }[]): number | null {
 
 export function highest(numbers: readonly number[]): number | null {
   return numbers.length === 0 ? null : numbers.reduce((a, b) => Math.max(a, b))
-}
-
-export function sum(numbers: readonly number[]): number {
-  return numbers.reduce((a, b) => a + b, 0)
 }
 
 function distinct(texts: readonly string[]): string[] {

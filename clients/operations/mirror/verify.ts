@@ -1,13 +1,15 @@
 // Has all brokers compare their shares of a mirror with its source, and adds up what they have found.
+
 import { randomUUID } from 'node:crypto'
 import { type Difference, someOf, type Verified } from '../../../protocol/calls/mirror.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { pause } from '../../cluster/pause.ts'
+import { sum } from '../quantities.ts'
 import { mayPass, type Requests, ResponseError } from '../requests/remote.ts'
 import { requireUpgraded } from './old-nodes.ts'
 import { askBroker, mirrorCluster, surveyMirrors } from './requests.ts'
-import { type MirrorStatus, partitionsOf, statusOf, sum, withoutPromoted } from './status.ts'
+import { type MirrorStatus, partitionsOf, statusOf, withoutPromoted } from './status.ts'
 import { troublesOf, troubleText } from './troubles.ts'
 
 export interface VerifyOptions {

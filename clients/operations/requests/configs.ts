@@ -21,6 +21,7 @@ export interface Resource {
 
 export const ALL_BROKERS: Resource = { type: 'broker', name: '' }
 export const ofTopic = (name: string): Resource => ({ type: 'topic', name })
+export const ofBroker = (id: BrokerId): Resource => ({ type: 'broker', name: String(id) })
 export const ofGroup = (name: string): Resource => ({ type: 'group', name })
 
 export interface RemoteSetting {

@@ -7,7 +7,7 @@ import { ignoreFailure } from '../../../protocol/failure.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { type Directory, directoriesOf } from '../partitions/directories.ts'
-import { bytesText } from '../quantities.ts'
+import { bytesText, sum } from '../quantities.ts'
 import type { Remote } from '../requests/remote.ts'
 
 export interface Demand {
@@ -32,8 +32,6 @@ export interface SpaceSurvey {
   /** The size of the largest replica of each partition. */
   sizesOf(topic: string): ReadonlyMap<number, number>
 }
-
-const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0)
 
 /** Leaves out the brokers that do not answer, or that the user may not ask. */
 export async function surveySpace(remote: Remote): Promise<SpaceSurvey> {

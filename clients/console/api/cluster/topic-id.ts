@@ -1,11 +1,8 @@
 // Tells a topic from a later one with the same name.
+
 import { MoldauError } from '../../../../protocol/failure.ts'
 import type { Remote } from '../../../operations/requests/remote.ts'
-
-export async function topicIdOf(remote: Remote, name: string): Promise<string> {
-  const { topics } = await remote.persist(() => remote.metadata([name]))
-  return topics[0]?.topicId ?? ''
-}
+import { topicIdOf } from '../records/records.ts'
 
 export async function requireSameTopic(remote: Remote, name: string, id: string): Promise<void> {
   if ((await topicIdOf(remote, name)) === id) return

@@ -1,4 +1,5 @@
 // /api/replays: copies a range of a topic, with a preview and progress.
+
 import { Type } from 'typebox'
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { Claim, changedSincePreview, lastRunOf } from '../../../operations/claims.ts'
@@ -21,8 +22,9 @@ import { type TopicInfo, topicsOf } from '../../../operations/requests/topics.ts
 import { createLike, whenKnown } from '../../../operations/topics.ts'
 import { Replay, ReplayRequest, RunningReplays } from '../../contract/contract.ts'
 import type { ClusterAccess } from '../cluster/cluster.ts'
-import { requireSameTopic, topicIdOf } from '../cluster/topic-id.ts'
+import { requireSameTopic } from '../cluster/topic-id.ts'
 import { filterOf } from '../records/filters.ts'
+import { topicIdOf } from '../records/records.ts'
 import { type Replays, rangeOf } from '../records/replays.ts'
 import { type Route, route, type Surroundings } from './route.ts'
 

@@ -20,8 +20,9 @@ import { deletionOf, type OldestSegment, type Retention } from '../cluster/delet
 import { describedSettings } from '../cluster/described-settings.ts'
 import { changeSettings } from '../cluster/settings-change.ts'
 import { type Contents, contentsOf } from '../cluster/topic-contents.ts'
-import { requireSameTopic, topicIdOf } from '../cluster/topic-id.ts'
+import { requireSameTopic } from '../cluster/topic-id.ts'
 import { replicasOn, type Sizes, storeSizeOf, totalBytes } from '../cluster/topic-sizes.ts'
+import { topicIdOf } from '../records/records.ts'
 import { Deletion, Done, type Route, route } from './route.ts'
 
 type Row = Omit<TopicRow, keyof Contents>
