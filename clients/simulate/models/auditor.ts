@@ -8,6 +8,7 @@ import type { Courier } from '../world/courier.ts'
 import { coordinatorOf } from './coordinator-link.ts'
 import type { Group } from './group.ts'
 import type { Load } from './load.ts'
+import { Stoppable } from './stoppable.ts'
 
 const OFFSET_FETCH_VERSION = 7
 const RESPONSE_TIMEOUT_MS = 3000
@@ -22,22 +23,18 @@ export interface AuditorOptions {
   readonly isCoordinator: (nodeId: number) => boolean
 }
 
-export class Auditor {
+export class Auditor extends Stoppable {
   readonly #o: AuditorOptions
-  #isStopping = false
 
   constructor(options: AuditorOptions) {
+    super()
     this.#o = options
-  }
-
-  stop(): void {
-    this.#isStopping = true
   }
 
   async run(): Promise<void> {
     const { courier, load } = this.#o
     const { clock, random } = courier.room
-    while (!this.#isStopping) {
+    while (!this.isStopping) {
       const isBusy = load.restMs(clock.monotonicMs()) === 0
       await pause(clock, isBusy ? 50 + random.below(900) : 3000)
       await this.#ask()

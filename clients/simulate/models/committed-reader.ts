@@ -16,6 +16,7 @@ import type { Ledger } from '../checkers/replicas/ledger.ts'
 import type { Transactions } from '../checkers/transactions.ts'
 import type { Courier } from '../world/courier.ts'
 import { demand } from '../world/violation.ts'
+import { Stoppable } from './stoppable.ts'
 
 const FETCH_VERSION = 12
 const MAX_WAIT_MS = 2000
@@ -60,23 +61,19 @@ export function* committedBatchesOf(fetched: Fetched): Generator<ReadBatch> {
   }
 }
 
-export class CommittedReader {
+export class CommittedReader extends Stoppable {
   readonly #o: CommittedReaderOptions
-  #isStopping = false
 
   constructor(options: CommittedReaderOptions) {
+    super()
     this.#o = options
-  }
-
-  stop(): void {
-    this.#isStopping = true
   }
 
   /** Follows the topic. Some fetches begin at an earlier offset, which may be inside of a transaction. */
   async run(): Promise<void> {
     const { clock, random } = this.#o.courier.room
     let position = 0
-    while (!this.#isStopping) {
+    while (!this.isStopping) {
       const from = random.below(4) === 0 ? random.below(position) : position
       position = Math.max(position, this.#deliver(from, await this.#fetch(from), []))
       await pause(clock, random.below(400))

@@ -6,26 +6,23 @@ import { encodeRequest } from '../../../protocol/frame.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import type { Room } from '../world/courier.ts'
+import { Stoppable } from './stoppable.ts'
 
 const REQUESTS = 3
 const METADATA_VERSION = 12
 
-export class IdleClient {
+export class IdleClient extends Stoppable {
   readonly #room: Room
   readonly #streams = new Map<number, ByteStream>()
-  #isStopping = false
 
   constructor(room: Room) {
+    super()
     this.#room = room
-  }
-
-  stop(): void {
-    this.#isStopping = true
   }
 
   async run(): Promise<void> {
     const { clock, random, bootstrap } = this.#room
-    while (!this.#isStopping) {
+    while (!this.isStopping) {
       for (const nodeId of bootstrap.keys()) if (!this.#streams.has(nodeId)) this.#open(nodeId)
       await pause(clock, 2000 + random.below(3000))
     }

@@ -2,6 +2,7 @@
 // batch of each producer, but removes the records in that batch if newer records have the same keys. At the end the
 // topic is read from the beginning. The position of the reader only moves when it gets records, as in kafkajs. So every
 // fetch below the high watermark has to return a record.
+
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { batchesOf } from '../../../protocol/records/batch.ts'
@@ -15,6 +16,7 @@ import { demand } from '../world/violation.ts'
 import { createOwnTopic, deliver } from './delivery.ts'
 import type { Load } from './load.ts'
 import { type ProducerId, requestProducerId } from './producer-id.ts'
+import { Stoppable } from './stoppable.ts'
 
 export const KEYED_TOPIC = 'keyed'
 const SETTINGS = {
@@ -37,7 +39,7 @@ const RESPONSE_TIMEOUT_MS = 5000
  *  rising. */
 const IDLE_FETCHES = 20
 
-export class KeyedWriter {
+export class KeyedWriter extends Stoppable {
   readonly #courier: Courier
   readonly #load: Load
   readonly #history: History
@@ -47,22 +49,18 @@ export class KeyedWriter {
   readonly #acked = new Map<string, number | null>()
   #count = 0
   #rounds = 0
-  #isStopping = false
 
   constructor(courier: Courier, load: Load, history: History) {
+    super()
     this.#courier = courier
     this.#load = load
     this.#history = history
   }
 
-  stop(): void {
-    this.#isStopping = true
-  }
-
   async run(): Promise<void> {
     const { clock, random } = this.#courier.room
     await createOwnTopic(this.#courier, KEYED_TOPIC, SETTINGS)
-    while (!this.#isStopping) {
+    while (!this.isStopping) {
       await pause(clock, Math.min(this.#load.restMs(clock.monotonicMs()), 5000) + 500 + random.below(5000))
       await this.#write()
     }
@@ -70,7 +68,7 @@ export class KeyedWriter {
 
   async #write(): Promise<void> {
     const { random } = this.#courier.room
-    const isStopping = (): boolean => this.#isStopping
+    const isStopping = (): boolean => this.isStopping
     if (this.#producer === null || random.below(ROUNDS_OF_A_PRODUCER) === 0) {
       this.#producer = await requestProducerId(this.#courier, this.#history, isStopping)
       this.#sequence = 0

@@ -1,6 +1,7 @@
 // A member of a classic consumer group. It finds its coordinator, joins, reads its partitions from the committed
 // offsets, commits, and sends heartbeats. It joins again when the coordinator tells it to. Sometimes it leaves the
 // group, or stops without leaving.
+
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { heartbeat } from '../../../protocol/messages/heartbeat.ts'
 import { leaveGroup } from '../../../protocol/messages/leave-group.ts'
@@ -11,30 +12,27 @@ import { pause } from '../../../storage/files/pause.ts'
 import type { Known } from './group.ts'
 import { type MemberOptions, type Membership, memberOf } from './joining.ts'
 import { fetchOnce } from './reader.ts'
+import { Stoppable } from './stoppable.ts'
 
 const VERSIONS = { heartbeat: 4, offsetCommit: 8, offsetFetch: 7, leaveGroup: 4 }
 const RESPONSE_TIMEOUT_MS = 4000
 const HEARTBEAT_MS = 1500
 
-export class Member {
+export class Member extends Stoppable {
   readonly #o: MemberOptions
-  #isStopping = false
   /** Number of rebalances that this member has completed. */
   generations = 0
 
   constructor(options: MemberOptions) {
+    super()
     this.#o = options
-  }
-
-  stop(): void {
-    this.#isStopping = true
   }
 
   async run(): Promise<void> {
     const { courier } = this.#o
     const { clock, random } = courier.room
     let memberId = ''
-    while (!this.#isStopping) {
+    while (!this.isStopping) {
       const membership = await memberOf(this.#o, memberId)
       if (membership === null) {
         await pause(clock, 50 + random.below(300))
@@ -67,8 +65,8 @@ export class Member {
     )
     await beating
     // At random, the member leaves the group or stops without leaving it.
-    const chance = this.#isStopping ? 0 : random.below(12)
-    if (chance === 1 || this.#isStopping) await this.#leave(membership)
+    const chance = this.isStopping ? 0 : random.below(12)
+    if (chance === 1 || this.isStopping) await this.#leave(membership)
     return generation.mayStay && chance > 1
   }
 
@@ -105,7 +103,7 @@ export class Member {
     const { nodeId, generationId, memberId } = membership
     while (!generation.isOver) {
       await pause(courier.room.clock, HEARTBEAT_MS)
-      if (this.#isStopping) generation.isOver = true
+      if (this.isStopping) generation.isOver = true
       if (generation.isOver) return
       const request = { groupId: group.groupId, generationId, memberId }
       const answer = await courier.ask(nodeId, heartbeat, VERSIONS.heartbeat, request, RESPONSE_TIMEOUT_MS)

@@ -1,6 +1,7 @@
 // A consumer without a group. It reads a partition from the beginning, and compares every batch with the committed
 // batches. At the end of the log, it sometimes reads old records again. This class also reads all records back at the
 // end of a run.
+
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import type { Offset } from '../../../protocol/types.ts'
@@ -9,6 +10,7 @@ import { checkFetched } from '../checkers/answers.ts'
 import type { Ledger } from '../checkers/replicas/ledger.ts'
 import type { Courier } from '../world/courier.ts'
 import { Violation } from '../world/violation.ts'
+import { Stoppable } from './stoppable.ts'
 
 const FETCH_VERSION = 12
 const MAX_WAIT_MS = 2000
@@ -82,7 +84,7 @@ export interface ReaderOptions {
   readonly nearest?: Nearest | undefined
 }
 
-export class Reader {
+export class Reader extends Stoppable {
   position: Offset = 0
   /** The time since which all fetches have failed. Null if the last fetch was successful. */
   failingSinceMs: number | null = null
@@ -90,21 +92,17 @@ export class Reader {
    *  memory, so this tests reading from the disk. */
   #earlier: Offset | null = null
   readonly #o: ReaderOptions
-  #isStopping = false
 
   constructor(options: ReaderOptions) {
+    super()
     this.#o = options
-  }
-
-  stop(): void {
-    this.#isStopping = true
   }
 
   /** Reads until `stop` is called, or until the reader has reached `upto`. */
   async run(upto = Number.POSITIVE_INFINITY): Promise<void> {
     const { courier, name, ledger, topic, partition, nearest } = this.#o
     const { clock, random } = courier.room
-    while (!this.#isStopping && this.position < upto) {
+    while (!this.isStopping && this.position < upto) {
       const maxBytes = 200 + random.below(20_000)
       const beganMs = clock.monotonicMs()
       const from = this.#earlier ?? this.position

@@ -2,6 +2,7 @@
 // is the timestamp of the old record, a time in the future, or missing. kafkajs writes the old record's timestamp if
 // only some messages have an explicit timestamp. At the end every new record must still exist, and a lookup by its
 // timestamp must find it. A lookup of the largest timestamp must find the newest record.
+
 import { EARLIEST, MAX_TIMESTAMP } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
@@ -13,6 +14,7 @@ import type { Courier } from '../world/courier.ts'
 import { demand } from '../world/violation.ts'
 import { createOwnTopic, deliver } from './delivery.ts'
 import type { Load } from './load.ts'
+import { Stoppable } from './stoppable.ts'
 
 export const TIMED_TOPIC = 'timed'
 const DAY_MS = 86_400_000
@@ -27,28 +29,24 @@ interface Written {
   readonly timestamp: TimestampMs
 }
 
-export class TimedWriter {
+export class TimedWriter extends Stoppable {
   readonly #courier: Courier
   readonly #load: Load
   readonly #written: Written[] = []
   /** The largest timestamp of all records that were sent. */
   #largest: TimestampMs = NO_TIMESTAMP
-  #isStopping = false
 
   constructor(courier: Courier, load: Load) {
+    super()
     this.#courier = courier
     this.#load = load
-  }
-
-  stop(): void {
-    this.#isStopping = true
   }
 
   async run(): Promise<void> {
     const { clock, random } = this.#courier.room
     const settings = { 'retention.ms': String(RETENTION_MS), 'segment.ms': '20000' }
     await createOwnTopic(this.#courier, TIMED_TOPIC, settings)
-    while (!this.#isStopping) {
+    while (!this.isStopping) {
       await pause(clock, Math.min(this.#load.restMs(clock.monotonicMs()), 5000) + 1000 + random.below(9000))
       await this.#write()
     }
@@ -62,7 +60,7 @@ export class TimedWriter {
     const records = [old, timestamp].map(each => ({ timestamp: each, key: null, value: Buffer.from(`at ${each}`) }))
     const batch = buildBatch({ records, maxTimestamp: claimed })
     this.#largest = Math.max(this.#largest, timestamp)
-    const baseOffset = await deliver(this.#courier, TIMED_TOPIC, batch, () => this.#isStopping)
+    const baseOffset = await deliver(this.#courier, TIMED_TOPIC, batch, () => this.isStopping)
     if (baseOffset !== null) this.#written.push({ offset: baseOffset + 1, timestamp })
   }
 

@@ -1,6 +1,7 @@
 // A producer with acks=all and one or more batches in flight to each partition. After an unknown result, a plain
 // producer sends the batch again or gives up. An idempotent producer sends the batch again until the result is known.
 // The producer keeps its sequence numbers in order, and sometimes continues with a new producer id.
+
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
@@ -12,6 +13,7 @@ import { fingerprintAt } from '../checkers/replicas/rows.ts'
 import type { Courier } from '../world/courier.ts'
 import type { Load } from './load.ts'
 import { type ProducerId, requestProducerId } from './producer-id.ts'
+import { Stoppable } from './stoppable.ts'
 
 const PRODUCE_VERSION = 9
 const TIMEOUT_MS = 4000
@@ -44,20 +46,15 @@ const NO_ANSWER = ErrorCode.UNKNOWN_SERVER_ERROR
 
 const NO_PRODUCER_ID: ProducerId = { producerId: -1, producerEpoch: -1 }
 
-export class Writer {
+export class Writer extends Stoppable {
   readonly name: string
   readonly #o: WriterOptions
-  #isStopping = false
   #count = 0
 
   constructor(options: WriterOptions) {
+    super()
     this.name = options.name
     this.#o = options
-  }
-
-  /** Begins no new batches. Batches in flight are still delivered. */
-  stop(): void {
-    this.#isStopping = true
   }
 
   async run(): Promise<void> {
@@ -67,7 +64,7 @@ export class Writer {
 
   async #newProducerId(): Promise<ProducerId> {
     const { courier, history, isIdempotent } = this.#o
-    const id = isIdempotent ? await requestProducerId(courier, history, () => this.#isStopping) : null
+    const id = isIdempotent ? await requestProducerId(courier, history, () => this.isStopping) : null
     return id ?? NO_PRODUCER_ID
   }
 
@@ -76,7 +73,7 @@ export class Writer {
     const { clock, random } = courier.room
     let id = await this.#newProducerId()
     let sequence = 0
-    while (!this.#isStopping) {
+    while (!this.isStopping) {
       const restMs = load.restMs(clock.monotonicMs())
       if (restMs > 0) {
         await pause(clock, Math.min(restMs, 5000) + random.below(100))
@@ -87,7 +84,7 @@ export class Writer {
         id = await this.#newProducerId()
         sequence = 0
       }
-      if (this.#isStopping) return
+      if (this.isStopping) return
       const batches: Batch[] = []
       // The first batch of a producer id is sent alone. Like Kafka's brokers, a broker accepts any sequence from a
       // producer that it does not know. If a later batch arrived first, the broker would accept that batch, and would
@@ -143,7 +140,7 @@ export class Writer {
       const leader = courier.leaderOf(topic, partition)
       if (leader === null) {
         // The batches were never sent, so they need not be delivered.
-        if (this.#isStopping && left.every(each => each.send.possible === 0)) return false
+        if (this.isStopping && left.every(each => each.send.possible === 0)) return false
         await this.#pause()
         await courier.refresh()
         continue
@@ -152,7 +149,7 @@ export class Writer {
       if (left.length === 0) return true
       courier.forgetLeader(topic, partition)
       if (!isIdempotent && random.below(2) === 0) return true
-      if (this.#isStopping && left.every(each => each.send.possible === 0)) return false
+      if (this.isStopping && left.every(each => each.send.possible === 0)) return false
       await this.#pause()
       if (courier.leaderOf(topic, partition) === null) await courier.refresh()
     }

@@ -7,6 +7,7 @@ import type { Archive } from '../models/archives/archive.ts'
 import { ArchiveAdmin, type Settings } from '../models/archives/archive-admin.ts'
 import { writePlainly, writeTransactions } from '../models/archives/archive-writers.ts'
 import { Replayer } from '../models/archives/replayer.ts'
+import { Stoppable } from '../models/stoppable.ts'
 import type { Protocol } from '../raw-producer.ts'
 import type { Courier } from '../world/courier.ts'
 import type { Dice } from '../world/random.ts'
@@ -37,29 +38,25 @@ export function tieringFrom(dice: Dice): Record<string, string> {
   }
 }
 
-export class ArchiveWorkload {
+export class ArchiveWorkload extends Stoppable {
   readonly #o: ArchiveWorkloadOptions
   readonly #courier: Courier
   readonly #admin: ArchiveAdmin
   readonly #replayers = new Map<Archive, Replayer>()
   readonly #running: Promise<void>[] = []
-  #isStopping = false
 
   constructor(o: ArchiveWorkloadOptions) {
+    super()
     this.#o = o
     this.#courier = o.newCourier('archive-admin')
     this.#admin = new ArchiveAdmin(this.#courier)
-  }
-
-  stop(): void {
-    this.#isStopping = true
   }
 
   async run(): Promise<void> {
     const { dice, rest } = this.#o
     const lasting = [await this.#add({ isUnclean: true }), await this.#add({ isUnclean: false })]
     let changing = await this.#add({ isUnclean: dice.isOneIn(2), isChanging: true })
-    while (!this.#isStopping) {
+    while (!this.isStopping) {
       await pause(this.#courier.room.clock, Math.min(dice.below(6000) * rest, 30_000))
       const act = dice.below(12)
       const archive = dice.pick([...lasting, changing])
@@ -94,7 +91,7 @@ export class ArchiveWorkload {
     }
     const watched = tiers.partition(topic, await this.#admin.create(topic, replicationFactor, settings), 0)
     const archive = { topic, watched, replicationFactor }
-    const isStopping = (): boolean => this.#isStopping
+    const isStopping = (): boolean => this.isStopping
     const writer = (name: string) => ({ courier: newCourier(name), archive, rest, isStopping })
     const replayer = new Replayer(newCourier('replayer'), archive)
     this.#replayers.set(archive, replayer)

@@ -32,6 +32,7 @@ import {
 import { drawPlan, groupSettingsOf, OBEYS_HEADERS, type QueuePlan, TOPIC_SETTINGS } from '../models/queue/plan.ts'
 import type { WorkerParts } from '../models/queue/share-session.ts'
 import { Worker } from '../models/queue/worker.ts'
+import { Stoppable } from '../models/stoppable.ts'
 import type { Courier } from '../world/courier.ts'
 import type { Dice } from '../world/random.ts'
 
@@ -57,7 +58,7 @@ interface Round {
   readonly running: Promise<unknown>
 }
 
-export class QueueWorkload {
+export class QueueWorkload extends Stoppable {
   readonly counts = { deliveries: 0, deadLetters: 0 }
   readonly onCommit: CommitListeners = new Set()
   readonly watch = new QueueWatch(JOBS_TOPIC, QUEUE_GROUP)
@@ -71,9 +72,9 @@ export class QueueWorkload {
   #round: Round | null = null
   #partitionCount = MAX_PARTITIONS - 1
   #obeysHeaders = true
-  #isStopping = false
 
   constructor(options: QueueWorkloadOptions) {
+    super()
     this.#o = options
     const { dice, newCourier } = options
     this.#admin = newCourier('queue-admin')
@@ -103,11 +104,11 @@ export class QueueWorkload {
     if (plan.hasDelays) this.#written.push(...(await writer.blockKey()))
     const transactions =
       plan.hasTransactions &&
-      writer.writeTransactions(newCourier('queue-transactions'), rest, () => this.#isStopping).catch(onFailed)
+      writer.writeTransactions(newCourier('queue-transactions'), rest, () => this.isStopping).catch(onFailed)
     let isPaused = false
     const lettersFrom = dice.pick([0, 0, 30])
     const growthAt = dice.below(200)
-    for (let batch = 0; !this.#isStopping; batch++) {
+    for (let batch = 0; !this.isStopping; batch++) {
       if (batch === lettersFrom) await createDeadLetterTopic(admin)
       if (batch === growthAt) await addPartitions(admin, JOBS_TOPIC, ++this.#partitionCount)
       if (dice.isOneIn(isPaused ? 5 : 60)) {
@@ -123,10 +124,6 @@ export class QueueWorkload {
     // Writes a last record to each partition, because the coordinator reports no lag for a partition until the
     // coordinator has stored the state of at least one record.
     for (let partition = 0; partition < this.#partitionCount; partition++) await writer.write(partition, false)
-  }
-
-  stop(): void {
-    this.#isStopping = true
   }
 
   /** Called when the cluster has recovered from all faults and the producer has stopped. */
@@ -196,7 +193,7 @@ export class QueueWorkload {
       obeysHeaders: () => this.#obeysHeaders,
       onCommit: this.onCommit,
       lockMs: this.#plan.lockMs,
-      isCalm: () => this.#isStopping
+      isCalm: () => this.isStopping
     }
     const workers = this.#couriers.map(each => new Worker({ ...shared, ...each, dice: dice.of(each.courier.clientId) }))
     return { deliveries, workers, running: Promise.all(workers.map(each => each.run().catch(onFailed))) }

@@ -8,6 +8,7 @@ import { avro } from '../../../protocol/schema-formats/avro/avro.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { type Registered, SchemaLedger } from '../checkers/schemas.ts'
 import { createOwnTopic } from '../models/delivery.ts'
+import { Stoppable } from '../models/stoppable.ts'
 import type { Courier } from '../world/courier.ts'
 import { BROKER_PORT } from '../world/layout.ts'
 import type { SimNode } from '../world/node.ts'
@@ -38,19 +39,15 @@ export interface SchemaWorkloadOptions {
 const schemaOf = (name: string): string =>
   JSON.stringify({ type: 'record', name: 'Event', fields: [{ name, type: 'int', default: 0 }] })
 
-export class SchemaWorkload {
+export class SchemaWorkload extends Stoppable {
   readonly counts = { schemas: 0 }
   readonly #o: SchemaWorkloadOptions
   readonly #ledger = new SchemaLedger()
   readonly #registries = new WeakMap<SimProcess, Registry>()
-  #isStopping = false
 
   constructor(options: SchemaWorkloadOptions) {
+    super()
     this.#o = options
-  }
-
-  stop(): void {
-    this.#isStopping = true
   }
 
   async run(): Promise<void> {
@@ -65,7 +62,7 @@ export class SchemaWorkload {
       })
     }
     const busy = new Map<number, Promise<unknown>>()
-    for (let round = 0; !this.#isStopping; round++) {
+    for (let round = 0; !this.isStopping; round++) {
       for (let client = 0; client < CLIENTS; client++) {
         if (busy.has(client)) continue
         const acting = this.#act(round, client).catch(onFailed)

@@ -1,5 +1,6 @@
 // An admin client that moves replicas of all topics between the log directories of a broker (KIP-113). A second request
 // for a replica that is still moving cancels or redirects the move.
+
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { alterReplicaLogDirs } from '../../../../protocol/messages/alter-replica-log-dirs.ts'
 import { describeLogDirs } from '../../../../protocol/messages/describe-log-dirs.ts'
@@ -8,6 +9,7 @@ import { pause } from '../../../../storage/files/pause.ts'
 import { demandSoon } from '../../checkers/groups/settled.ts'
 import { checkOperation } from '../../checkers/operations.ts'
 import type { Courier } from '../../world/courier.ts'
+import { Stoppable } from '../stoppable.ts'
 
 const VERSIONS = { alter: 2, describe: 4 }
 const RESPONSE_TIMEOUT_MS = 3000
@@ -19,26 +21,22 @@ interface Replica {
   readonly isFutureKey: boolean
 }
 
-export class DirectoryMover {
+export class DirectoryMover extends Stoppable {
   readonly #courier: Courier
   readonly #directories: readonly string[]
   readonly #rest: number
-  #isStopping = false
 
   /** The pause between two requests is multiplied by `rest`. */
   constructor(courier: Courier, directories: readonly string[], rest: number) {
+    super()
     this.#courier = courier
     this.#directories = directories
     this.#rest = rest
   }
 
-  stop(): void {
-    this.#isStopping = true
-  }
-
   async run(): Promise<void> {
     const { clock, random } = this.#courier.room
-    while (!this.#isStopping) {
+    while (!this.isStopping) {
       await pause(clock, Math.min(random.below(2000) * this.#rest, 30_000))
       const nodeId = this.#courier.anyNode()
       const chosen = (await this.#replicasOn(nodeId))?.filter(() => random.below(3) === 0) ?? []

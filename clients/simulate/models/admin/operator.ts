@@ -1,6 +1,7 @@
 // An admin client that works during the faults. It elects leaders, reassigns replicas and cancels reassignments,
 // changes settings, and creates and deletes topics. Successful changes must be in the final metadata, and every
 // reassignment must end.
+
 import { ResourceType } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { alterPartitionReassignments } from '../../../../protocol/messages/alter-partition-reassignments.ts'
@@ -13,6 +14,7 @@ import { metadata } from '../../../../protocol/messages/metadata.ts'
 import { pause } from '../../../../storage/files/pause.ts'
 import { checkOperation, type Operations } from '../../checkers/operations.ts'
 import type { Courier } from '../../world/courier.ts'
+import { Stoppable } from '../stoppable.ts'
 
 const VERSIONS = { alter: 1, create: 6, delete: 5, elect: 2, configs: 1, list: 0, metadata: 12 }
 const TIMEOUT_MS = 4000
@@ -35,22 +37,18 @@ export interface OperatorOptions {
   readonly rest: number
 }
 
-export class Operator {
+export class Operator extends Stoppable {
   readonly #o: OperatorOptions
   readonly #brokers: readonly number[]
-  #isStopping = false
   #own: string[] = []
   #names = 0
   /** Number of successful operations. */
   acts = 0
 
   constructor(options: OperatorOptions) {
+    super()
     this.#o = options
     this.#brokers = [...options.courier.room.bootstrap.keys()]
-  }
-
-  stop(): void {
-    this.#isStopping = true
   }
 
   /** Makes changes until `stop` is called. Then waits until every partition has all its replicas and no reassignment is
@@ -58,9 +56,9 @@ export class Operator {
   async run(): Promise<void> {
     const { courier, rest } = this.#o
     const { clock, random } = courier.room
-    while (!this.#isStopping) {
+    while (!this.isStopping) {
       await pause(clock, Math.min(2000 + random.below(10_000) * rest, 60_000))
-      if (!this.#isStopping) await this.#act()
+      if (!this.isStopping) await this.#act()
     }
     while (!(await this.#isSettled())) await pause(clock, 500)
     courier.close()

@@ -1,6 +1,7 @@
 // An administrator of partitions with two replicas. It adds a third replica while a broker is down, and removes that
 // replica when all brokers are in sync again. The topic has no records, so no acknowledged record is lost with a
 // removed replica.
+
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { alterPartitionReassignments } from '../../../../protocol/messages/alter-partition-reassignments.ts'
 import { createTopics } from '../../../../protocol/messages/create-topics.ts'
@@ -9,6 +10,7 @@ import type { BrokerId } from '../../../../protocol/types.ts'
 import { pause } from '../../../../storage/files/pause.ts'
 import { checkOperation } from '../../checkers/operations.ts'
 import type { Courier } from '../../world/courier.ts'
+import { Stoppable } from '../stoppable.ts'
 
 export const PAIRS_TOPIC = 'pairs'
 /** The minimum number of brokers. With fewer, no broker would be left for a third replica. */
@@ -21,15 +23,15 @@ const RESPONSE_TIMEOUT_MS = 3000
 
 type Setting = { readonly name: string; readonly value: string }
 
-export class ReplicaAdder {
+export class ReplicaAdder extends Stoppable {
   readonly #courier: Courier
   readonly #brokers: readonly BrokerId[]
   readonly #rest: number
   readonly #configs: readonly Setting[]
-  #isStopping = false
 
   /** The pause between two requests for metadata is multiplied by `rest`. */
   constructor(courier: Courier, rest: number, usesDefaults: boolean) {
+    super()
     this.#courier = courier
     this.#brokers = [...courier.room.bootstrap.keys()]
     this.#rest = rest
@@ -37,14 +39,10 @@ export class ReplicaAdder {
     this.#configs = usesDefaults ? [{ name: 'min.insync.replicas', value: String(REPLICAS) }] : []
   }
 
-  stop(): void {
-    this.#isStopping = true
-  }
-
   async run(): Promise<void> {
     const { clock, random } = this.#courier.room
-    while (!this.#isStopping && !(await this.#create())) await pause(clock, 200)
-    while (!this.#isStopping) {
+    while (!this.isStopping && !(await this.#create())) await pause(clock, 200)
+    while (!this.isStopping) {
       await pause(clock, Math.min((1000 + random.below(1000)) * this.#rest, 5000))
       await this.#look()
     }

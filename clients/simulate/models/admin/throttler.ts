@@ -1,11 +1,13 @@
 // An admin client that throttles a topic's replication and the moves between log directories. The rate alternates
 // between a value below the produce rate, at which moves cannot catch up, and a value at which they can finish.
+
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { incrementalAlterConfigs } from '../../../../protocol/messages/incremental-alter-configs.ts'
 import { pause } from '../../../../storage/files/pause.ts'
 import { checkOperation } from '../../checkers/operations.ts'
 import type { Courier } from '../../world/courier.ts'
 import { askUntil } from '../delivery.ts'
+import { Stoppable } from '../stoppable.ts'
 
 const RESOURCE = { topic: 2, broker: 4 }
 const SET = 0
@@ -18,25 +20,21 @@ const RATES = [
 /** The low rate is less than one large batch a second. */
 const BYTES_PER_SECOND = { low: 300, high: 100_000 }
 
-export class Throttler {
+export class Throttler extends Stoppable {
   readonly #courier: Courier
   readonly #topic: string
-  #isStopping = false
 
   constructor(courier: Courier, topic: string) {
+    super()
     this.#courier = courier
     this.#topic = topic
-  }
-
-  stop(): void {
-    this.#isStopping = true
   }
 
   /** Ends with the high rate, so the last moves must finish under a throttle too. */
   async run(): Promise<void> {
     const { clock, random } = this.#courier.room
     await this.#set(RESOURCE.topic, this.#topic, REPLICAS, '*')
-    while (!this.#isStopping) {
+    while (!this.isStopping) {
       for (const rate of Object.values(BYTES_PER_SECOND)) {
         await this.#set(RESOURCE.broker, '', RATES, String(rate))
         await pause(clock, 2000 + random.below(5000))

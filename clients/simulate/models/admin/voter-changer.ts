@@ -1,5 +1,6 @@
 // An admin client that adds and removes voters during the faults, often two at once. It replaces voters that have lost
 // their disk, and gives brokers the role of a controller or takes that role away.
+
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { addRaftVoter } from '../../../../protocol/messages/add-raft-voter.ts'
 import { removeRaftVoter } from '../../../../protocol/messages/remove-raft-voter.ts'
@@ -14,6 +15,7 @@ import { LEAST_FOR_LOSS } from '../../world/fault-kinds.ts'
 import { CONTROLLER_PORT, hostOf } from '../../world/layout.ts'
 import type { SimNode } from '../../world/node.ts'
 import { askUntil } from '../delivery.ts'
+import { Stoppable } from '../stoppable.ts'
 
 const TIMEOUT_MS = 3000
 const RESPONSE_TIMEOUT_MS = 4000
@@ -32,15 +34,15 @@ export interface VoterChangerOptions {
   readonly restart: (node: SimNode) => void
 }
 
-export class VoterChanger {
+export class VoterChanger extends Stoppable {
   readonly #o: VoterChangerOptions
   /** The requests that may still take effect, each with the time at which the request ended. */
   readonly #open = new Set<{ readonly key: VoterKey; endedMs: number }>()
   #troubleMs = 0
-  #isStopping = false
   readonly counts = { roleChanges: 0, votersReplaced: 0 }
 
   constructor(options: VoterChangerOptions) {
+    super()
     this.#o = options
   }
 
@@ -58,15 +60,11 @@ export class VoterChanger {
     }
   }
 
-  stop(): void {
-    this.#isStopping = true
-  }
-
   async run(): Promise<void> {
     const { couriers, rest } = this.#o
     const { clock, random } = couriers[0].room
     await this.#upgrade()
-    while (!this.#isStopping) {
+    while (!this.isStopping) {
       if (random.below(6) === 0) this.#changeRole()
       await Promise.all(couriers.slice(random.below(2)).map(courier => this.#change(courier)))
       await pause(clock, Math.min(200 + random.below(3000) * rest, 30_000))

@@ -9,6 +9,7 @@ import type { Courier } from '../../world/courier.ts'
 import type { Dice } from '../../world/random.ts'
 import { CoordinatorLink } from '../coordinator-link.ts'
 import { seek } from '../mover.ts'
+import { Stoppable } from '../stoppable.ts'
 import { ClassicProtocol } from './classic-protocol.ts'
 import { ConsumerProtocol } from './consumer-protocol.ts'
 import { type Feeds, FIXED_FEED, REPARTITION_TOPIC } from './feeds.ts'
@@ -43,7 +44,7 @@ export interface ChangingGroupOptions {
   readonly isCoordinator: (nodeId: number) => boolean
 }
 
-export class ChangingGroup {
+export class ChangingGroup extends Stoppable {
   readonly #o: ChangingGroupOptions
   readonly #admin: Courier
   readonly #couriers: readonly Courier[]
@@ -52,12 +53,12 @@ export class ChangingGroup {
   readonly #nowMs = (): number => this.#admin.room.clock.monotonicMs()
   readonly #periodShiftMs: number
   #calmSinceMs: number | null = null
-  #isStopping = false
   /** The index of the member that has to restart even after `calm` was called. */
   #restarting: number | null = null
   #isClassic: boolean | null = null
 
   constructor(options: ChangingGroupOptions) {
+    super()
     this.#o = options
     const { groupId, newCourier, dice } = options
     this.#admin = newCourier(`${groupId}-admin`)
@@ -89,10 +90,6 @@ export class ChangingGroup {
   restartStaticMember(): void {
     this.calm()
     this.#restarting = 0
-  }
-
-  stop(): void {
-    this.#isStopping = true
   }
 
   /** Returns the reason why the group has not settled since `calm` was called, or null if it has settled. */
@@ -130,7 +127,7 @@ export class ChangingGroup {
       const member = new OwningMember({ ...shared, link, protocol, onAssigned: () => this.#assigned(protocol) })
       const endMs = this.#nowMs() + dice.between(500, groupId === 'migrating' ? 14_000 : 40_000)
       this.#members.add(member)
-      while (isCalm() ? !this.#isStopping && !mustRestart() : this.#nowMs() < endMs) await member.step()
+      while (isCalm() ? !this.isStopping && !mustRestart() : this.#nowMs() < endMs) await member.step()
       await member.end(isCalm() || !dice.isOneIn(6))
       this.#members.delete(member)
       if (!isCalm()) await pause(courier.room.clock, dice.below(dice.isOneIn(5) ? 2 * SESSION_MS : 1000))

@@ -1,10 +1,12 @@
 // An ordinary application with the real kafkajs on its default settings: plain, idempotent and transactional producers
 // with many records in a send, and a group of two that begins at the ends of the logs.
+
 import type * as KafkaJs from 'kafkajs'
 import { pause } from '../../../../storage/files/pause.ts'
 import { type ApplicationHistory, RECURRING } from '../../checkers/application.ts'
 import type { Room } from '../../world/courier.ts'
 import { simulatedRequire } from '../../world/simulated-require.ts'
+import { Stoppable } from '../stoppable.ts'
 import { simulatedKafka } from './client.ts'
 
 export const LIBRARIES = ['kafkajs', 'moldau/kafkajs'] as const
@@ -65,7 +67,7 @@ export interface ApplicationOptions {
   readonly onFailed: (error: unknown) => void
 }
 
-export class Application {
+export class Application extends Stoppable {
   readonly counts = { kafkajsSends: 0, kafkajsFailedSends: 0 }
   readonly #o: ApplicationOptions
   readonly #library: typeof KafkaJs
@@ -75,9 +77,9 @@ export class Application {
   readonly #brokenMs = new Map<string, number>()
   #sends = 0
   #hurry = { untilMs: 0, speed: 1 }
-  #isStopping = false
 
   constructor(options: ApplicationOptions) {
+    super()
     this.#o = options
     this.#library = simulatedRequire(options.library, options.room) as typeof KafkaJs
   }
@@ -96,10 +98,6 @@ export class Application {
   async produce(): Promise<void> {
     const services = SERVICES.filter(each => !each.neverWaits || this.#o.room.random.below(2) === 0)
     await Promise.all(services.map(service => this.#keepSending(service)))
-  }
-
-  stop(): void {
-    this.#isStopping = true
   }
 
   /** Resolves when the services have begun to send `speed` times as often, which they do for `ms`. */
@@ -128,7 +126,7 @@ export class Application {
 
   async #keepSequence(service: Service, acks: number): Promise<void> {
     const { random, clock } = this.#o.room
-    while (!this.#isStopping) {
+    while (!this.isStopping) {
       const life = new AbortController()
       const producer = this.client(service.name, life.signal).producer(service.config)
       const write = ([message]: KafkaJs.Message[]) =>
@@ -139,7 +137,7 @@ export class Application {
           sent.finally(() => kill.cancel()).then(resolve, reject)
         })
       const isConnected = await succeeds(producer.connect())
-      while (isConnected && !this.#isStopping && (await this.#send(service, 1, write))) {
+      while (isConnected && !this.isStopping && (await this.#send(service, 1, write))) {
         await this.#pause(random.below(service.longestPauseMs * this.#o.rest))
       }
       life.abort()
@@ -152,7 +150,7 @@ export class Application {
     const { name, config, atOnce, longestPauseMs, neverWaits, recurs, sequenceAcks } = service
     if (sequenceAcks !== undefined) return await this.#keepSequence(service, sequenceAcks)
     const { random } = this.#o.room
-    while (!this.#isStopping) {
+    while (!this.isStopping) {
       // After a failure, the transaction of a producer is beyond repair.
       const producer = this.client(name).producer(config)
       const write = async (messages: KafkaJs.Message[]) => {
@@ -171,7 +169,7 @@ export class Application {
         if (works) open = Promise.all([open, ...Array.from({ length: 1 + random.below(atOnce) }, send)])
         if (!neverWaits) await open
         await this.#pause(random.below(longestPauseMs * this.#o.rest))
-      } while (works && !this.#isStopping)
+      } while (works && !this.isStopping)
       await open
       void producer.disconnect()
     }
@@ -179,7 +177,7 @@ export class Application {
 
   async #pause(ms: number): Promise<void> {
     const { clock } = this.#o.room
-    for (let leftMs = ms; leftMs > 0 && !this.#isStopping; ) {
+    for (let leftMs = ms; leftMs > 0 && !this.isStopping; ) {
       const speed = clock.monotonicMs() < this.#hurry.untilMs ? this.#hurry.speed : 1
       const napMs = Math.min(NAP_MS, Math.ceil(leftMs / speed))
       await pause(clock, napMs)

@@ -1,5 +1,6 @@
 // An administrator who makes one planned change after the other, each in a cluster that is whole: restarts, elections,
 // reassignments and added partitions.
+
 import { ignoreFailure } from '../../../../protocol/failure.ts'
 import type { BrokerId, TopicPartition } from '../../../../protocol/types.ts'
 import { pause } from '../../../../storage/files/pause.ts'
@@ -10,6 +11,7 @@ import { EPOCH_MS } from '../../world/process.ts'
 import type { Dice } from '../../world/random.ts'
 import { requestsOf } from '../admin/balancer.ts'
 import { addPartitions, createOwnTopic } from '../delivery.ts'
+import { Stoppable } from '../stoppable.ts'
 import { type Application, ORDERS, QUIET } from './application.ts'
 
 export interface ClusterControl {
@@ -36,7 +38,7 @@ const DOWN_MS = [300, 1000, 4000, 20_000]
 const AT_A_CHANGE = [0, 50, 50, 300].map(ms => ({ ms, speed: 80 }))
 const THROUGH_A_STOP = { ms: 4500, speed: 10 }
 
-export class PlannedChanges {
+export class PlannedChanges extends Stoppable {
   readonly counts = { plannedChanges: 0 }
   /** The number of partitions of each topic. */
   readonly sizes = new Map([
@@ -47,19 +49,15 @@ export class PlannedChanges {
   readonly #o: PlannedChangesOptions
   readonly #brokers: readonly BrokerId[]
   #quietSends = 0
-  #isStopping = false
 
   constructor(options: PlannedChangesOptions) {
+    super()
     this.#o = options
     this.#brokers = [...options.courier.room.bootstrap.keys()]
   }
 
   async createTopics(): Promise<void> {
     for (const [topic, size] of this.sizes) await createOwnTopic(this.#o.courier, topic, {}, size)
-  }
-
-  stop(): void {
-    this.#isStopping = true
   }
 
   async run(): Promise<void> {
@@ -69,7 +67,7 @@ export class PlannedChanges {
       await pause(clock, dice.between(POLL_MS, 5000))
       while (cluster.isPlanned && !cluster.isWhole()) await pause(clock, POLL_MS)
       history.endedStops = history.begunStops
-      if (this.#isStopping) return
+      if (this.isStopping) return
       await application.hurry(dice.pick(AT_A_CHANGE))
       await this.#change().catch(ignoreFailure)
       await pause(clock, dice.below(1500))

@@ -1,5 +1,6 @@
 // A service that writes records and an offset in each transaction of moldau/kafkajs. An instance keeps its producer
 // through all errors, and goes on trying while its successor runs.
+
 import type { Kafka, Producer, Transaction } from 'kafkajs'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
@@ -8,6 +9,7 @@ import { copiesIn, type Logs } from '../../checkers/application.ts'
 import { checkTransfer, type Transfer } from '../../checkers/transfers.ts'
 import type { Courier } from '../../world/courier.ts'
 import { CoordinatorLink } from '../coordinator-link.ts'
+import { Stoppable } from '../stoppable.ts'
 import { ORDERS } from './application.ts'
 
 const PARTITIONS = [0, 1, 2, 3]
@@ -23,7 +25,7 @@ const placeOf = ({ number }: Transfer) => ({
   partition: number % PARTITIONS.length
 })
 
-export class Transfers {
+export class Transfers extends Stoppable {
   readonly counts = { kafkajsCommits: 0 }
   readonly #kafka: Kafka
   readonly #courier: Courier
@@ -31,9 +33,9 @@ export class Transfers {
   readonly #transfers: Transfer[] = []
   /** The newest instance that has begun a transaction. */
   #owner = -1
-  #isStopping = false
 
   constructor(kafka: Kafka, courier: Courier, rest: number) {
+    super()
     this.#kafka = kafka
     this.#courier = courier
     this.#rest = rest
@@ -43,16 +45,12 @@ export class Transfers {
   async run(onFailed: (error: unknown) => void): Promise<void> {
     const { clock, random } = this.#courier.room
     const instances: Promise<void>[] = []
-    for (let instance = 0; !this.#isStopping; instance++) {
+    for (let instance = 0; !this.isStopping; instance++) {
       instances.push(this.#live(instance).catch(onFailed))
       const endMs = clock.monotonicMs() + random.below(LONGEST_TURN_MS * this.#rest)
-      while (!this.#isStopping && (this.#owner < instance || clock.monotonicMs() < endMs)) await pause(clock, POLL_MS)
+      while (!this.isStopping && (this.#owner < instance || clock.monotonicMs() < endMs)) await pause(clock, POLL_MS)
     }
     await Promise.all(instances)
-  }
-
-  stop(): void {
-    this.#isStopping = true
   }
 
   async verify(logs: Logs): Promise<void> {
@@ -68,7 +66,7 @@ export class Transfers {
   async #live(instance: number): Promise<void> {
     const { clock, random } = this.#courier.room
     const producer = this.#kafka.producer({ transactionalId: 'transfers', idempotent: true, ...TIMEOUTS })
-    while (!this.#isStopping && this.#owner <= instance + 1) {
+    while (!this.isStopping && this.#owner <= instance + 1) {
       await this.#transfer(producer, instance).catch(ignoreFailure)
       await pause(clock, random.below(LONGEST_PAUSE_MS * this.#rest))
     }

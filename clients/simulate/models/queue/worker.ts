@@ -1,10 +1,12 @@
 // A member of a share group (KIP-932), with a share session for each broker. From time to time it leaves or crashes, and
 // starts again with a new member id.
+
 import { shareGroupHeartbeat } from '../../../../protocol/messages/share-group-heartbeat.ts'
 import { pause } from '../../../../storage/files/pause.ts'
 import { byTopic } from '../../checkers/groups/partition-keys.ts'
 import { CoordinatorLink } from '../coordinator-link.ts'
 import { HEARTBEAT_MS, HeartbeatProtocol, type HeartbeatResult, NOTHING } from '../groups/group-protocol.ts'
+import { Stoppable } from '../stoppable.ts'
 import { JOBS_TOPIC, QUEUE_GROUP } from './jobs.ts'
 import { ShareSession, type WorkerParts } from './share-session.ts'
 
@@ -23,24 +25,20 @@ class ShareProtocol extends HeartbeatProtocol {
   }
 }
 
-export class Worker {
+export class Worker extends Stoppable {
   readonly name: string
   /** The assigned partitions. */
   partitions: readonly number[] = []
   readonly #o: WorkerParts
-  #isStopping = false
 
   constructor(parts: WorkerParts) {
+    super()
     this.#o = parts
     this.name = parts.courier.clientId
   }
 
-  stop(): void {
-    this.#isStopping = true
-  }
-
   async run(): Promise<void> {
-    while (!this.#isStopping) await this.#runProcess()
+    while (!this.isStopping) await this.#runProcess()
   }
 
   async #runProcess(): Promise<void> {
@@ -52,7 +50,7 @@ export class Worker {
     const endMs = clock.monotonicMs() + dice.between(1000, 40_000)
     let isOver = false
     const beat = async (): Promise<void> => {
-      while (!this.#isStopping && (isCalm() || clock.monotonicMs() < endMs)) await this.#beat(protocol)
+      while (!this.isStopping && (isCalm() || clock.monotonicMs() < endMs)) await this.#beat(protocol)
       isOver = true
     }
     const work = async (session: ShareSession): Promise<void> => {
