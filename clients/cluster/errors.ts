@@ -165,6 +165,11 @@ export class ResponseError extends MoldauError {
   }
 }
 
+/** The arguments are those of ResponseError. */
+export function throwIfError(errorCode: number, what: string, message?: string | null, needed?: Operation): void {
+  if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, what, message, needed)
+}
+
 export function hasErrorCode(error: unknown, errorCode: number): boolean {
   return error instanceof ResponseError && error.errorCode === errorCode
 }

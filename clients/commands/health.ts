@@ -8,14 +8,13 @@ import { readSettingsFile } from '../../broker/config/sources/file-text.ts'
 import { loadRunningSettings } from '../../broker/config/start-settings.ts'
 import type { Address, Network } from '../../broker/net/network.ts'
 import { DOCTOR_CLIENT_ID } from '../../protocol/constants.ts'
-import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
 import { sourcesOfRunningBroker } from '../image/running-broker.ts'
 import { readInputFile } from '../operations/input-file.ts'
 import { addressText } from '../operations/requests/addresses.ts'
 import { networkOfNode } from '../operations/requests/node-login.ts'
-import { Remote, ResponseError } from '../operations/requests/remote.ts'
+import { Remote, throwIfError } from '../operations/requests/remote.ts'
 import { listenerProblem, whatAnswers } from '../operations/requests/what-answers.ts'
 import { printLine } from './base/print.ts'
 import { collectWords } from './base/settings-text.ts'
@@ -117,7 +116,7 @@ async function checkHasJoined(config: BrokerConfig, address: Address, network: N
 
 async function checkController({ nodeId }: BrokerConfig, remote: Remote): Promise<void> {
   const { errorCode, controllerId } = await remote.any(describeCluster, { endpointType: CONTROLLERS })
-  if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `controller ${nodeId}`, null, 'ALTER')
+  throwIfError(errorCode, `controller ${nodeId}`, null, 'ALTER')
   if (controllerId < 0) throw new MoldauError('ERR_DISCONNECTED', `controller ${nodeId} knows no leader of the quorum`)
   printLine(`controller ${nodeId} is in contact with the quorum`)
 }

@@ -1,11 +1,10 @@
 // kafka-configs: shows and changes the settings of topics, brokers and groups. client-configs.ts has the other entities.
-import { ErrorCode } from '../../protocol/errors.ts'
 import { describeConfigs } from '../../protocol/messages/describe-configs.ts'
 import { readClientProperties } from '../commands/base/connection-flags.ts'
 import { printLine } from '../commands/base/print.ts'
 import { ALL_BROKERS, alterSettings, RESOURCE_TYPES, type Resource, titleOf } from '../operations/requests/configs.ts'
 import { groupNames } from '../operations/requests/groups.ts'
-import { type Remote, ResponseError } from '../operations/requests/remote.ts'
+import { type Remote, throwIfError } from '../operations/requests/remote.ts'
 import { topicsOf } from '../operations/requests/topics.ts'
 import { alterClient, type Changes, describeClients, type Entity } from './client-configs.ts'
 import { CONNECTION_FLAGS, withCluster } from './cluster-access.ts'
@@ -115,9 +114,7 @@ async function describe(remote: Remote, { type, name }: Resource, isAll: boolean
     ? remote.to(Number(name), describeConfigs, request)
     : remote.any(describeConfigs, request))
   for (const { errorCode, errorMessage, configs } of results) {
-    if (errorCode !== ErrorCode.NONE) {
-      throw new ResponseError(errorCode, titleOf({ type, name }), errorMessage, 'DESCRIBE_CONFIGS')
-    }
+    throwIfError(errorCode, titleOf({ type, name }), errorMessage, 'DESCRIBE_CONFIGS')
     const kind = isAll ? 'All' : 'Dynamic'
     printLine(
       name === '' ? 'Default configs for brokers in the cluster are:' : `${kind} configs for ${type} ${name} are:`

@@ -14,7 +14,7 @@ import { unlessDenied } from './requests/denied.ts'
 import type { GroupInfo } from './requests/group-types.ts'
 import { lagOf, type Position, positionsOf } from './requests/groups.ts'
 import { boundsOf } from './requests/places.ts'
-import { type Remote, ResponseError } from './requests/remote.ts'
+import { type Remote, ResponseError, throwIfError } from './requests/remote.ts'
 import { allPartitions, END, keyOf, offsetsAt, queriesAt, type TopicInfo, topicsOf } from './requests/topics.ts'
 
 const READS_AT_ONCE = 32
@@ -165,7 +165,7 @@ async function readBatch(
   const code = errorCode || (fetched?.errorCode ?? ErrorCode.NONE)
   // The lag of all groups must not wait for an object store that is down.
   if (code === ErrorCode.KAFKA_STORAGE_ERROR) return { records: Buffer.alloc(0), aborted: [] }
-  if (code !== ErrorCode.NONE) throw new ResponseError(code, where)
+  throwIfError(code, where)
   const records = fetched?.records?.subarray(0, soundBytes(fetched.records)) ?? Buffer.alloc(0)
   return { records, aborted: fetched?.abortedTransactions ?? [] }
 }

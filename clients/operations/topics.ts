@@ -5,7 +5,7 @@ import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { metadata } from '../../protocol/messages/metadata.ts'
 import { ofTopic, settingsOf } from './requests/configs.ts'
-import { type Remote, ResponseError } from './requests/remote.ts'
+import { type Remote, ResponseError, throwIfError } from './requests/remote.ts'
 import { requestCreation, requestDeletion, requestPartitions } from './requests/topic-changes.ts'
 import { type TopicInfo, topicsOf } from './requests/topics.ts'
 
@@ -119,7 +119,7 @@ export async function createOnFirstUse(remote: Remote, name: string): Promise<To
   await remote.persist(async () => {
     const { topics } = await remote.any(metadata, { topics: [{ name }], allowAutoTopicCreation: true }, { upTo: 12 })
     const code = topics[0]?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    if (code !== ErrorCode.NONE) throw new ResponseError(code, `topic ${name}`)
+    throwIfError(code, `topic ${name}`)
   })
   return await whenKnown(remote, name)
 }

@@ -8,7 +8,7 @@ import { collisionKey } from '../../protocol/topic-names.ts'
 import { isTransient } from '../cluster/errors.ts'
 import { deadLetterPrefix } from '../operations/queue-settings.ts'
 import { ofTopic, settingsOf } from '../operations/requests/configs.ts'
-import { type Remote, ResponseError } from '../operations/requests/remote.ts'
+import { type Remote, ResponseError, throwIfError } from '../operations/requests/remote.ts'
 import { together } from '../operations/requests/together.ts'
 import { topicsOf } from '../operations/requests/topics.ts'
 import type { QueueOptions } from './options.ts'
@@ -31,7 +31,7 @@ export function requestDefaults(
   } as const
   const resultOf = ({ errorCode, queueDefaultsResponse: [result] }: Response): StoredDefaults | undefined => {
     const what = errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED ? `group ${group}` : `topic ${topics.join(', ')}`
-    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, what, null, 'READ')
+    throwIfError(errorCode, what, null, 'READ')
     if (result && isTransient(result.errorCode))
       throw new ResponseError(result.errorCode, `group ${group}`, result.errorMessage)
     return result

@@ -15,7 +15,7 @@ import { Connection } from '../cluster/connection.ts'
 import { SILENCE_MS, whileSilent } from '../cluster/waiting.ts'
 import { addressText } from '../operations/requests/addresses.ts'
 import { isDenied } from '../operations/requests/denied.ts'
-import { ResponseError } from '../operations/requests/remote.ts'
+import { ResponseError, throwIfError } from '../operations/requests/remote.ts'
 import { transportOf } from '../operations/requests/transport.ts'
 import { acquiredIn } from './acquired.ts'
 import { fetchIntervalMs, type LeaderState } from './fetch-plan.ts'
@@ -190,9 +190,7 @@ export class Session implements LeaderState {
   }
 
   #advanceEpoch(response: { errorCode: number; errorMessage: string | null; throttleTimeMs: number }): void {
-    if (response.errorCode !== ErrorCode.NONE) {
-      throw new ResponseError(response.errorCode, `group ${this.#o.groupId}`, response.errorMessage, 'READ')
-    }
+    throwIfError(response.errorCode, `group ${this.#o.groupId}`, response.errorMessage, 'READ')
     this.#epoch = (this.#epoch % EPOCH_MAX) + 1
     this.#throttleMs = response.throttleTimeMs
   }

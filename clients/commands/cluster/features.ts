@@ -4,7 +4,7 @@ import { VERSION } from '../../../broker/version.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import { updateFeatures } from '../../../protocol/messages/update-features.ts'
-import { type Remote, ResponseError } from '../../operations/requests/remote.ts'
+import { type Remote, ResponseError, throwIfError } from '../../operations/requests/remote.ts'
 import {
   type ConnectionFlags,
   type OutputFlags,
@@ -76,8 +76,7 @@ async function upgrade(flags: ConnectionFlags & { dryRun?: boolean }): Promise<v
     )
     const failed = response.results.find(each => each.errorCode !== ErrorCode.NONE)
     if (failed !== undefined) throw new ResponseError(failed.errorCode, failed.feature, failed.errorMessage)
-    if (response.errorCode !== ErrorCode.NONE)
-      throw new ResponseError(response.errorCode, 'upgrade', response.errorMessage, 'ALTER')
+    throwIfError(response.errorCode, 'upgrade', response.errorMessage, 'ALTER')
     const verb = validateOnly ? 'can be raised' : 'raised'
     for (const { feature, level, newest } of behind) printLine(`${feature}: ${verb} from ${level} to ${newest}`)
   })

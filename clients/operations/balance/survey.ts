@@ -10,7 +10,7 @@ import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { flattenNamed } from '../../cluster/by-topic.ts'
-import { type Requests, ResponseError } from '../requests/remote.ts'
+import { type Requests, ResponseError, throwIfError } from '../requests/remote.ts'
 import { topicsOf } from '../requests/topics.ts'
 import { type BrokerFacts, type Layout, nameOf, type PartitionFacts } from './layout.ts'
 
@@ -140,7 +140,7 @@ export async function disksOf(
     { topics: asked, includeDevices: true },
     OF_ONE_BROKER
   )
-  if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `broker ${id}`, null, 'DESCRIBE')
+  throwIfError(errorCode, `broker ${id}`, null, 'DESCRIBE')
   const usable = results.filter(each => each.errorCode === ErrorCode.NONE && !each.isCordoned)
   const replicas = flattenNamed(results.flatMap(each => each.topics))
     .filter(each => !each.isFutureKey)

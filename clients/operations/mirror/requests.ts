@@ -14,7 +14,7 @@ import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { pause } from '../../cluster/pause.ts'
 import { isAllowedOnCluster } from '../requests/cluster-permissions.ts'
-import { type Requests, ResponseError } from '../requests/remote.ts'
+import { type Requests, ResponseError, throwIfError } from '../requests/remote.ts'
 import type { Survey } from './status.ts'
 
 type AnswerTo<R extends MirrorRequest> = MirrorReports[R['action']]
@@ -103,7 +103,7 @@ function answerIn<R extends MirrorRequest>(response: ResponseOf<typeof describeC
     denial.message = `this user lacks ${permissions} on the cluster; see 'moldau acl allow'`
     throw denial
   }
-  if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'mirrors', errorMessage)
+  throwIfError(errorCode, 'mirrors', errorMessage)
   const { failure, message, report } = servedOutcome(unpackOutcome(response, 'mirrorResponse', action), 'mirrors')
   if (report !== undefined) return report
   const code = failure ?? ''

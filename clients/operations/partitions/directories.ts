@@ -7,7 +7,7 @@ import { alterReplicaLogDirs } from '../../../protocol/messages/alter-replica-lo
 import { describeLogDirs } from '../../../protocol/messages/describe-log-dirs.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
 import { byName, flattenNamed } from '../../cluster/by-topic.ts'
-import { type Requests, ResponseError } from '../requests/remote.ts'
+import { type Requests, ResponseError, throwIfError } from '../requests/remote.ts'
 import { keyOf } from '../requests/topics.ts'
 
 export interface StoredReplica extends TopicPartition {
@@ -55,7 +55,7 @@ const REFUSALS: Readonly<Record<number, string>> = {
 export async function directoriesOf(remote: Requests, broker: BrokerId): Promise<readonly Directory[]> {
   const request = { topics: null, includeDevices: true }
   const { errorCode, results } = await remote.to(broker, describeLogDirs, request, { timeoutMs: 5000 })
-  if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `broker ${broker}`, null, 'DESCRIBE')
+  throwIfError(errorCode, `broker ${broker}`, null, 'DESCRIBE')
   return results.map(each => ({
     broker,
     path: each.logDir,

@@ -20,7 +20,7 @@ import type { BrokerId, Offset } from '../../../protocol/types.ts'
 import { salvage } from '../../../storage/repair/salvage.ts'
 import { plural } from '../quantities.ts'
 import { jsonLineOf } from '../records/json-line.ts'
-import { type Requests, ResponseError } from '../requests/remote.ts'
+import { type Requests, throwIfError } from '../requests/remote.ts'
 
 type Request = Partial<ArgumentOf<'quarantineRequest'>>
 type Result = ResponseOf<typeof describeCluster>['quarantineResponse'][number]
@@ -144,8 +144,7 @@ async function ask(remote: Requests, broker: BrokerId, request: Request): Promis
   const response = await remote.to(broker, describeCluster, { quarantineRequest: [request] })
   const { errorCode, errorMessage } = response
   const what = `${request.name ?? 'the quarantined data'} on broker ${broker}`
-  if (errorCode !== ErrorCode.NONE)
-    throw new ResponseError(errorCode, what, errorMessage, lackedOperation(request, errorCode))
+  throwIfError(errorCode, what, errorMessage, lackedOperation(request, errorCode))
   const [result] = response.quarantineResponse
   if (result === undefined) {
     const advice = "read its directories named *.cut*-stray with 'moldau dump' on that machine"

@@ -1,11 +1,10 @@
 // Asks a broker to replace its replica of a partition by a new copy, and waits until that copy is in sync.
-import { ErrorCode } from '../../../protocol/errors.ts'
 import { ignoreFailure, MoldauError } from '../../../protocol/failure.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import { lastOffset } from '../../../protocol/records/batch.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
 import { pause } from '../../cluster/pause.ts'
-import { type Remote, type Requests, ResponseError } from '../requests/remote.ts'
+import { type Remote, type Requests, throwIfError } from '../requests/remote.ts'
 import { partitionOf, topicsOf } from '../requests/topics.ts'
 import { FETCH_BYTES, ReplicaSide } from './replica-side.ts'
 
@@ -67,7 +66,7 @@ async function ask(remote: Requests, { topic, partition, broker }: ReplicaPlace,
   const what = `${topic}:${partition} on broker ${broker}`
   const response = await remote.to(broker, describeCluster, { rebuildRequest: [{ topic, partition, isQuery }] })
   const { errorCode, errorMessage, rebuildResponse } = response
-  if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, what, errorMessage, 'ALTER')
+  throwIfError(errorCode, what, errorMessage, 'ALTER')
   const [state] = rebuildResponse
   if (state?.refusal) throw new MoldauError('ERR_REQUEST_FAILED', `${what}: ${state.refusal}`)
   if (state !== undefined) return state

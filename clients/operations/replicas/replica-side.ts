@@ -12,7 +12,7 @@ import { BATCH_HEADER_BYTES, baseOffset } from '../../../protocol/records/batch.
 import { firstGap } from '../../../protocol/records/gaps.ts'
 import type { BrokerId, Offset, TopicPartition } from '../../../protocol/types.ts'
 import { pause } from '../../cluster/pause.ts'
-import { mayPass, type Requests, ResponseError } from '../requests/remote.ts'
+import { mayPass, type Requests, throwIfError } from '../requests/remote.ts'
 
 export interface ReplicaReading {
   readonly remote: Pick<Requests, 'to'>
@@ -121,7 +121,7 @@ export class ReplicaSide implements Side {
   }
 
   #check(errorCode: number): void {
-    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `broker ${this.broker}`, null, 'READ')
+    throwIfError(errorCode, `broker ${this.broker}`, null, 'READ')
   }
 
   #late(what: string): MoldauError {

@@ -4,7 +4,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { createAcls } from '../../../protocol/messages/create-acls.ts'
 import { deleteAcls } from '../../../protocol/messages/delete-acls.ts'
 import { describeAcls } from '../../../protocol/messages/describe-acls.ts'
-import { ResponseError } from '../../cluster/errors.ts'
+import { throwIfError } from '../../cluster/errors.ts'
 import type { Requests } from '../../cluster/requests.ts'
 
 /** Apache Kafka reports some invalid ACLs as UNKNOWN_SERVER_ERROR, so that error ends a creation after this many attempts. */
@@ -41,12 +41,6 @@ function check(
   { errorCode, errorMessage }: { errorCode: number; errorMessage: string | null },
   needed: Operation
 ): void {
-  if (errorCode === ErrorCode.NONE) return
   const disabled = "the cluster checks no permissions; set authorizer.class.name, or run 'moldau secure'"
-  throw new ResponseError(
-    errorCode,
-    'ACLs',
-    errorCode === ErrorCode.SECURITY_DISABLED ? disabled : errorMessage,
-    needed
-  )
+  throwIfError(errorCode, 'ACLs', errorCode === ErrorCode.SECURITY_DISABLED ? disabled : errorMessage, needed)
 }

@@ -1,11 +1,10 @@
 // Reads and changes the settings of topics, brokers and groups, with DescribeConfigs and IncrementalAlterConfigs.
-import { ErrorCode } from '../../../protocol/errors.ts'
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { describeConfigs } from '../../../protocol/messages/describe-configs.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
-import { ResponseError } from '../../cluster/errors.ts'
+import { throwIfError } from '../../cluster/errors.ts'
 import { unlessDenied } from './denied.ts'
 import type { Requests } from './remote.ts'
 
@@ -103,8 +102,7 @@ export async function settingsOf(
     return resources.map(({ type, name }) => {
       const found = results.find(each => each.resourceType === RESOURCE_TYPES[type] && each.resourceName === name)
       if (found === undefined) return []
-      if (found.errorCode !== ErrorCode.NONE)
-        throw new ResponseError(found.errorCode, titleOf({ type, name }), found.errorMessage, 'DESCRIBE_CONFIGS')
+      throwIfError(found.errorCode, titleOf({ type, name }), found.errorMessage, 'DESCRIBE_CONFIGS')
       return found.configs
         .map(each => ({
           name: each.name,
@@ -165,8 +163,7 @@ async function alter(
   await remote.persist(async () => {
     const parts = await askAboutResources(remote, incrementalAlterConfigs, { resources, validateOnly })
     for (const { errorCode, errorMessage } of parts.flatMap(each => each.responses)) {
-      if (errorCode !== ErrorCode.NONE)
-        throw new ResponseError(errorCode, titleOf(resource), errorMessage, 'ALTER_CONFIGS')
+      throwIfError(errorCode, titleOf(resource), errorMessage, 'ALTER_CONFIGS')
     }
   })
 }

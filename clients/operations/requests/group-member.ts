@@ -23,7 +23,7 @@ import { meaningOf } from '../../cluster/errors.ts'
 import { ignore } from '../../cluster/waiting.ts'
 import { groupInfo } from './groups.ts'
 import { type MemberAssignment, RawMember } from './raw-member.ts'
-import { type Remote, ResponseError } from './remote.ts'
+import { type Remote, ResponseError, throwIfError } from './remote.ts'
 
 export interface TopicPartitionOffset extends TopicPartition {
   readonly offset: Offset
@@ -118,7 +118,7 @@ export class GroupMember {
       response => response.errorCode,
       { upTo: FETCH_ONE_GROUP }
     )
-    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `group ${this.groupId}`, null, 'READ')
+    throwIfError(errorCode, `group ${this.groupId}`, null, 'READ')
     const offsets = new Map(flattenNamed(found).map(each => [keyOf(each), each.committedOffset]))
     return partitions.map(each => ({ ...each, offset: offsets.get(keyOf(each)) ?? -1 }))
   }

@@ -9,7 +9,7 @@ import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId, Offset, TopicPartition } from '../../../protocol/types.ts'
 import { flattenNamed } from '../../cluster/by-topic.ts'
 import { Coordinator } from '../../cluster/coordinator.ts'
-import { isTransient, ResponseError } from '../../cluster/errors.ts'
+import { isTransient, throwIfError } from '../../cluster/errors.ts'
 import type { Requests } from '../../cluster/requests.ts'
 import { unlessDenied } from './denied.ts'
 import { storedOffsets } from './group-offsets.ts'
@@ -78,8 +78,7 @@ export async function groupInfo(remote: Requests, groupId: string): Promise<Grou
   for (const type of GROUP_TYPES) {
     const [found] = await describeAs(type, send, { groupIds: [groupId], includeHistory: true }).catch(noneIfUnsupported)
     if (found === undefined || NOT_OF_THIS_TYPE.includes(found.errorCode)) continue
-    if (found.errorCode !== ErrorCode.NONE)
-      throw new ResponseError(found.errorCode, `group ${groupId}`, found.errorMessage)
+    throwIfError(found.errorCode, `group ${groupId}`, found.errorMessage)
     // Before version 6, DescribeGroups reports a missing group without an error.
     if (found.info.state !== 'Dead') return found.info
   }
@@ -131,7 +130,7 @@ export async function groupsByBroker(
     return await Promise.all(
       brokers.map(async ({ nodeId: broker }) => {
         const { errorCode, groups } = await remote.to(broker, listGroups, {})
-        if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `the groups of broker ${broker}`)
+        throwIfError(errorCode, `the groups of broker ${broker}`)
         return { broker, groups }
       })
     )

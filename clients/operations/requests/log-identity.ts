@@ -11,7 +11,7 @@ import {
   type Uuid,
   ZERO_UUID
 } from '../../../protocol/types.ts'
-import { type ClusterMetadata, type Remote, type Requests, ResponseError } from './remote.ts'
+import { type ClusterMetadata, type Remote, type Requests, ResponseError, throwIfError } from './remote.ts'
 import { keyOf } from './topics.ts'
 
 export interface LogIdentity {
@@ -68,6 +68,6 @@ export async function endOfEpoch(
   const request = { replicaId: -1, topics: [{ topic, partitions }] }
   const response = await remote.to(current.leaderId, offsetForLeaderEpoch, request, { partitions: [place] })
   const { errorCode = ErrorCode.NETWORK_EXCEPTION, endOffset = -1 } = response.topics[0]?.partitions[0] ?? {}
-  if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `topic ${topic}, partition ${partition}`)
+  throwIfError(errorCode, `topic ${topic}, partition ${partition}`)
   return endOffset < 0 ? Number.POSITIVE_INFINITY : endOffset
 }

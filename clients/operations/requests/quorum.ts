@@ -11,7 +11,7 @@ import { UPGRADE_WITH_DEAD_VOTERS, updateFeatures } from '../../../protocol/mess
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import { type BrokerId, type Offset, type TimestampMs, type Uuid, ZERO_UUID } from '../../../protocol/types.ts'
 import { pause } from '../../cluster/pause.ts'
-import { type Remote, ResponseError, type SendOptions } from './remote.ts'
+import { type Remote, ResponseError, type SendOptions, throwIfError } from './remote.ts'
 
 type Described = ResponseOf<typeof describeApi>
 export type MetadataQuorum = Described['topics'][number]['partitions'][number]
@@ -163,7 +163,7 @@ export async function removeVoter(remote: Remote, nodeId: BrokerId): Promise<boo
 }
 
 function check({ errorCode, errorMessage }: Pick<Described, 'errorCode' | 'errorMessage'>, what: string): void {
-  if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, what, errorMessage, 'ALTER')
+  throwIfError(errorCode, what, errorMessage, 'ALTER')
 }
 
 function fail(message: string): never {

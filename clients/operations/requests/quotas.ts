@@ -1,8 +1,7 @@
 // Lists and changes the quotas of users, client ids and addresses (KIP-546).
-import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterClientQuotas } from '../../../protocol/messages/alter-client-quotas.ts'
 import { describeClientQuotas } from '../../../protocol/messages/describe-client-quotas.ts'
-import { type Remote, ResponseError } from './remote.ts'
+import { type Remote, throwIfError } from './remote.ts'
 
 const ENTITY_TYPES = ['user', 'client-id', 'ip'] as const
 
@@ -19,8 +18,7 @@ export interface Quota {
 export async function listQuotas(remote: Remote): Promise<Quota[]> {
   const entries = await remote.persist(async () => {
     const response = await remote.any(describeClientQuotas, { components: [], strict: false })
-    if (response.errorCode !== ErrorCode.NONE)
-      throw new ResponseError(response.errorCode, 'quotas', response.errorMessage, 'DESCRIBE_CONFIGS')
+    throwIfError(response.errorCode, 'quotas', response.errorMessage, 'DESCRIBE_CONFIGS')
     return response.entries ?? []
   })
   return entries
@@ -46,8 +44,7 @@ export async function alterQuota(
   await remote.persist(async () => {
     const { entries } = await remote.any(alterClientQuotas, { entries: [entry], validateOnly: false })
     for (const { errorCode, errorMessage } of entries) {
-      if (errorCode !== ErrorCode.NONE)
-        throw new ResponseError(errorCode, `quota of ${entityText(entity)}`, errorMessage, 'ALTER_CONFIGS')
+      throwIfError(errorCode, `quota of ${entityText(entity)}`, errorMessage, 'ALTER_CONFIGS')
     }
   })
 }

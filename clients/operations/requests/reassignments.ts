@@ -8,7 +8,7 @@ import { listPartitionReassignments } from '../../../protocol/messages/list-part
 import type { RequestDraft } from '../../../protocol/schema.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
 import { byName, flattenNamed } from '../../cluster/by-topic.ts'
-import { ResponseError } from '../../cluster/errors.ts'
+import { ResponseError, throwIfError } from '../../cluster/errors.ts'
 import { toController } from './controller.ts'
 import type { Requests } from './remote.ts'
 
@@ -32,7 +32,7 @@ export function listReassignments(remote: Requests, request: RequestDraft<typeof
       request,
       each => [each]
     )
-    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'reassignments', errorMessage, 'DESCRIBE')
+    throwIfError(errorCode, 'reassignments', errorMessage, 'DESCRIBE')
     return topics
   })
 }
@@ -61,7 +61,7 @@ export async function reassign(
   const topics = byName(changes, ({ partition, to }) => ({ partitionIndex: partition, replicas: to }))
   await remote.persist(async () => {
     const { errorCode, errorMessage, responses } = await requestReassignments(remote, { topics })
-    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'reassignments', errorMessage, 'ALTER')
+    throwIfError(errorCode, 'reassignments', errorMessage, 'ALTER')
     const failed = flattenNamed(responses).find(each => !HARMLESS.includes(each.errorCode))
     if (failed === undefined) return
     throw new ResponseError(
@@ -90,7 +90,7 @@ export async function requestElections(
   return await remote.persist(async () => {
     const request = { electionType: ELECTION_TYPES.indexOf(type), topicPartitions }
     const { errorCode, replicaElectionResults } = await remote.any(electLeaders, request)
-    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, 'elections', null, 'ALTER')
+    throwIfError(errorCode, 'elections', null, 'ALTER')
     return replicaElectionResults.flatMap(({ topic, partitionResult }) =>
       partitionResult.map(each => ({ topic, partition: each.partitionId, errorCode: each.errorCode }))
     )

@@ -272,6 +272,6 @@ const excludedError = (nodeId: BrokerId) => new MoldauError('ERR_DISCONNECTED', 
 /** The request methods of `Remote`. The simulator implements them without real sockets and timers. */
 export type Requests = Pick<Remote, 'any' | 'to' | 'metadata' | 'persist'>
 
-export { hasErrorCode, mayPass, ResponseError } from '../../cluster/errors.ts'
+export { hasErrorCode, mayPass, ResponseError, throwIfError } from '../../cluster/errors.ts'
 export type { ClusterMetadata, SendOptions }
 export { NoBrokerError }

@@ -4,7 +4,7 @@ import { groupedBy } from '../../../protocol/grouped.ts'
 import { alterShareGroupOffsets } from '../../../protocol/messages/alter-share-group-offsets.ts'
 import { describeShareGroupOffsets } from '../../../protocol/messages/describe-share-group-offsets.ts'
 import type { Offset, TopicPartition } from '../../../protocol/types.ts'
-import { ResponseError } from '../../cluster/errors.ts'
+import { ResponseError, throwIfError } from '../../cluster/errors.ts'
 import type { Requests } from '../../cluster/requests.ts'
 import type { Gap } from '../ranges.ts'
 
@@ -42,8 +42,7 @@ export async function shareOffsets(
   })
   const [found] = groups
   if (found === undefined || found.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return []
-  if (found.errorCode !== ErrorCode.NONE)
-    throw new ResponseError(found.errorCode, `group ${groupId}`, found.errorMessage)
+  throwIfError(found.errorCode, `group ${groupId}`, found.errorMessage)
   return found.topics.flatMap(({ topicName: topic, partitions }) =>
     partitions.map(({ partitionIndex: partition, startOffset, lag, errorCode, finished }) => {
       const isKnown = errorCode === ErrorCode.NONE
@@ -84,9 +83,7 @@ export async function setShareOffsets(
       { groupId, topics, isInitial, isRewind },
       each => each.errorCode
     )
-    if (response.errorCode !== ErrorCode.NONE) {
-      throw new ResponseError(response.errorCode, `group ${groupId}`, response.errorMessage, 'READ')
-    }
+    throwIfError(response.errorCode, `group ${groupId}`, response.errorMessage, 'READ')
     for (const { topicName, partitions } of response.responses) {
       const failed = partitions.find(each => each.errorCode !== ErrorCode.NONE)
       if (failed !== undefined)

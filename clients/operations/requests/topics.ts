@@ -10,7 +10,7 @@ import type { RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId, Offset, TimestampMs, TopicPartition } from '../../../protocol/types.ts'
 import { withBigint } from '../../cluster/bigints.ts'
 import { byName, flattenNamed } from '../../cluster/by-topic.ts'
-import { ResponseError } from '../../cluster/errors.ts'
+import { ResponseError, throwIfError } from '../../cluster/errors.ts'
 import type { Remote, Requests } from './remote.ts'
 
 export interface PartitionInfo {
@@ -49,7 +49,7 @@ export async function topicsOf(remote: Requests, names: readonly string[] | null
     const found: TopicInfo[] = []
     for (const { name, errorCode, isInternal, partitions } of topics) {
       if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) throw await unknownTopic(remote, name ?? '')
-      if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `topic ${name}`)
+      throwIfError(errorCode, `topic ${name}`)
       found.push({
         name: name ?? '',
         isInternal,
@@ -200,7 +200,7 @@ async function askLeader(
   const { topics } = await remote.to(leader, wideListOffsets, request, { partitions: led })
   return flattenNamed(topics).map(entry => {
     const { topic, partition, errorCode } = entry
-    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `topic ${topic}, partition ${partition}`)
+    throwIfError(errorCode, `topic ${topic}, partition ${partition}`)
     return { ...entry, timestamp: Number(entry.timestamp) }
   })
 }

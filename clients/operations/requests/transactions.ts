@@ -10,7 +10,7 @@ import { writeTxnMarkers } from '../../../protocol/messages/write-txn-markers.ts
 import type { RequestDraft } from '../../../protocol/schema.ts'
 import type { BrokerId, Offset, TimestampMs, TopicPartition } from '../../../protocol/types.ts'
 import { flattenNamed } from '../../cluster/by-topic.ts'
-import { type Remote, ResponseError } from './remote.ts'
+import { type Remote, throwIfError } from './remote.ts'
 
 export interface TransactionInfo {
   readonly transactionalId: string
@@ -50,7 +50,7 @@ export async function transactionsOf(
   const found: TransactionInfo[] = []
   for (const coordinator of coordinators) {
     const { errorCode, transactionStates } = await remote.to(coordinator, listTransactions, filter)
-    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `transactions of broker ${coordinator}`)
+    throwIfError(errorCode, `transactions of broker ${coordinator}`)
     for (let at = 0; at < transactionStates.length; at += ASKED_MAX) {
       const ids = transactionStates.slice(at, at + ASKED_MAX).map(each => each.transactionalId)
       found.push(...(await describe(remote, coordinator, ids)))
@@ -64,7 +64,7 @@ async function describe(remote: Remote, coordinator: BrokerId, transactionalIds:
   return transactionStates.flatMap(each => {
     const { errorCode, transactionalId, producerId, producerEpoch } = each
     if (errorCode === ErrorCode.TRANSACTIONAL_ID_NOT_FOUND) return []
-    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `transaction ${transactionalId}`)
+    throwIfError(errorCode, `transaction ${transactionalId}`)
     return {
       transactionalId,
       coordinator,
@@ -122,7 +122,7 @@ export async function fence(
       transactionalId,
       transactionTimeoutMs: timeoutMs
     })
-    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `transaction ${transactionalId}`)
+    throwIfError(errorCode, `transaction ${transactionalId}`)
   })
 }
 
@@ -134,5 +134,5 @@ export async function abortRecords(remote: Remote, records: UndecidedRecords): P
   const marker = { producerId, producerEpoch, transactionResult: false, coordinatorEpoch, topics }
   const { markers } = await remote.to(leader, writeTxnMarkers, { markers: [marker] })
   const errorCode = markers[0]?.topics[0]?.partitions[0]?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-  if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `topic ${topic}, partition ${partition}`)
+  throwIfError(errorCode, `topic ${topic}, partition ${partition}`)
 }

@@ -1,8 +1,7 @@
 // Asks the leader of a job's partition to end the job's backoff.
-import { ErrorCode } from '../../../../protocol/errors.ts'
 import { MoldauError } from '../../../../protocol/failure.ts'
 import { describeCluster } from '../../../../protocol/messages/describe-cluster.ts'
-import { type Remote, ResponseError } from '../../../operations/requests/remote.ts'
+import { type Remote, throwIfError } from '../../../operations/requests/remote.ts'
 import { byLeader } from '../../../operations/requests/topics.ts'
 import type { JobPlace, RetryResult } from '../../contract/jobs.ts'
 
@@ -12,7 +11,7 @@ export function retryJob(remote: Remote, group: string, job: JobPlace): Promise<
     const response = await remote.to(leader!, describeCluster, { retryRequest: [{ group, ...job }] })
     const [result] = response.retryResponse
     const { errorCode } = result ?? response
-    if (errorCode !== ErrorCode.NONE) throw new ResponseError(errorCode, `group ${group}, topic ${job.topic}`)
+    throwIfError(errorCode, `group ${group}, topic ${job.topic}`)
     if (result === undefined) {
       throw new MoldauError('ERR_UNSUPPORTED_VERSION', `ending a backoff needs moldau 0.6 or later on broker ${leader}`)
     }
