@@ -1,8 +1,11 @@
 // Sums the results of many runs of the simulator. A run only counts if it violated no invariant, had the requested
 // options, and was under load long enough. No run counts twice. If a run does not count, the report names the reason.
 // The sum is compared with the requirements in LEAST.
-import { GENERAL_KINDS } from '../../clients/simulate/world/fault-kinds.ts'
+import { kindsWith } from '../../clients/simulate/world/fault-kinds.ts'
 import { addUp, inFull, noStatistics, type Statistics } from '../../clients/simulate/world/statistics.ts'
+
+/** The faults that can occur in any cluster. */
+export const GENERAL_KINDS = kindsWith([])
 
 /** All settings that influence a run, except its seed. */
 export type Settings = Readonly<Record<string, unknown>>

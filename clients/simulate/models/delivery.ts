@@ -4,6 +4,7 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { createPartitions } from '../../../protocol/messages/create-partitions.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
+import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { updateFeatures } from '../../../protocol/messages/update-features.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
@@ -66,6 +67,18 @@ export async function addPartitions(courier: Courier, name: string, count: numbe
   await askUntil(courier, createPartitions, ADD_VERSION, request, ({ results }) => {
     return results[0]?.errorCode === ErrorCode.NONE || results[0]?.errorCode === ErrorCode.INVALID_PARTITIONS
   })
+}
+
+/** Changes settings of a group or of all brokers. */
+export function setSettings(
+  courier: Courier,
+  resourceType: number,
+  resourceName: string,
+  values: object
+): Promise<void> {
+  const configs = Object.entries(values).map(([name, value]) => ({ name, value: String(value) }))
+  const request = { resources: [{ resourceType, resourceName, configs }] }
+  return askUntil(courier, incrementalAlterConfigs, 1, request, each => each.responses[0]?.errorCode === ErrorCode.NONE)
 }
 
 /** Sends a request to random brokers until `isDone` accepts a response. */

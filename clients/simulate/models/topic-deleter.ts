@@ -9,7 +9,6 @@ import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
-import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
@@ -21,7 +20,7 @@ import type { SimNode } from '../world/node.ts'
 import { demand } from '../world/violation.ts'
 import { committedBatchesOf } from './committed-reader.ts'
 import { CoordinatorLink } from './coordinator-link.ts'
-import { askUntil, deliver } from './delivery.ts'
+import { deliver, setSettings } from './delivery.ts'
 
 export const MISTAKE_PREFIX = 'mistake-'
 const GROUP = 'mistaken'
@@ -228,15 +227,8 @@ export class TopicDeleter {
 
 /** The objects of deleted topics would otherwise stay for a day. */
 export function endKeeping(room: Room): Promise<void> {
-  const configs = [{ name: 'moldau.deleted.topics.retention.ms', value: '0' }]
-  const resources = [{ resourceType: ResourceType.BROKER, resourceName: '', configs }]
-  return askUntil(
-    new Courier(room, 'deleter'),
-    incrementalAlterConfigs,
-    1,
-    { resources },
-    ({ responses }) => responses[0]?.errorCode === ErrorCode.NONE
-  )
+  const settings = { 'moldau.deleted.topics.retention.ms': 0 }
+  return setSettings(new Courier(room, 'deleter'), ResourceType.BROKER, '', settings)
 }
 
 const markOf = (topicId: Uuid): string => `record of ${topicId}`

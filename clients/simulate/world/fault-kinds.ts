@@ -71,9 +71,6 @@ export function kindsWith(features: readonly Feature[], hasMirror = false): Faul
   return FAULT_KINDS.filter(kind => [null, ...features].includes(featureOf(kind)))
 }
 
-/** The faults that can occur in any cluster. */
-export const GENERAL_KINDS = kindsWith([])
-
 export interface Fault {
   readonly atMs: number
   readonly kind: FaultKind

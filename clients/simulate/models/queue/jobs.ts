@@ -6,7 +6,6 @@ import { ErrorCode } from '../../../../protocol/errors.ts'
 import { deleteRecords } from '../../../../protocol/messages/delete-records.ts'
 import { describeShareGroupOffsets } from '../../../../protocol/messages/describe-share-group-offsets.ts'
 import { fetch } from '../../../../protocol/messages/fetch.ts'
-import { incrementalAlterConfigs } from '../../../../protocol/messages/incremental-alter-configs.ts'
 import { batchesOf } from '../../../../protocol/records/batch.ts'
 import { decodeRecords, type LogRecord } from '../../../../protocol/records/records.ts'
 import type { Offset } from '../../../../protocol/types.ts'
@@ -16,7 +15,7 @@ import type { Job } from '../../checkers/groups/job-order.ts'
 import type { Courier } from '../../world/courier.ts'
 import { committedBatchesOf } from '../committed-reader.ts'
 import { CoordinatorLink } from '../coordinator-link.ts'
-import { askUntil, createOwnTopic } from '../delivery.ts'
+import { createOwnTopic, setSettings } from '../delivery.ts'
 import { DEAD_LETTER_TOPIC, type GroupSettings } from './plan.ts'
 
 export const JOBS_TOPIC = 'jobs'
@@ -71,15 +70,7 @@ export function recordsIn(bytes: Buffer | null): LogRecord[] {
 }
 
 export async function configureQueue(courier: Courier, settings: GroupSettings): Promise<void> {
-  const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: 0, value: String(value) }))
-  const resources = [{ resourceType: ResourceType.GROUP, resourceName: QUEUE_GROUP, configs }]
-  await askUntil(
-    courier,
-    incrementalAlterConfigs,
-    1,
-    { resources },
-    ({ responses }) => responses[0]?.errorCode === ErrorCode.NONE
-  )
+  await setSettings(courier, ResourceType.GROUP, QUEUE_GROUP, settings)
 }
 
 export function createDeadLetterTopic(courier: Courier): Promise<void> {
