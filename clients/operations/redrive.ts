@@ -4,7 +4,7 @@
 
 import { createHash } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
-import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { MoldauError } from '../../protocol/failure.ts'
 import type { Offset, TimestampMs } from '../../protocol/types.ts'
 import { Claim, changedSincePreview } from './claims.ts'
 import { foundDeadLetterTopics } from './dead-letter-search.ts'
@@ -25,6 +25,7 @@ import { type Recovered, recover } from './redrive-originals.ts'
 import { RiskFinder } from './redrive-risks.ts'
 import { headersWithOrigin } from './replay-copy.ts'
 import { matcherFor, type Search } from './replay-plan.ts'
+import { unlessFailure } from './requests/denied.ts'
 import type { GroupInfo } from './requests/group-types.ts'
 import { knownGroup, positionsOf } from './requests/groups.ts'
 import { type ReadRecords, readSpans } from './requests/reader.ts'
@@ -169,11 +170,8 @@ async function planIn(remote: Remote, scope: Scope, options: RedriveOptions): Pr
 }
 
 async function requireSamePlan(remote: Remote, scope: Scope, plan: RedrivePlan, options: RedriveOptions) {
-  const now = await planIn(remote, scope, options).catch(error => {
-    // A dead letter that was chosen by its id has been handled.
-    if (isFailure(error, 'ERR_UNKNOWN_NAME')) return null
-    throw error
-  })
+  // A dead letter that was chosen by its id may have been handled.
+  const now = await unlessFailure('ERR_UNKNOWN_NAME', planIn(remote, scope, options), null)
   if (options.signal?.aborted) return
   if (now?.selection !== plan.selection)
     throw changedSincePreview('the list of dead letters has changed, so none was sent or dismissed')

@@ -137,10 +137,7 @@ export async function addPartitions(
   }
   const topics = [{ name, count, assignments: null }]
   const results = await requestPartitions(remote, { topics, timeoutMs: TIMEOUT_MS, validateOnly })
-  for (const { errorCode, errorMessage } of results) {
-    const error = errorOf(name, errorCode, errorMessage, 'ALTER')
-    if (error !== null) throw error
-  }
+  for (const { errorCode, errorMessage } of results) throwIfError(errorCode, `topic ${name}`, errorMessage, 'ALTER')
 }
 
 export async function deleteEach(remote: Remote, names: readonly string[]): Promise<readonly TopicOutcome[]> {

@@ -1,7 +1,8 @@
 // moldau replay: copies a range of a topic to the same topic or to another one, which may be in another cluster.
+
 import { createInterface } from 'node:readline/promises'
 import type { Command } from 'commander'
-import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs } from '../../../protocol/types.ts'
 import { Claim, lastRunOf } from '../../operations/claims.ts'
 import { ExpiryCheck, targetSettings } from '../../operations/expiry-check.ts'
@@ -19,6 +20,7 @@ import {
   replayAction,
   timeFilters
 } from '../../operations/replay-plan.ts'
+import { unlessFailure } from '../../operations/requests/denied.ts'
 import { parsePartitions } from '../../operations/requests/places.ts'
 import type { Remote } from '../../operations/requests/remote.ts'
 import { deletionWarnings, type RangeOptions, refuseDeleted } from '../../operations/requests/spans.ts'
@@ -220,12 +222,7 @@ async function runCopy(
 
 /** Null if the topic does not exist. */
 async function targetOf(remote: Remote, name: string): Promise<TopicInfo | null> {
-  try {
-    return (await topicsOf(remote, [name]))[0] ?? null
-  } catch (error) {
-    if (isFailure(error, 'ERR_UNKNOWN_NAME')) return null
-    throw error
-  }
+  return (await unlessFailure('ERR_UNKNOWN_NAME', topicsOf(remote, [name]), []))[0] ?? null
 }
 
 interface Plan {

@@ -1,9 +1,10 @@
 // Finds mirrors that have stopped, cannot reach their source, or are far behind it.
-import { isFailure } from '../../../protocol/failure.ts'
+
 import { mirrorCluster, surveyMirrors } from '../mirror/requests.ts'
 import { type MirrorStatus, statusesOf as mirrorsIn } from '../mirror/status.ts'
 import { troublesOf, troubleText } from '../mirror/troubles.ts'
 import { ageText, plural } from '../quantities.ts'
+import { unlessFailure } from '../requests/denied.ts'
 import type { Remote } from '../requests/remote.ts'
 import { commandText } from '../shell-command.ts'
 import type { Finding } from './finding.ts'
@@ -20,12 +21,7 @@ export async function checkMirrors(remote: Remote, survey: Survey): Promise<read
 
 /** Empty for a release without mirrors. */
 export async function mirrorsIfAny(remote: Remote): Promise<readonly MirrorStatus[]> {
-  try {
-    return mirrorsIn(await surveyMirrors(mirrorCluster(remote)))
-  } catch (error) {
-    if (isFailure(error, 'ERR_UNSUPPORTED_VERSION')) return []
-    throw error
-  }
+  return await unlessFailure('ERR_UNSUPPORTED_VERSION', surveyMirrors(mirrorCluster(remote)).then(mirrorsIn), [])
 }
 
 export function mirrorFindings(status: MirrorStatus): Finding[] {

@@ -1,8 +1,9 @@
 // Leader elections on request: of the preferred replica (KIP-183), or unclean ones (KIP-460).
+
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
-import { isFailure } from '../../../protocol/failure.ts'
 import { describeTopicPartitions } from '../../../protocol/messages/describe-topic-partitions.ts'
 import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
+import { unlessFailure } from '../requests/denied.ts'
 import { type ElectionType, requestElections } from '../requests/reassignments.ts'
 import type { Requests } from '../requests/remote.ts'
 import { keyOf } from '../requests/topics.ts'
@@ -58,10 +59,7 @@ export async function completeReplicas(
 ): Promise<readonly BrokerId[]> {
   const cursor = { topicName: topic, partitionIndex: partition }
   const request = { topics: [{ name: topic }], responsePartitionLimit: 1, cursor }
-  const { topics } = await remote.any(describeTopicPartitions, request).catch(error => {
-    if (isFailure(error, 'ERR_UNSUPPORTED_VERSION')) return { topics: [] }
-    throw error
-  })
-  const found = topics[0]?.partitions[0]
+  const response = await unlessFailure('ERR_UNSUPPORTED_VERSION', remote.any(describeTopicPartitions, request), null)
+  const found = response?.topics[0]?.partitions[0]
   return [...(found?.isrNodes ?? []), ...(found?.eligibleLeaderReplicas ?? [])].sort((a, b) => a - b)
 }

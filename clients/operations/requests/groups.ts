@@ -1,7 +1,7 @@
 // Groups of all types with their members and positions, as their coordinators describe them.
 
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
 import { deleteGroups } from '../../../protocol/messages/delete-groups.ts'
 import { listGroups } from '../../../protocol/messages/list-groups.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
@@ -11,16 +11,9 @@ import { flattenNamed } from '../../cluster/by-topic.ts'
 import { Coordinator } from '../../cluster/coordinator.ts'
 import { isTransient, throwIfError } from '../../cluster/errors.ts'
 import type { Requests } from '../../cluster/requests.ts'
-import { unlessDenied } from './denied.ts'
+import { unlessDenied, unlessFailure } from './denied.ts'
 import { storedOffsets } from './group-offsets.ts'
-import {
-  type Described,
-  describeAs,
-  GROUP_TYPES,
-  type GroupInfo,
-  type GroupType,
-  type SendDescribe
-} from './group-types.ts'
+import { describeAs, GROUP_TYPES, type GroupInfo, type GroupType, type SendDescribe } from './group-types.ts'
 import { shareOffsets } from './share-offsets.ts'
 import { hintFor } from './topics.ts'
 
@@ -76,18 +69,14 @@ export function lagOf({ offset, lag }: Position, end: Offset): number {
 export async function groupInfo(remote: Requests, groupId: string): Promise<GroupInfo> {
   const send: SendDescribe = (api, request) => remote.toCoordinator(groupId, api, request, firstCode)
   for (const type of GROUP_TYPES) {
-    const [found] = await describeAs(type, send, { groupIds: [groupId], includeHistory: true }).catch(noneIfUnsupported)
+    const described = describeAs(type, send, { groupIds: [groupId], includeHistory: true })
+    const [found] = await unlessFailure('ERR_UNSUPPORTED_VERSION', described, [])
     if (found === undefined || NOT_OF_THIS_TYPE.includes(found.errorCode)) continue
     throwIfError(found.errorCode, `group ${groupId}`, found.errorMessage)
     // Before version 6, DescribeGroups reports a missing group without an error.
     if (found.info.state !== 'Dead') return found.info
   }
   return { group: groupId, type: 'classic', state: 'Dead', protocol: '', members: [], history: [] }
-}
-
-function noneIfUnsupported(error: unknown): readonly Described[] {
-  if (isFailure(error, 'ERR_UNSUPPORTED_VERSION')) return []
-  throw error
 }
 
 /** Like `groupInfo`, but throws if the group does not exist. The message suggests a similar name if a group with a

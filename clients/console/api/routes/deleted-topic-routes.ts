@@ -4,6 +4,7 @@ import { Type } from 'typebox'
 import { isFailure } from '../../../../protocol/failure.ts'
 import { deletedTopics } from '../../../operations/deleted-topics.ts'
 import { forecastUndelete, undeleteOrReplace } from '../../../operations/replace/undelete.ts'
+import { unlessFailure } from '../../../operations/requests/denied.ts'
 import { DeletedTopicList, Undeleted, Undeletion } from '../../contract/deleted-topics.ts'
 import { type Route, route } from './route.ts'
 
@@ -15,10 +16,7 @@ export const deletedTopicRoutes: readonly Route[] = [
     needs: 'Describe on each topic that is listed',
     response: DeletedTopicList,
     handle: async (_, cluster) => {
-      const topics = await deletedTopics(await cluster.remote()).catch(error => {
-        if (!isFailure(error, 'ERR_UNSUPPORTED_VERSION')) throw error
-        return []
-      })
+      const topics = await unlessFailure('ERR_UNSUPPORTED_VERSION', deletedTopics(await cluster.remote()), [])
       return { topics: topics.map(({ name, ...rest }) => ({ topic: name, ...rest })) }
     }
   }),
