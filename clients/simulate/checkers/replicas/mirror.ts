@@ -4,7 +4,7 @@
 import { BATCH_HEADER_BYTES, batchLength, checkBatch, LOG_OVERHEAD } from '../../../../protocol/records/batch.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import { demand, Violation } from '../../world/violation.ts'
-import { type Row, type Rows, rowAt, rowIndexOf, shown, wholeRowAt } from './rows.ts'
+import { isSame, type Row, type Rows, rowAt, rowIndexOf, shown, wholeRowAt } from './rows.ts'
 
 /** The fields of storage's LogState that are used here. */
 export interface LogView {
@@ -241,10 +241,6 @@ export class Mirror {
     this.rows.push(row)
     this.#places.push(place)
   }
-}
-
-function isSame(found: Row, row: Row): boolean {
-  return found.base === row.base && found.epoch === row.epoch && found.fingerprint === row.fingerprint
 }
 
 const HEADER = Buffer.alloc(BATCH_HEADER_BYTES)

@@ -115,3 +115,7 @@ export function shown(row: Row): string {
 export function rowIndexOf(rows: readonly Row[], offset: Offset): number {
   return firstIndexNotBefore(rows.length, index => rows[index]!.last < offset)
 }
+
+export function isSame(found: Row, row: Row | undefined): boolean {
+  return found.base === row?.base && found.epoch === row.epoch && found.fingerprint === row.fingerprint
+}

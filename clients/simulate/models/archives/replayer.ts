@@ -7,7 +7,7 @@ import { batchesOf, checkBatch } from '../../../../protocol/records/batch.ts'
 import type { ResponseOf } from '../../../../protocol/schema.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import { pause } from '../../../../storage/files/pause.ts'
-import { type Row, rowAt, shown } from '../../checkers/replicas/rows.ts'
+import { isSame, type Row, rowAt, shown } from '../../checkers/replicas/rows.ts'
 import type { LeaderLog } from '../../checkers/tiers/leader-log.ts'
 import type { Courier, Leader } from '../../world/courier.ts'
 import { demand } from '../../world/violation.ts'
@@ -121,8 +121,4 @@ export class Replayer {
   #isOfLaterLeader(found: Row, log: LeaderLog): boolean {
     return [...this.#archive.watched.uploaded].some(([row, epoch]) => epoch > log.epoch && isSame(found, row))
   }
-}
-
-function isSame(found: Row, row: Row | undefined): boolean {
-  return found.base === row?.base && found.epoch === row.epoch && found.fingerprint === row.fingerprint
 }
