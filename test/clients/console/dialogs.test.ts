@@ -49,6 +49,9 @@ async function begin(row: Row, scene: Scene): Promise<void> {
   const path = await row.prepare(scene)
   await scene.page.goto('about:blank')
   await scene.page.goto(`${scene.bench.address}/#/${path}`)
+  await scene.page.evaluate(
+    `history.replaceState(null, '', '#/'); history.pushState(null, '', ${JSON.stringify(`#/${path}`)})`
+  )
   await row.open(scene)
   await buttonOf(scene.page, row.verb).click({ trial: true })
 }
@@ -57,6 +60,11 @@ async function fails(t: Test, row: Row, scene: Scene, requests: HeldRequests): P
   const { page } = scene
   const before = [await row.state(scene), await typedIn(page)]
   await page.mouse.click(2, 2)
+  t.equal(
+    await page.evaluate(`Promise.all(Object.values(navigation.back())).then(() => 'left', () => 'stayed')`),
+    'stayed',
+    'Back'
+  )
   requests.fails = true
   for (const name of [row.verb, row.preview ?? row.verb]) {
     const failed = page.waitForEvent('requestfailed', each => each.method() !== 'GET')

@@ -190,7 +190,7 @@ function ignoreSecondClick(event: MouseEvent): void {
 
 /**
  * A dialog that closes with Escape or its button, and then returns the focus to where it was. A click beside it does
- * nothing, so that no input is lost by accident.
+ * nothing, and nor does Back in a form, so that no input is lost by accident.
  */
 export function Dialog({ title, isBusy, onClose, children }: DialogProps) {
   const dialog = useRef<HTMLDialogElement>(null)
@@ -198,8 +198,14 @@ export function Dialog({ title, isBusy, onClose, children }: DialogProps) {
   useLayoutEffect(() => {
     const shown = dialog.current
     const opener = document.activeElement
+    const { navigation } = window as { navigation?: EventTarget }
+    const ignoreBack = (event: Event & { navigationType?: string }): void => {
+      if (event.navigationType === 'traverse' && shown?.querySelector('form')) event.preventDefault()
+    }
+    navigation?.addEventListener('navigate', ignoreBack)
     shown?.showModal()
     return () => {
+      navigation?.removeEventListener('navigate', ignoreBack)
       shown?.close()
       const target = opener?.isConnected && opener !== document.body ? opener : document.querySelector('h1')
       if (target instanceof HTMLElement) target.focus({ preventScroll: true })
