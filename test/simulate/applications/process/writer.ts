@@ -37,6 +37,8 @@ export class Writer {
   #rejectedMs = Number.NEGATIVE_INFINITY
   /** By another producer or by a transaction's timeout. That is permanent. */
   #isFenced = false
+  /** A commit or an abort has failed. If it has taken effect, the next `transaction()` has an old epoch. */
+  #isUndecided = false
   #acknowledgedMs = 0
   /** For each send without a response so far. The first response may acknowledge some of its partitions. */
   readonly #unanswered = new Set<{ answeredMs: number }>()
@@ -179,12 +181,14 @@ export class Writer {
     const instance = this.#instance
     const step = <T>(name: string, work: () => Promise<T>): Promise<T> =>
       this.#call(name, this.#expectation(), work).catch(error => {
+        this.#isUndecided = true
         if (name === 'transaction' || !instance.service.producer?.isCareless) instance.exit(`${name} has failed`)
         throw error
       })
     this.#transactionMs = instance.site.nowMs
     try {
       const transaction = await step('transaction', () => this.producer.transaction())
+      this.#isUndecided = false
       try {
         await body(transaction)
         await step('commit', () => transaction.commit())
@@ -255,6 +259,7 @@ export class Writer {
     const mayFail = (error: Error): boolean =>
       this.#instance.isStopping ||
       this.#isFenced ||
+      (this.#isUndecided && Reflect.get(error, 'type') === 'INVALID_PRODUCER_EPOCH') ||
       lacksRetry(error) ||
       (beganMs !== null && (this.#instance.hasRival || site.nowMs - beganMs > times.transactionMs || isDoomed(beganMs)))
     return { needsBroker: true, retriesMs: Math.min(retriesMsOf(service, 'producer'), times.sendRetriesMs), mayFail }
