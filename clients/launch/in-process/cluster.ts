@@ -1,6 +1,5 @@
 // Several real brokers in this JavaScript process, to test programs against broker failures. They use real sockets on
 // free ports and real files. stop() ends the brokers and removes their temporary directory.
-
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -26,11 +25,13 @@ import { REGISTRY_DEFAULTS, type ServedRegistry, serveRegistryOf } from './regis
 import { type Faults, RequestFaults } from './request-faults.ts'
 import { runRetention } from './retention.ts'
 
-export interface StartBrokerOptions {
-  /** If a directory is given here, stop() keeps it. By default, the broker uses a temporary directory, which stop()
+export interface StartClusterOptions {
+  /** From 1 to 9; the default is 3. */
+  readonly brokers?: number
+  /** If a directory is given here, stop() keeps it. By default, the cluster uses a temporary directory, which stop()
    *  removes, and does not fsync. */
   readonly dataDirectory?: string
-  /** Settings by Kafka's names, as in server.properties. */
+  /** Settings for all brokers, by Kafka's names. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>
   /** Topics to create, as NAME:PARTITIONS: `['orders:3', 'payments:6:compact']`. */
   readonly topics?: readonly string[]
@@ -40,12 +41,6 @@ export interface StartBrokerOptions {
   readonly schemas?: GivenSchemas
   /** The default is 'silent'. */
   readonly logLevel?: LogLevel
-}
-
-/** The settings apply to all brokers. */
-export interface StartClusterOptions extends StartBrokerOptions {
-  /** From 1 to 9; the default is 3. */
-  readonly brokers?: number
 }
 
 export interface RunningCluster extends Inspection {
