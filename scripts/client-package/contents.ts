@@ -28,7 +28,11 @@ const COPIES = new Map([
 ])
 
 /** With its comments and indentation, the installation would exceed 5 MB. The names stay, for stack traces. */
-const compact = (code: string): string => transformSync(code, { minifyWhitespace: true, lineLimit: 120 }).code
+function compact(code: string): string {
+  // Node.js reads the names for `import` from this statement, which esbuild would drop because it never runs.
+  const at = code.lastIndexOf('0 && (module.exports = {')
+  return transformSync(code.slice(0, at), { minifyWhitespace: true, lineLimit: 120 }).code + code.slice(at)
+}
 
 /** Node.js finds the names for `import` by following the last of these assignments. */
 const ENTRY = `// The exports pass through the main file of exactly one directory named kafkajs, where tracers wrap them.
