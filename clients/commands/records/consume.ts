@@ -196,6 +196,7 @@ async function chosenSpans(
       return { topic: topic.name, partition: partitionOf(topic, number).partition }
     })
   })
+  remote.cluster.connectAhead(partitions, ['fetch'])
   const { spans, deleted, warnings, shortening } = await spansOf(remote, partitions, {
     ...flags,
     from: flags.from ?? { kind: isEndless ? 'end' : 'start' },
