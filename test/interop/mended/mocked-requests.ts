@@ -6,6 +6,7 @@ import { Connection } from '../../../clients/cluster/connection.ts'
 import { Requests } from '../../../clients/cluster/requests.ts'
 import { isMock } from '../../../clients/kafkajs/hooks/substitute.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
 
 type Send = () => Promise<unknown>
 
@@ -55,7 +56,8 @@ Connection.prototype.send = async function (this: Connection, api, request, opti
   const send = () => originalSend.call(this, api, request, options)
   const method = api.name.replace(/^./, letter => letter.toLowerCase())
   const broker = brokers.get(this.address.port)
-  if (broker !== undefined && (method === 'produce' || method === 'joinGroup')) return broker[method]({ send })
+  if (broker !== undefined && method === 'produce') return produce(broker, send)
+  if (broker !== undefined && method === 'joinGroup') return broker.joinGroup({ send })
   if (method === 'deleteRecords') return deleteRecords(request as Request, send)
   if (FOR_CONTROLLER.test(api.name) && isMock(latest.findControllerBroker))
     return askController(method, request as Request, send)
@@ -66,6 +68,15 @@ const originalMetadata = Requests.prototype.metadata
 Requests.prototype.metadata = async function (this: Requests, topics) {
   await onMetadata?.(topics)
   return originalMetadata.call(this, topics)
+}
+
+/** A connection throws only the errors of clients/cluster, in which a lost request is what may be retried. */
+async function produce(broker: typeof StockBroker, send: Send): Promise<unknown> {
+  try {
+    return await broker.produce({ send })
+  } catch (cause) {
+    throw (cause as Thrown).retriable ? new MoldauError('ERR_DISCONNECTED', 'the mock has failed', { cause }) : cause
+  }
 }
 
 /** The mocks are called once for each request, so the tests' counts are counts of our requests. */
