@@ -46,8 +46,8 @@ export class Broker {
   }
 
   /** Tells a slow request from a stopped process, on a new connection without a login. */
-  async responds(): Promise<boolean> {
-    return (await this.#probe(SILENCE_MS)) === 'responds'
+  async responds(limitMs = SILENCE_MS): Promise<boolean> {
+    return (await this.#probe(limitMs)) === 'responds'
   }
 
   /** A broker that refuses connections stays open, because it keeps nobody waiting. */

@@ -8,7 +8,7 @@ import { type TopicPartition, ZERO_UUID } from '../../../protocol/types.ts'
 import { byTopic } from '../by-topic.ts'
 import { hasMeaning, isLost, meaningOf, ResponseError } from '../errors.ts'
 import { pause } from '../pause.ts'
-import { ignore, pauseMsAfter, Shared } from '../waiting.ts'
+import { ignore, pauseMsAfter, Shared, within } from '../waiting.ts'
 import type { Batch } from './batch.ts'
 import type { ProducerContext, ProducerRecord, TopicOrPartition } from './context.ts'
 import { Dispatcher, type Entry, type Request } from './dispatcher.ts'
@@ -213,12 +213,12 @@ export class Delivery {
       (connection.offers.get(produce.key)?.maxVersion ?? 0) >= BY_ID.from
     const versions = isById ? BY_ID : idAndEpoch?.transactionVersion === 2 ? ADDING_VERSIONS : VERSIONS
     const transferMs = link.transferMsOf(sentBytesOf(entries))
-    if (transferMs > 0) this.#sends.noteTransfer(transferMs)
     const response = connection.send(produce, body, {
       ...versions,
       timeoutMs: cluster.transport.requestTimeoutMs + transferMs
     })
     markWritten()
+    if (transferMs > 0) void this.#watchTransfer(leader, response)
     const bytes = entries.reduce((sum, each) => sum + each.batch.bytes, 0)
     try {
       const result = await response
@@ -233,6 +233,14 @@ export class Delivery {
       for (const { batch } of entries) if (++batch.losses > 1) this.#limit.noteClosed(bytes)
       throw error
     }
+  }
+
+  /** Only a response on another connection tells a slow link from a broken one. */
+  async #watchTransfer(leader: number, response: Promise<unknown>): Promise<void> {
+    const { cluster, timeoutMs } = this.#context
+    const hasEnded = response.catch(ignore).then(() => true)
+    while (!(await within(timeoutMs / 3, hasEnded)))
+      if (await cluster.brokers.listed.get(leader)?.responds(timeoutMs)) this.#sends.noteTransfer()
   }
 
   /** An application's codec may fail for some records only. Their batch is removed from `entries`. */

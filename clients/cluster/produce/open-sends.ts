@@ -106,8 +106,8 @@ export class OpenSends {
   #suspendedMs = 0
   /** The time of the last acknowledgement, or the end of the pause that its quota has demanded. */
   #progressMs = 0
-  /** When the requests that were written can have crossed the slowest link. */
-  #transferEndMs = 0
+  /** When a large request was last taken to be on its way. */
+  #transferMs = 0
   #busySinceMs = 0
   #unmeasuredBytes = Number.POSITIVE_INFINITY
   #isMemoryLow = false
@@ -128,8 +128,8 @@ export class OpenSends {
     this.#progressMs = Math.max(this.#progressMs, this.nowMs() + throttleMs)
   }
 
-  noteTransfer(ms: number): void {
-    this.#transferEndMs = Math.max(this.#transferEndMs, this.nowMs() + ms)
+  noteTransfer(): void {
+    this.#transferMs = this.nowMs()
   }
 
   add(send: Send): void {
@@ -225,7 +225,7 @@ export class OpenSends {
     this.#endTimer()
     const { timeoutMs, isTimeoutHard } = this.#limits
     const expiredMs = this.nowMs() - timeoutMs
-    const isStalled = isTimeoutHard || Math.max(this.#progressMs, this.#transferEndMs) <= expiredMs
+    const isStalled = isTimeoutHard || Math.max(this.#progressMs, this.#transferMs) <= expiredMs
     let error: Error | undefined
     while (isStalled && this.#first !== undefined && this.#first.calledMs <= expiredMs) {
       const last = this.#lastFailure

@@ -74,10 +74,10 @@ withClock('the transfer of a large request extends the deadline, but not the mem
   const { sends, add, wait } = scene
   const send = add()
   sends.reserve(send, 2000)
-  sends.noteTransfer(20_000)
-  wait(6)
+  wait(20)
+  sends.noteTransfer()
   t.ok(sends.reserve(add(), 2000))
-  wait(58)
+  wait(44)
   t.notOk(send.hasEnded)
   wait(1)
   t.ok(send.hasEnded)
