@@ -15,7 +15,8 @@ export class TransferSize {
   #hasShrunk = false
   #hasQuota = false
 
-  constructor(leastBytes: number, timeoutMs: number) {
+  /** `timeoutMs` is for requests. The bytes of a response restart its timeout. */
+  constructor(leastBytes: number, timeoutMs = Number.POSITIVE_INFINITY) {
     this.targetMs = Math.min(TARGET_MS, timeoutMs * TIMEOUT_SHARE)
     this.bytes = this.#leastBytes = leastBytes
   }

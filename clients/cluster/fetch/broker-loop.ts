@@ -34,7 +34,9 @@ const FETCH_BY_ID = 13
 /** Waiting this long for an open request is cheaper than reconnecting. */
 const TOLERATED_WAIT_MS = 50
 /** A slow link or a quota limits a response to no less than this. */
-const LEAST_RESPONSE_BYTES = 1024 * 1024
+const LEAST_RESPONSE_BYTES = 64 * 1024
+/** A response of up to this size may be a single batch, which a smaller request would get too. */
+const BATCH_BYTES = 1024 * 1024
 /** A larger response is given up for a smaller one if it has been arriving for this many checks, which is 4 s. */
 const SLOW_CHECKS = 8
 /** About what a fast reader handles. More than that per round trip gains nothing, and larger buffers cost CPU time. */
@@ -46,8 +48,6 @@ const SESSION_ERRORS: number[] = [ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCod
 export interface FetchOptions extends FetchSizes {
   readonly cluster: Cluster
   readonly isolationLevel: number
-  /** The shortest timeout that a slow response could exceed. */
-  readonly timeoutMs: number
   /** For one of many brief readers of a cluster. It opens no fetch session, and leaves the connections open at its end. */
   readonly sharesConnections?: boolean
 }
@@ -90,7 +90,7 @@ export class BrokerLoop {
   readonly #owner: LoopOwner
   readonly #targets = new Map<string, Target>()
   readonly #session = new FetchSession()
-  readonly #size: TransferSize
+  readonly #size = new TransferSize(LEAST_RESPONSE_BYTES)
   #open: { plan?: Plan; connection: Connection } | undefined
   #receivingChecks = 0
   /** When the broker should have responded. */
@@ -105,7 +105,6 @@ export class BrokerLoop {
     this.#nodeId = nodeId
     this.#options = options
     this.#owner = owner
-    this.#size = new TransferSize(LEAST_RESPONSE_BYTES, options.timeoutMs)
   }
 
   add(buffer: PartitionBuffer): void {
@@ -193,12 +192,11 @@ export class BrokerLoop {
   }
 
   async #checkOverdue(): Promise<void> {
-    const isLarge = (this.#open?.plan?.maxBytes ?? 0) > Math.max(LEAST_RESPONSE_BYTES, this.#options.minBytes)
+    const isLarge = (this.#open?.plan?.maxBytes ?? 0) > Math.max(BATCH_BYTES, this.#options.minBytes)
     // If a link falls to 200 KB/s, a response of 10 MB delivers its first record after 50 s, and one of 1 MB after 5 s.
-    if (isLarge && this.isReceiving && ++this.#receivingChecks >= SLOW_CHECKS) {
-      this.#size.shrink()
-      this.abort()
-    } else if (performance.now() < this.#dueMs + SILENCE_MS / 2) return
+    if (this.isReceiving && ++this.#receivingChecks >= SLOW_CHECKS) this.#size.shrink()
+    if (isLarge && this.#receivingChecks >= SLOW_CHECKS) this.abort()
+    else if (performance.now() < this.#dueMs + SILENCE_MS / 2) return
     else if (this.#targets.size === 0 && !this.#options.sharesConnections) this.abort()
     else await this.#options.cluster.refreshIfOlder()
   }

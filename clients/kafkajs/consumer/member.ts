@@ -86,7 +86,6 @@ export class Member implements GenerationOwner {
     this.#fetcher = new Fetcher({
       ...settings,
       logger: withoutRepeats(this.#logger),
-      timeoutMs: settings.cluster.options.requestTimeout,
       onFetched: buffer => this.#runner.update(buffer),
       onFailure: error => this.fail(error)
     })

@@ -3,7 +3,6 @@
 import type { Logger, RetryOptions } from 'kafkajs'
 import { EARLIEST, LATEST, READ_COMMITTED } from '../../../protocol/constants.ts'
 import { emptyBatch } from '../../../protocol/records/empty-batch.ts'
-import { ZERO_UUID } from '../../../protocol/types.ts'
 import { keyOf } from '../../cluster/by-topic.ts'
 import { EMPTY_BATCH_OFFSETS, type PartitionBuffer } from '../../cluster/fetch/partition-buffer.ts'
 import { LONGEST_WAIT_MS } from '../../cluster/fetch/plan.ts'
@@ -113,7 +112,7 @@ export class Source implements OrderOwner {
     this.#isWanted = true
     await this.#prepared
     const { cluster, logger, instrumentationEmitter: emitter } = this.#parts
-    const { topics, maxBufferedBytes, stallTimeout } = this.#settings
+    const { topics, maxBufferedBytes } = this.#settings
     if (!topics.every(each => cluster.knows(each))) await this.#learn()
     if (this.#isClosed) return
     const order = this.#order
@@ -122,13 +121,12 @@ export class Source implements OrderOwner {
       logger: withoutRepeats(logger.namespace('Replay')),
       emitter,
       isolationLevel: READ_COMMITTED,
-      topicIds: topics.every(each => cluster.topics.get(each)?.topicId !== ZERO_UUID) ? this.topicIds : undefined,
+      topicIds: topics.every(each => cluster.topicIdOf(each) !== undefined) ? this.topicIds : undefined,
       rackId: '',
       minBytes: 1,
       maxBytes: RESPONSE_BYTES,
       maxWaitMs: LONGEST_WAIT_MS,
       maxBufferedBytes,
-      timeoutMs: Math.min(cluster.options.requestTimeout, stallTimeout),
       fillsResponses: order instanceof ArrivalOrder,
       get maxBytesPerPartition() {
         return order.maxBytesPerPartition
@@ -213,8 +211,8 @@ export class Source implements OrderOwner {
   /** Notes the ids that are new. Brokers before Apache Kafka 2.8 have none. */
   #changeOfIds(): Error | undefined {
     for (const topic of this.#settings.topics) {
-      const id = this.#parts.cluster.topics.get(topic)?.topicId ?? ZERO_UUID
-      if (id === ZERO_UUID) continue
+      const id = this.#parts.cluster.topicIdOf(topic)
+      if (id === undefined) continue
       const known = this.topicIds.get(topic) ?? id
       this.topicIds.set(topic, known)
       if (known === id) continue

@@ -170,7 +170,6 @@ class Reading implements FetchObserver {
       maxBytesPerPartition: PARTITION_BYTES,
       maxWaitMs: LONGEST_WAIT_MS,
       maxBufferedBytes: BUFFERED_BYTES,
-      timeoutMs: cluster.transport.requestTimeoutMs,
       sharesConnections: true,
       get fillsResponses() {
         return fillsResponses()

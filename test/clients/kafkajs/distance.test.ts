@@ -196,7 +196,9 @@ test('a backlog causes no timeout at 50 KB/s', t =>
 
 test('a response does not time out while it arrives', t =>
   Scene.play(async scene => {
-    await fill(scene, 10)
+    const producer = scene.kafka().producer()
+    await producer.connect()
+    await producer.send({ topic: TOPIC, messages: Array(10).fill(LARGE.messages[0]) })
     t.strictSame(await readAll(behindLink(scene, 10).kafka, 10), [10])
     t.strictSame(scene.logs, [])
   }))
@@ -208,7 +210,7 @@ test('a reader pauses for seconds, not for a whole large response, when its link
     let lastMs = scene.nowMs
     let longestMs = 0
     for await (const _ of kafka.replay({ topic: TOPIC })) {
-      link.options.bytesPerMs = 200
+      link.options.bytesPerMs = 50
       longestMs = Math.max(longestMs, scene.nowMs - lastMs)
       lastMs = scene.nowMs
     }
