@@ -223,5 +223,28 @@ export const KEPT_PLANS: Readonly<Record<string, Plan>> = {
       { do: 'wait', ms: 13_000 },
       { do: 'send', topic: 'payments', count: 1 }
     ]
+  },
+  'a large send ends at its deadline if the link is cut': {
+    seed: 510005,
+    brokers: 1,
+    partitions: 4,
+    settings: {},
+    services: { shop: { producer: { topic: 'orders', everyMs: 21_000, largeOneIn: 1, burst: 8 } } },
+    steps: [
+      { do: 'start', service: 'shop', slot: 0 },
+      { do: 'wait', ms: 13_845 },
+      { do: 'cut', kind: 'one-way', ms: 66_000 }
+    ]
+  },
+  'a reader makes progress on a link that needs longer for 1 MB than a connection may be idle': {
+    seed: 510094,
+    brokers: 1,
+    partitions: 1,
+    settings: { 'connections.max.idle.ms': 50_000 },
+    services: { terminal: { command: { topic: 'orders', follows: true } } },
+    steps: [
+      { do: 'bandwidth', service: 'terminal', down: 5000, up: 5000 },
+      { do: 'send', topic: 'orders', count: 100, bytes: 19_800 }
+    ]
   }
 }

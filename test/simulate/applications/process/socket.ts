@@ -173,10 +173,10 @@ export abstract class SimulatedSocket extends EventEmitter {
     return this
   }
 
-  /** A probe ends a connection that the other machine has forgotten. */
+  /** A probe ends a connection that the other machine has forgotten. None is sent while bytes arrive. */
   setKeepAlive(isOn: boolean, ms: number): this {
     this.sockets().after(ms, () => {
-      if (this.#stream?.peer?.isGone) this.#stream.receive('reset', null)
+      if (this.#stream?.peer?.isGone && this.#down.isEmpty) this.#stream.receive('reset', null)
       else if (!this.destroyed) this.setKeepAlive(isOn, ms)
     })
     return this
