@@ -36,6 +36,7 @@ export async function rangesOf(
   const partitions = [...new Set(numbers)].map(number => {
     return { topic: topic.name, partition: partitionOf(topic, number).partition }
   })
+  remote.cluster.connectAhead(partitions, ['fetch'])
   const { spans, deleted, warnings, shortening } = await spansOf(remote, partitions, range)
   return { spans, deleted, warnings: shortening === null ? warnings : [...warnings, shortening] }
 }
