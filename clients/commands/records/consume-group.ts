@@ -150,9 +150,7 @@ class GroupReading {
         known.get(keyOf(at)) ?? (this.#o.isEndless ? { topic, partition, from: 0, to: null } : null)
       if (span === null) return []
       if (at.offset < 0) return { ...span, from: this.#firstStart(span) }
-      // If the leader epoch of the lookup has ended at offset 100, and the group has reached 200, the log would seem
-      // truncated.
-      return { ...span, from: at.offset, log: this.#o.isEndless ? undefined : span.log }
+      return { ...span, from: at.offset }
     })
     const spans = this.#o.delivery.isBounded ? this.#afterPrinted(assigned) : assigned
     this.#printed.assign(spans.map(({ topic, partition, from }) => ({ topic, partition, offset: from })))

@@ -12,6 +12,7 @@ import { hasMeaning } from '../../cluster/errors.ts'
 import { estimatedBytes, ledPartitionFrom, type ProducerRecord } from '../../cluster/produce/context.ts'
 import { Idempotence } from '../../cluster/produce/idempotence.ts'
 import { Send } from '../../cluster/produce/open-sends.ts'
+import { SHARED_BYTES } from '../../cluster/produce/partition-queue.ts'
 import { Producer } from '../../cluster/produce/producer.ts'
 import { causeOf } from '../../cluster/produce/recovery.ts'
 import type { Failures } from '../../cluster/waiting.ts'
@@ -61,8 +62,6 @@ interface Run extends TopicPartition {
 const ACK_TIMEOUT_MS = 30_000
 const NO_HEADERS = [] as const
 const RUN_BYTES = 16 * 1024
-/** Records without a key go to one partition until they fill a batch of this size. */
-const TURN_BYTES = 256 * 1024
 
 class RunSend extends Send {
   readonly run: Run
@@ -174,8 +173,9 @@ export class RecordSender {
     this.#turnBytes = 0
   }
 
+  /** Records without a key go to one partition until they fill a batch. */
   #inTurn({ name, partitions }: TopicInfo, bytes: number): number {
-    if (this.#turnBytes >= TURN_BYTES) this.#endTurn()
+    if (this.#turnBytes >= SHARED_BYTES) this.#endTurn()
     this.#turnBytes += bytes
     const known = this.#remote.cluster.topics.get(name)
     if (!known?.partitions.length) return this.#turn % partitions.length

@@ -1,6 +1,7 @@
 // Writes a stream of records, and waits while too many are unacknowledged. The first record that fails ends the writing.
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { bytesOf } from '../../cluster/produce/context.ts'
+import { SHARED_BYTES } from '../../cluster/produce/partition-queue.ts'
 import { Latch } from '../../cluster/waiting.ts'
 import {
   type OutgoingRecord,
@@ -31,9 +32,8 @@ export interface WriterOptions extends Omit<SenderOptions, 'skipsTooLarge'> {
 
 /** `write` waits while the unacknowledged bytes exceed this limit. */
 const QUEUED_BYTES = 32 * 1024 * 1024
-/** Records are collected for this time or up to this size, so that a short input is one batch. */
+/** Records are collected for this time or until they fill a batch, so that a short input is one batch. */
 const LINGER_MS = 5
-const COLLECTED_BYTES = 256 * 1024
 
 export class RecordWriter implements Recipient {
   acknowledged = 0
@@ -68,7 +68,7 @@ export class RecordWriter implements Recipient {
     const bytes = this.#sender.collect(info, record, this, origin)
     this.#collectedBytes += bytes
     this.#queuedBytes += bytes
-    if (this.#collectedBytes >= COLLECTED_BYTES) this.#sendCollected()
+    if (this.#collectedBytes >= SHARED_BYTES) this.#sendCollected()
     else this.#timer ??= setTimeout(() => this.#sendCollected(), LINGER_MS)
     if (this.#queuedBytes > QUEUED_BYTES) await this.until(() => this.#queuedBytes <= QUEUED_BYTES)
   }

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { test } from 'tap'
 import { GroupMember } from '../../../clients/operations/requests/group-member.ts'
 import { createPartitions } from '../../../protocol/messages/create-partitions.ts'
+import { longOnly } from '../../form.ts'
 import { startCluster } from '../../harness/brokers.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { brokerWith, run, start } from '../commands/command-process.ts'
@@ -49,35 +50,39 @@ test('a join that keeps failing is reported', async t => {
   t.strictSame(waits, ['group billing does not complete its rebalance'])
 })
 
-test('consume -g outlasts its time for retries, a rebalance under a later leader, and a replaced topic', async t => {
-  const cluster = await startCluster({ brokers: 1, settings: { 'offsets.topic.num.partitions': '1' } })
-  t.teardown(() => cluster.stop())
-  const config = join(temporaryDirectory({ client: 'default.api.timeout.ms=1000' }), 'client')
-  await run(cluster, ['topic', 'create', 'orders'])
-  await cluster.produce('orders', [{ value: 'old' }])
-  await run(cluster, ['consume', 'orders', '-g', 'billing', '--exit'])
-  await run(cluster, ['topic', 'delete', 'orders', '--yes'])
-  await run(cluster, ['topic', 'create', 'orders'])
-  const reader = start(cluster, ['consume', 'orders', '-g', 'billing', '--from', 'start', '--config', config])
-  const print = async (value: string): Promise<void> => {
-    await cluster.produce('orders', [{ value }])
-    await reader.prints(new RegExp(value))
-    await cluster.caughtUp('billing')
+test(
+  'consume -g outlasts its time for retries, a rebalance under a later leader, and a replaced topic',
+  longOnly,
+  async t => {
+    const cluster = await startCluster({ brokers: 1, settings: { 'offsets.topic.num.partitions': '1' } })
+    t.teardown(() => cluster.stop())
+    const config = join(temporaryDirectory({ client: 'default.api.timeout.ms=1000' }), 'client')
+    await run(cluster, ['topic', 'create', 'orders'])
+    await cluster.produce('orders', [{ value: 'old' }])
+    await run(cluster, ['consume', 'orders', '-g', 'billing', '--exit'])
+    await run(cluster, ['topic', 'delete', 'orders', '--yes'])
+    await run(cluster, ['topic', 'create', 'orders'])
+    const reader = start(cluster, ['consume', 'orders', '-g', 'billing', '--from', 'start', '--config', config])
+    const print = async (value: string): Promise<void> => {
+      await cluster.produce('orders', [{ value }])
+      await reader.prints(new RegExp(value))
+      await cluster.caughtUp('billing')
+    }
+    await print('first')
+    await cluster.kill(1)
+    await reader.logs(/still trying.*still trying/s)
+    await cluster.restart(1)
+    await print('second')
+    cluster.faults.fail('Heartbeat', 'REBALANCE_IN_PROGRESS')
+    cluster.faults.fail('SyncGroup', 'REBALANCE_IN_PROGRESS', { times: 10 })
+    await reader.logs(/does not complete its rebalance/)
+    await print('third')
+    t.equal((await run(cluster, ['topic', 'undelete', 'orders', '--replace', '--yes'])).code, 0)
+    await print('fourth')
+    await run(cluster, ['topic', 'delete', 'orders', '--yes'])
+    const { code, out, err } = await reader.ended
+    t.strictSame({ code, out }, { code: 1, out: 'first\nsecond\nthird\nfourth\n' })
+    t.match(err, /there is no topic 'orders'/)
+    t.notMatch(err, /FENCED_LEADER_EPOCH/)
   }
-  await print('first')
-  await cluster.kill(1)
-  await reader.logs(/still trying.*still trying/s)
-  await cluster.restart(1)
-  await print('second')
-  cluster.faults.fail('Heartbeat', 'REBALANCE_IN_PROGRESS')
-  cluster.faults.fail('SyncGroup', 'REBALANCE_IN_PROGRESS', { times: 10 })
-  await reader.logs(/does not complete its rebalance/)
-  await print('third')
-  t.equal((await run(cluster, ['topic', 'undelete', 'orders', '--replace', '--yes'])).code, 0)
-  await print('fourth')
-  await run(cluster, ['topic', 'delete', 'orders', '--yes'])
-  const { code, out, err } = await reader.ended
-  t.strictSame({ code, out }, { code: 1, out: 'first\nsecond\nthird\nfourth\n' })
-  t.match(err, /there is no topic 'orders'/)
-  t.notMatch(err, /FENCED_LEADER_EPOCH/)
-})
+)

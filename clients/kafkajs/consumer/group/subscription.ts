@@ -1,6 +1,5 @@
 // The topics of a consumer. Brokers do not announce new topics or partitions, so their metadata is polled.
 import { INTERNAL_TOPICS } from '../../../../protocol/constants.ts'
-import { ZERO_UUID } from '../../../../protocol/types.ts'
 import type { Node } from '../../../cluster/brokers.ts'
 import { askForCoordinator } from '../../../cluster/coordinator.ts'
 import { ignore, SILENCE_MS } from '../../../cluster/waiting.ts'
@@ -128,10 +127,10 @@ export class Subscription {
   /** Of the topics that exist. */
   shapes(): Shapes {
     const shapes = new Map<string, Shape>()
+    const { cluster } = this.#settings
     for (const topic of this.topics.keys()) {
-      const { topicId, partitions = [] } = this.#settings.cluster.topics.get(topic) ?? {}
-      if (partitions.length > 0)
-        shapes.set(topic, { topicId: topicId === ZERO_UUID ? undefined : topicId, size: partitions.length })
+      const size = cluster.partitionCount(topic)
+      if (size > 0) shapes.set(topic, { topicId: cluster.topicIdOf(topic), size })
     }
     return shapes
   }
