@@ -1,4 +1,5 @@
 // Watches a group's offsets at its coordinator. They move back only where the application has asked for that.
+import { INITIAL_COMMIT } from '../../../../protocol/constants.ts'
 import type { Site } from '../site.ts'
 import { keyOf, type Place } from './ledger.ts'
 
@@ -16,8 +17,12 @@ export class CommittedOffsets {
     this.#topics = topics
   }
 
-  offsetOf({ topic, partition }: Place): number | undefined {
-    return this.#site.coordinatorOf(this.#groupId)?.offsetOf(this.#groupId, topic, partition)?.offset
+  offsetOf(place: Place): number | undefined {
+    return this.#storedAt(place)?.offset
+  }
+
+  #storedAt({ topic, partition }: Place) {
+    return this.#site.coordinatorOf(this.#groupId)?.offsetOf(this.#groupId, topic, partition)
   }
 
   mayRewind(place: Place, offset: number): void {
@@ -43,7 +48,8 @@ export class CommittedOffsets {
       const before = this.#seen.get(key) ?? -1
       if (offset >= 0 && offset < before && offset < (this.#lowestAsked.get(key) ?? before))
         site.fail('owner-commits', `the offset of ${this.#groupId} in ${key} has moved from ${before} to ${offset}`)
-      this.#seen.set(key, offset)
+      // Between two checks, a member can withdraw its initial offset, and the next owner store an earlier one.
+      this.#seen.set(key, this.#storedAt(place)?.metadata === INITIAL_COMMIT ? -1 : offset)
     }
   }
 }

@@ -11,6 +11,7 @@ import { TICK_MS } from '../checks/group.ts'
 import { seconds } from '../checks/promises.ts'
 import { Transfer } from '../checks/transfer.ts'
 import type { Cut } from '../plan/plan.ts'
+import { KEEP_ALIVE_MS } from '../plan/times.ts'
 import { fileOf, type Program } from '../programs.ts'
 import { RECOVERY_MS, type Site } from '../site.ts'
 import { FetchRate } from './kafka-quota.ts'
@@ -305,8 +306,10 @@ export class Machine {
   #checkLog(isConsuming: boolean): void {
     const { site, cut } = this
     const isRefused = cut === 'refused' || cut === 'closed' || cut === 'no-tokens'
+    // A JoinGroup may take longer than a request's timeout, so only a keep-alive probe shows that it is lost.
+    const isUnaware = this.isCutOff || (isConsuming && site.nowMs < site.blackoutMs + KEEP_ALIVE_MS)
     const isFailing =
-      (isRefused && !site.hasHungSince(site.nowMs)) || (!this.isCutOff && (this.cannotConnect || site.refusesAll))
+      (isRefused && !site.hasHungSince(site.nowMs)) || (!isUnaware && (this.cannotConnect || site.refusesAll))
     const needsBroker = isConsuming || [...this.#calls].some(each => each.needsBroker)
     this.#refusedSinceMs =
       isFailing && needsBroker ? Math.min(this.#refusedSinceMs, site.nowMs) : Number.POSITIVE_INFINITY

@@ -24,6 +24,7 @@ export class Worker {
   #count = 0
   #addedMs = 0
   #isConnected = false
+  readonly #openCalls = new Set<{ readonly startedMs: number }>()
   #working: Promise<void> = Promise.resolve()
 
   constructor(instance: Instance, part: Working) {
@@ -74,7 +75,10 @@ export class Worker {
     const write = () =>
       count === 1 ? this.queue.add(jobs[0]!.value, { ...options, ...time }) : this.queue.addAll(jobs)
     // Without a connection, a call fails at once if no broker responds.
-    const retriesMs = () => (this.#isConnected ? WRITE_MS : 0)
+    // It also fails together with an earlier call.
+    const call = { startedMs: site.nowMs }
+    this.#openCalls.add(call)
+    const retriesMs = () => (this.#isConnected ? WRITE_MS - call.startedMs + [...this.#openCalls][0]!.startedMs : 0)
     // A call waits for the write before its own.
     const expectation = { limitMs: () => 2 * (WRITE_MS + 2 * REQUEST_MS), retriesMs, deadlineMs: WRITE_MS }
     try {
@@ -86,6 +90,7 @@ export class Worker {
       // The jobs may or may not be stored.
       this.#isConnected = false
     }
+    this.#openCalls.delete(call)
     this.#addedMs = site.nowMs
   }
 
