@@ -43,6 +43,8 @@ export class GroupHistory {
   changedMs = 0
   readonly #site: Site
   readonly #part: Consuming
+  /** With `autoCommitThreshold`, a handled record may be followed by a round trip for its commit. */
+  readonly #commitMs: number
   readonly #owed = new Map<string, Debt>()
   readonly #handled = new Set<string>()
   /** Done if they are in the topic of the receipts or the dead letters. */
@@ -61,6 +63,7 @@ export class GroupHistory {
   #idleMs = 0
   #disturbedMs = 0
   #blockedUntilMs = 0
+  #committingUntilMs = 0
   /** Until then, the coordinator may keep a member that has gone. */
   #sessionsEndMs = 0
   #aliveMs = 0
@@ -70,6 +73,7 @@ export class GroupHistory {
     this.#site = site
     this.groupId = groupId
     this.#part = service.consumer!
+    this.#commitMs = this.#part.run?.autoCommitThreshold === undefined ? 0 : 2 * (service.distanceMs ?? 0)
     this.times = timesOf(service)
     const { topics, hasPattern, fromBeginning } = this.#part
     this.topics = hasPattern && topics.includes(TOPICS[0]) ? [...topics, LATE_TOPIC] : topics
@@ -136,6 +140,7 @@ export class GroupHistory {
     this.#owed.delete(value)
     this.#lost.delete(value)
     this.#progress.set(keyOf(place), { atMs: this.#idleMs, offset: place.offset })
+    this.#committingUntilMs = this.#site.nowMs + this.#commitMs
   }
 
   /** The record is done if a write has succeeded whose outcome the application does not know. */
@@ -201,10 +206,10 @@ export class GroupHistory {
     const members = [...this.members]
     // A new coordinator starts each session again.
     if (!site.isCalmSince(site.nowMs) && site.nowMs < this.#sessionsEndMs) this.#awaitSession(this.times.sessionMs)
+    const isWaiting = site.nowMs <= this.#blockedUntilMs || site.nowMs < this.#committingUntilMs
     if (!site.isServing || members.some(each => each.isAbsent)) this.disturb(this.times.longestPauseMs)
     else if (members.length === 0) this.disturb()
-    else if (site.nowMs > this.#blockedUntilMs && !members.some(each => each.isBusy || each.transfer.isExcused))
-      this.#idleMs += TICK_MS
+    else if (!isWaiting && !members.some(each => each.isBusy || each.transfer.isExcused)) this.#idleMs += TICK_MS
     if (site.isServing && members.some(each => !each.isAbsent && each.status().state === 'running'))
       this.#aliveMs = site.nowMs
     if (site.nowMs - this.#aliveMs > offsetsRetentionMsOf(site.plan) - RECOVERY_MS) this.#mayHaveExpired()

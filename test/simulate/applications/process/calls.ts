@@ -134,10 +134,9 @@ function endAndRun(method: 'stop' | 'disconnect'): CallKind {
       await machine.wait(ms)
       // The call has not waited for that handler.
       while (isAwaited && reader!.isWorking) await machine.wait(TICK_MS)
+      const expectation = { retriesMs: instance.times.connectRetriesMs, mayFail: () => instance.isStopping }
       if (method === 'disconnect' && !instance.isStopping)
-        await machine.call('consumer.connect', { retriesMs: instance.times.connectRetriesMs }, () =>
-          reader!.consumer.connect()
-        )
+        await machine.call('consumer.connect', expectation, () => reader!.consumer.connect())
       await reader!.run()
     }
     const endThenResume = async (): Promise<void> => {
