@@ -221,8 +221,19 @@ export class Site {
     return this.#leaders.byKey.get(key)
   }
 
-  #findLeader({ topic, partition }: Place): Partition | undefined {
-    const leaders = this.#services.flatMap(each => each.partitions.locate(topic, null, partition).partition ?? [])
+  /** Known also while a replaced leader still takes itself for the leader. */
+  logStartOf(place: Place): number {
+    const leader = this.leaderOf(place)
+    return Math.max(0, ...(leader ? [leader] : this.#leadersOf(place)).map(each => each.logStartOffset))
+  }
+
+  #leadersOf({ topic, partition }: Place): Partition[] {
+    return this.#services.flatMap(each => each.partitions.locate(topic, null, partition).partition ?? [])
+  }
+
+  #findLeader(place: Place): Partition | undefined {
+    const { topic } = place
+    const leaders = this.#leadersOf(place)
     // An isolated node does not learn that the others report its partitions without a leader.
     const isFenced =
       this.plan.hasSingleReplicas && topic === UNREPLICATED_TOPIC && leaders[0]?.leaderId === this.#isolated?.id

@@ -81,7 +81,7 @@ export class Printed {
     const { site } = this.#machine
     const { record } = debt
     if (!site.ledger.isSameSince(record.topic, record.sentMs)) return
-    debt.isDeleted ||= record.offset < (site.leaderOf(record)?.logStartOffset ?? 0)
+    debt.isDeleted ||= record.offset < site.logStartOf(record)
   }
 
   /** Called for each of its fetches. What is deleted before the first may not be in its range. */
