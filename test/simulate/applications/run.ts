@@ -144,7 +144,9 @@ class Run {
       )
       await this.#expect('nothing-skipped', () => group?.unwritten())
       await this.#expect('jobs-done', () => jobs?.complaint())
-      const isReading = (): boolean => [...living].some(({ command }) => command?.isReading)
+      // Exports are started again and again, so there may never be a moment without one.
+      const commands = [...living].map(each => each.command)
+      const isReading = (): boolean => commands.some(each => each?.isReading)
       await this.#expect('consume-whole', () => (isReading() ? `${name} has not printed all records` : undefined))
     }
   }

@@ -41,6 +41,8 @@ export class GroupHistory {
   readonly times: ReturnType<typeof timesOf>
   /** The last start or end of a member. */
   changedMs = 0
+  /** As in Kafka, a classic group is stored when a rebalance ends. A new coordinator may wait for who has left before. */
+  hasUnstoredLeave = false
   readonly #site: Site
   readonly #part: Consuming
   /** With `autoCommitThreshold`, a handled record may be followed by a round trip for its commit. */
@@ -205,7 +207,8 @@ export class GroupHistory {
     const site = this.#site
     const members = [...this.members]
     // A new coordinator starts each session again.
-    if (!site.isCalmSince(site.nowMs) && site.nowMs < this.#sessionsEndMs) this.#awaitSession(this.times.sessionMs)
+    const hasFormerMember = this.hasUnstoredLeave || site.nowMs < this.#sessionsEndMs
+    if (!site.isCalmSince(site.nowMs) && hasFormerMember) this.#awaitSession(this.times.sessionMs)
     const isWaiting = site.nowMs <= this.#blockedUntilMs || site.nowMs < this.#committingUntilMs
     if (!site.isServing || members.some(each => each.isAbsent)) this.disturb(this.times.longestPauseMs)
     else if (members.length === 0) this.disturb()

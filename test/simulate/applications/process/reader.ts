@@ -139,6 +139,7 @@ export class Reader implements Member {
     } finally {
       const hasLeft = wasCalm && machine.isCalmSince(startedMs) && !this.part.options?.groupInstanceId
       this.#leaveGroup(hasLeft ? 0 : sessionMs)
+      this.group.hasUnstoredLeave = this.part.options?.groupProtocol !== 'consumer' && this.group.members.size > 0
     }
   }
 
@@ -190,6 +191,7 @@ export class Reader implements Member {
       })
     consumer.on(events.GROUP_JOIN, ({ payload }) => {
       instance.site.trace(`${this.name} has joined with ${JSON.stringify(payload.memberAssignment)}`)
+      group.hasUnstoredLeave = false
       this.joinedMs = Math.min(this.joinedMs, instance.site.nowMs)
     })
     for (const event of [events.GROUP_JOIN, events.REBALANCING, events.COMMIT_OFFSETS, events.END_BATCH_PROCESS])

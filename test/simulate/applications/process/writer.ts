@@ -162,7 +162,9 @@ export class Writer {
     this.#acknowledgedMs = site.nowMs
     if ((options?.acks ?? -1) !== -1 || machine.isDead) return ignore
     const next = new Map(results.map(each => [each.partition, Number(each.baseOffset)]))
-    const producer = this.#isIdempotent && !machine.hasMistake ? machine.name : undefined
+    // A leader recognises a repeated batch only for as long as it keeps the producer id.
+    const isRemembered = site.nowMs - sentMs < Number(site.plan.settings['producer.id.expiration.ms'] ?? Infinity)
+    const producer = this.#isIdempotent && !machine.hasMistake && isRemembered ? machine.name : undefined
     // In a topic that was created again, a key can move to a partition that has later records of other keys.
     const mayHaveMoved = !site.ledger.isSameSince(topic, this.#instance.startedMs)
     const records = messages.map(({ partition = results[0]!.partition, key, value }) => {
