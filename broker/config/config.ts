@@ -268,6 +268,12 @@ export class BrokerConfig {
     return groupRefusal(overrides, key => this.textOf(key))
   }
 
+  /** Undefined for the default, which earlier releases do not share. */
+  get givenDeliveryLimitMax(): number | undefined {
+    const key = 'group.share.max.delivery.count.limit'
+    return this.isGiven(key) ? this.get(key) : undefined
+  }
+
   /** Applies the dynamic settings from the metadata log. Ignores values that are not valid for this broker. Returns one
    *  line for each ignored value and for each unknown setting. */
   applyDynamic(brokerOverrides: ReadonlyMap<string, string>, clusterDefaults: ReadonlyMap<string, string>): string[] {

@@ -33,7 +33,8 @@ import {
   mayDropRegistration,
   ORDERS_QUEUES,
   REPLACES_TOPICS,
-  REWINDS_QUEUES
+  REWINDS_QUEUES,
+  WIDENS_DELIVERY_LIMITS
 } from '../../replication/metadata/programs.ts'
 import type { Health } from '../health/health.ts'
 import type { Sickness } from '../partitions/damaged-logs.ts'
@@ -355,6 +356,7 @@ export class Registration {
       REWINDS_QUEUES,
       LISTS_QUEUE_TOPICS,
       DEFERS_STARTS,
+      WIDENS_DELIVERY_LIMITS,
       ...(health ? [KNOWS_HEALTH] : [])
     ]
     return {

@@ -37,6 +37,7 @@ export function rulesOf(
     defaultReplicationFactor: config.isGiven('default.replication.factor')
       ? config.get('default.replication.factor')
       : null,
+    givenDeliveryLimitMax: config.givenDeliveryLimitMax,
     deleteTopicEnable: config.get('delete.topic.enable'),
     minInsyncReplicas: overrides => Number(overrides.get('min.insync.replicas') ?? config.get('min.insync.replicas')),
     mayElectUnclean(overrides) {

@@ -20,7 +20,8 @@ import {
   machineMarks,
   ORDERS_QUEUES,
   REPLACES_TOPICS,
-  runsKafka
+  runsKafka,
+  WIDENS_DELIVERY_LIMITS
 } from '../metadata/programs.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
 import { type Decision, DONE, type Outcome, type Rules, refused } from './decision.ts'
@@ -182,6 +183,7 @@ export function controllerFeatures(
     ORDERS_QUEUES,
     REPLACES_TOPICS,
     LISTS_QUEUE_TOPICS,
+    WIDENS_DELIVERY_LIMITS,
     ...(isBroker ? [] : [WITHOUT_BROKER]),
     ...machineMarks(machine),
     minIsrMark(givenMinIsr)

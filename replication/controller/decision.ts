@@ -63,6 +63,8 @@ export interface Rules {
   isDown?(brokerId: BrokerId): boolean
   /** The broker's recent client traffic in bytes per second, as reported by the broker. */
   loadOf(brokerId: BrokerId): number
+  /** group.share.max.delivery.count.limit, if it is set. */
+  readonly givenDeliveryLimitMax?: number | undefined
   /** Validates all settings of a resource together; returns the error, or null. */
   configRefusal(resourceType: number, resourceName: string, configs: ReadonlyMap<string, string>): string | null
   /** The default of a list setting; null for other settings. */

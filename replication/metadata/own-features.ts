@@ -4,10 +4,11 @@
 
 import { type OwnFeature, ownFeatureText } from '../../protocol/calls/node-reports.ts'
 import { ResourceType } from '../../protocol/constants.ts'
+import { DELIVERY_LIMIT, isBeyondKafka, KAFKA_DELIVERY_LIMITS } from '../../protocol/delivery-limit.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import { MIRROR_STATE, STORE_STATE } from './feature-state.ts'
 import type { MetadataImage } from './image.ts'
-import { kafkaNodeRefusal, nodeWithout, ORDERS_QUEUES, runsKafka } from './programs.ts'
+import { kafkaNodeRefusal, nodeWithout, ORDERS_QUEUES, runsKafka, WIDENS_DELIVERY_LIMITS } from './programs.ts'
 import type { MetadataRecord } from './records.ts'
 import { isRestoring } from './store-state.ts'
 
@@ -16,7 +17,10 @@ const KINDS: Readonly<Record<number, string>> = {
   [ResourceType.TOPIC]: 'topic',
   [ResourceType.GROUP]: 'group'
 }
-const QUEUE_CONTROLS = { 'moldau.share.order': 'key', 'moldau.share.paused': 'true' }
+const QUEUE_CONTROLS = new Map([
+  ['moldau.share.order', 'key'],
+  ['moldau.share.paused', 'true']
+])
 const TIERED = "is tiered, and Kafka cannot read moldau's store; copy the topic, or turn its tiering off"
 const SHARED_MACHINE =
   "has several brokers on one machine, where Kafka's controller would put replicas of the same partition; drain and unregister the additional brokers"
@@ -33,6 +37,9 @@ export function ownFeaturesInUse(image: MetadataImage): OwnFeature[] {
     if (settings.get('remote.storage.enable')?.trim().toLowerCase() === 'true') found.push({ kind, name, text: TIERED })
     const own = [...settings.keys()].filter(key => OWN_SETTING.test(key))
     if (own.length > 0) found.push({ kind, name, text: `sets ${own.join(', ')}, which Kafka would drop; unset that` })
+    const limit = settings.get(DELIVERY_LIMIT)
+    if (isBeyondKafka(limit, KAFKA_DELIVERY_LIMITS.raisedMax))
+      found.push({ kind, name, text: `sets ${DELIVERY_LIMIT}=${limit}, which Kafka does not allow; choose 2 to 10` })
   }
   const machines = [...image.brokers.values()].flatMap(each => each.machine ?? [])
   if (new Set(machines).size < machines.length) found.push({ kind: 'cluster', name: '', text: SHARED_MACHINE })
@@ -58,16 +65,23 @@ export function ownSettingRefusal(
   return null
 }
 
-/** An older leader would ignore the order or the pause of a share group, and deliver its records. */
+/** An older leader would ignore the order or the pause of a share group, or apply another delivery limit. */
 export function queueSettingRefusal(
   image: MetadataImage,
   changes: ReadonlyMap<string, string | null>,
-  voters: readonly BrokerId[]
+  { voters, givenDeliveryLimitMax }: { voters: readonly BrokerId[]; givenDeliveryLimitMax?: number | undefined }
 ): string | null {
-  const enabled = Object.entries(QUEUE_CONTROLS).find(([key, on]) => changes.get(key)?.trim().toLowerCase() === on)
-  if (enabled === undefined) return null
-  const old = nodeWithout(ORDERS_QUEUES, image, voters)
-  return old && `${enabled.join('=')}: ${old} runs an older release; upgrade it, or unregister it if it is gone`
+  for (const [key, value] of changes) {
+    const isControl = value !== null && value.trim().toLowerCase() === QUEUE_CONTROLS.get(key)
+    const isWide = key === DELIVERY_LIMIT && isBeyondKafka(value, givenDeliveryLimitMax)
+    if (!isControl && !isWide) continue
+    const old = nodeWithout(isWide ? WIDENS_DELIVERY_LIMITS : ORDERS_QUEUES, image, voters)
+    if (old === null) continue
+    const reason =
+      kafkaNodeRefusal(image, voters) ?? `${old} runs an older release; upgrade it, or unregister it if it is gone`
+    return `${key}=${value}: ${reason}`
+  }
+  return null
 }
 
 /** Why this node cannot begin to run Kafka, or null. One that runs it already is never refused: cutting it off would

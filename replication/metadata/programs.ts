@@ -86,6 +86,8 @@ export const CHECKS_STAMPS = mark('moldau.checks.stamps')
 export const FINDS_CONSUMERS = mark('moldau.finds.consumers')
 /** The node knows ordered and paused share groups, and the pages of a share state. */
 export const ORDERS_QUEUES = mark('moldau.orders.queues')
+/** The broker applies delivery limits beyond Kafka's bounds (protocol/delivery-limit.ts). */
+export const WIDENS_DELIVERY_LIMITS = mark('moldau.widens.delivery.limits')
 /** The broker can reset the offsets of a share group and keep the state of earlier records. */
 export const REWINDS_QUEUES = mark('moldau.rewinds.queues')
 /** The node keeps the entries of queue-topics.ts up to date, and can keep the delays of jobs when it resets offsets. */

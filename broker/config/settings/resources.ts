@@ -64,7 +64,7 @@ export const groupSettings = {
       }
     }
   ),
-  'share.delivery.count.limit': int(5, 'The maximum number of deliveries of a record.', { min: 2 }),
+  'share.delivery.count.limit': int(5, 'The maximum number of deliveries of a record.', { min: 1 }),
   'share.heartbeat.interval.ms': int(5000, 'How often members send a heartbeat.', { min: 1 }),
   'share.isolation.level': word(
     'read_committed',

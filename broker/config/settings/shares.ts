@@ -1,4 +1,6 @@
-// Share groups (KIP-932) and their coordinator. Names, types, defaults and bounds are Kafka's.
+// Share groups (KIP-932) and their coordinator. Names, types, defaults and bounds are Kafka's, except those of the
+// delivery limit.
+import { DELIVERY_LIMIT_MAX } from '../../../protocol/delivery-limit.ts'
 import { boolean, int, LATER, list, short, text } from './setting.ts'
 
 export const sharesSettings = {
@@ -38,10 +40,11 @@ export const sharesSettings = {
   'group.share.max.assignment.interval.ms': int(15000, 'The longest assignment interval that a group may set.', {
     min: 0
   }),
-  'group.share.max.delivery.count.limit': int(10, 'The highest share.delivery.count.limit that a group may set.', {
-    min: 5,
-    max: 25
-  }),
+  'group.share.max.delivery.count.limit': int(
+    DELIVERY_LIMIT_MAX,
+    "The highest share.delivery.count.limit that a group may set. Kafka's default is 10; it allows up to 25.",
+    { min: 5, max: DELIVERY_LIMIT_MAX }
+  ),
   'group.share.max.heartbeat.interval.ms': int(15000, 'The longest heartbeat interval that a group may set.', {
     min: 1
   }),
@@ -63,10 +66,11 @@ export const sharesSettings = {
   'group.share.min.assignment.interval.ms': int(0, 'The shortest assignment interval that a group may set.', {
     min: 0
   }),
-  'group.share.min.delivery.count.limit': int(2, 'The lowest share.delivery.count.limit that a group may set.', {
-    min: 2,
-    max: 5
-  }),
+  'group.share.min.delivery.count.limit': int(
+    1,
+    "The lowest share.delivery.count.limit that a group may set. Kafka's default is 2; it does not allow 1.",
+    { min: 1, max: 5 }
+  ),
   'group.share.min.heartbeat.interval.ms': int(5000, 'The shortest heartbeat interval that a group may set.', {
     min: 1
   }),

@@ -2,6 +2,7 @@
 // that the previous release does not understand needs a rule here, unless a setting or a feature level turns it on.
 
 import { DEFAULT_REPLICAS, INTERNAL_TOPICS, ResourceType, TRANSACTION_STATE } from '../../../protocol/constants.ts'
+import { DELIVERY_LIMIT, isBeyondKafka, KAFKA_DELIVERY_LIMITS } from '../../../protocol/delivery-limit.ts'
 import { isTiered } from '../../../replication/controller/object-store/tiering-checks.ts'
 import { usableMachines } from '../../../replication/controller/partitions/placement.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
@@ -67,7 +68,7 @@ const RULES: Readonly<Record<string, readonly Rule[]>> = {
   '0.4.0': [deletedTopics, mirrors],
   '0.5.0': [recovery, replacements, queues, uncleanStart],
   '0.6.0': [queueJobs, redrives],
-  '0.8.0': [defaultReplication, unnamedDirectory, idleOffsets]
+  '0.8.0': [defaultReplication, unnamedDirectory, idleOffsets, deliveryLimits]
 }
 
 /** In the order of the commands. Settings come last, because removing one may reduce what the backup covers. */
@@ -290,6 +291,29 @@ function* idleOffsets({ idleGroups }: RollbackFacts, target: Release): Iterable<
     level: 'note',
     text: `${target} deletes the offsets that groups have not used for seven days, and those groups may then skip records`,
     advice: 'to keep them, set a long offsets.retention.minutes on every broker first'
+  }
+}
+
+function* deliveryLimits({ image, config }: RollbackFacts, target: Release): Iterable<RollbackFinding> {
+  for (const { resourceType, resourceName: name } of image.configResources()) {
+    const limit = image.configs(resourceType, name).get(DELIVERY_LIMIT)
+    if (resourceType !== ResourceType.GROUP || !isBeyondKafka(limit, config.givenDeliveryLimitMax)) continue
+    const { min, max } = KAFKA_DELIVERY_LIMITS
+    yield {
+      level: 'blocker',
+      subject: { kind: 'group', name },
+      text: `group ${name} sets ${DELIVERY_LIMIT}=${limit}, and ${target} would apply another limit`,
+      advice: "also change the workers' option attempts",
+      commands: [['config set', [`group:${name}`, `${DELIVERY_LIMIT}=${Number(limit) < min ? min : max}`]]]
+    }
+  }
+  for (const key of ['group.share.min.delivery.count.limit', 'group.share.max.delivery.count.limit'] as const) {
+    if (!config.isGiven(key) || !isBeyondKafka(config.textOf(key), KAFKA_DELIVERY_LIMITS.raisedMax)) continue
+    yield {
+      level: 'blocker',
+      text: `node ${config.nodeId} was started with ${key}=${config.get(key)}, which ${target} does not allow`,
+      advice: 'remove the setting, and restart the node'
+    }
   }
 }
 

@@ -118,7 +118,7 @@ function changeOne(
     minIsrRefusal(image, resourceType, resourceName, changes) ??
     clusterIdRefusal(resourceType, changes) ??
     ownSettingRefusal(image, resourceType, changes, rules.voters) ??
-    (resourceType === ResourceType.GROUP ? queueSettingRefusal(image, changes, rules.voters) : null) ??
+    (resourceType === ResourceType.GROUP ? queueSettingRefusal(image, changes, rules) : null) ??
     (resourceType === ResourceType.BROKER ? tieredBrokerRefusal(image, resourceName, all) : null) ??
     (resourceType === ResourceType.TOPIC
       ? (schemaChecksRefusal(image, changes) ??

@@ -25,9 +25,17 @@ const DIFFERENT: Record<string, string> = {
   'broker|broker.session.timeout.ms': 'shorter, but still twelve heartbeat intervals',
   'broker|controller.listener.names': 'not required: a single node needs no listener for its controller',
   'broker|default.replication.factor': 'a topic survives a lost disk',
+  'broker|group.share.max.delivery.count.limit': 'a job may be retried for days',
+  'broker|group.share.min.delivery.count.limit': 'a job may have one attempt',
   'broker|listeners': 'not dynamic yet',
   'broker|listener.security.protocol.map': 'not dynamic yet',
   'group|share.isolation.level': 'a queue must not run the jobs of aborted transactions'
+}
+/** Bounds that include Kafka's. */
+const WIDER: Record<string, string> = {
+  'broker|group.share.max.delivery.count.limit': '[5,...,32767]',
+  'broker|group.share.min.delivery.count.limit': '[1,...,5]',
+  'group|share.delivery.count.limit': '[1,...]'
 }
 
 function kafkaRows(): {
@@ -110,7 +118,7 @@ test('the table has every setting of Kafka with its type, default, bounds, and u
     }
     if (setting.type !== row.type) wrong.push(`${id}: type ${setting.type}, Kafka ${row.type}`)
     if (setting.internal !== row.internal) wrong.push(`${id}: internal`)
-    wrong.push(...edgesWrong(setting, row.limits).map(each => `${id}: ${each}`))
+    wrong.push(...edgesWrong(setting, WIDER[id] ?? row.limits).map(each => `${id}: ${each}`))
     if (DIFFERENT[id] !== undefined) continue
     if ((setting.defaultText ?? '-') !== row.text)
       wrong.push(`${id}: default ${setting.defaultText}, Kafka ${row.text}`)
@@ -125,7 +133,7 @@ test('the table has every setting of Kafka with its type, default, bounds, and u
   const ours = rows.filter(
     row => row.scope === 'broker' && (settingOf('broker', row.name)?.defaultText ?? '-') !== row.text
   )
-  t.equal(ours.length, 6)
+  t.equal(ours.length, 8)
   t.strictSame(
     ours
       .filter(

@@ -54,6 +54,9 @@ export function nextOffset(window: Window, rules: Rules, from: Offset = 0): Offs
   return offset < (window.order?.scanEnd ?? NEVER) ? offset : NEVER
 }
 
+/** With a limit of 1,000, a record would otherwise crash 500 consumers before its neighbours are delivered without it. */
+const SHARED_FAILURES_MAX = 5
+
 /**
  * The maximum number of records in a delivery that contains this record, or NEVER for no limit. Records that have
  * failed repeatedly are delivered in smaller and smaller groups, so that a record that crashes its consumer does not
@@ -62,7 +65,8 @@ export function nextOffset(window: Window, rules: Rules, from: Offset = 0): Offs
 export function isolationLimit({ deliveryCount, deliverySize }: Waiting, { deliveryLimit }: Rules): number {
   if (deliverySize === 0) return NEVER
   if (deliveryCount >= deliveryLimit - 1) return 1
-  return deliveryCount < Math.ceil(deliveryLimit / 2) ? NEVER : Math.max(1, Math.floor(deliverySize / 2))
+  const isEarly = deliveryCount < Math.min(Math.ceil(deliveryLimit / 2), SHARED_FAILURES_MAX)
+  return isEarly ? NEVER : Math.max(1, Math.floor(deliverySize / 2))
 }
 
 /** Acquires records for one member from consecutive batches. Nothing else may change the window meanwhile. */

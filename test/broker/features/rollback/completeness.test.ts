@@ -47,7 +47,15 @@ test('no setting of the last release has changed its values, default or effect u
 
 test('no capability of nodes was added unnoticed', async t => {
   const marks = Object.values(programs).flatMap(each => (typeof each === 'object' ? each.name : []))
-  const withRule = ['keeps.topics', 'knows.cuts', 'knows.mirrors', 'moves.mirrors', 'orders.queues', 'replaces.topics']
+  const withRule = [
+    'keeps.topics',
+    'knows.cuts',
+    'knows.mirrors',
+    'moves.mirrors',
+    'orders.queues',
+    'replaces.topics',
+    'widens.delivery.limits'
+  ]
   const withoutState = ['checks.stamps', 'finds.consumers', 'knows.health', 'knows.kafkajs', 'rewinds.queues']
   const withIgnoredState = ['defers.starts', 'lists.queue.topics']
   const known = [...withRule, ...withoutState, ...withIgnoredState]

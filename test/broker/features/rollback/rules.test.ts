@@ -83,6 +83,19 @@ test('0.3.0 keeps a mirror, unless it is reversed or partly promoted', async t =
   t.equal(levelsOf(/mirror old/, [mirror({ settings, promotedMs: 1 }), promoted]), 'blocker blocker note -')
 })
 
+test('no release applies a delivery limit beyond the bounds of Kafka', async t => {
+  const levelWith = (limit: number, ...set: string[]): string => {
+    const image = new MetadataImage()
+    image.apply(entry(ResourceType.GROUP, 'mail', 'share.delivery.count.limit', limit))
+    const findings = rollbackFindings({ ...ORDINARY, image, config: loadConfig({ set }).config }, '0.7.0')
+    return findings.find(each => each.text.includes('delivery.count.limit'))?.level ?? '-'
+  }
+  t.equal([1, 2, 10, 11].map(limit => levelWith(limit)).join(' '), 'blocker - - blocker')
+  t.equal(levelWith(25, 'group.share.max.delivery.count.limit=25'), '-')
+  t.equal(levelWith(5, 'group.share.max.delivery.count.limit=26'), 'blocker')
+  t.equal(levelWith(5, 'group.share.min.delivery.count.limit=1'), 'blocker')
+})
+
 test('every release deletes idle offsets', async t => {
   const facts = { ...ORDINARY, image: new MetadataImage(), idleGroups: 1 }
   for (const target of RELEASES) t.ok(rollbackFindings(facts, target).some(each => /seven days/.test(each.text)))

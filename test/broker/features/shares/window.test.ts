@@ -105,6 +105,12 @@ test('failing records are redelivered in ever smaller batches, finally one by on
   t.equal(model.take(40, { isFirst: false }), '', 'not together with records of another partition')
 })
 
+test('with a high delivery limit, failing records are separated after five deliveries', async t => {
+  const model = new Model(40, { deliveryLimit: 1000 }, 40)
+  for (let count = 0; count < 5; count++) model.settle(model.acquire(40), RELEASE)
+  t.equal(model.take(40), '0-19#6')
+})
+
 test('the retry pause doubles with each attempt up to its maximum, even across a leader change', async t => {
   const model = new Model(1, { backoffMs: 1000, backoffMaxMs: 3000 }, 1)
   for (const pauseMs of [1000, 2000, 3000]) {
