@@ -34,7 +34,7 @@ export type { DescribedSchema, GivenSchema, GivenSchemas } from './launch/in-pro
 export type { Inspection } from './launch/in-process/records.ts'
 export type { FaultError, FaultOptions, Faults } from './launch/in-process/request-faults.ts'
 export type { TopicRecord } from './operations/records/topic-record.ts'
-export type { AddOptions, Job, NewJob, Queue, ReleaseOptions } from './queue/job.ts'
+export type { AddOptions, Job, JobPosition, NewJob, Queue, ReleaseOptions } from './queue/job.ts'
 export type { Backoff, QueueOptions } from './queue/options.ts'
 export { queue } from './queue/queue.ts'
 

@@ -18,7 +18,7 @@ export const DEAD_LETTER_REPLICAS = 3
 /** For a new topic whose creator cannot read how long the original records are kept. */
 export const UNLIMITED_RETENTION = RETENTION_LIMITS.map(name => ({ name, value: '-1' }))
 
-const DEFAULT_PREFIX = 'dlq.'
+export const DEFAULT_PREFIX = 'dlq.'
 /** Room for the headers that a dead letter adds to its record. */
 const ADDED_BYTES = 8192
 /** Kafka's default of max.message.bytes, for a creator that may not read the cluster's. */

@@ -34,7 +34,9 @@ export interface Credentials {
 /** The functions are called for each connection, because a broker's certificates and passwords can change. */
 export interface ClientSecurity {
   readonly tls: (() => ClientTls) | null
-  readonly credentials: (() => Credentials) | null
+  readonly credentials: ((address: Address) => Credentials) | null
+  /** Where the user gives the CA certificates, for error messages. */
+  readonly trustSetting?: string
   /** Called with each ERR_AUTHENTICATION failure. Returns the error to report instead. */
   readonly onRefused?: (failure: MoldauError) => MoldauError
 }
@@ -90,7 +92,8 @@ export function credentialsOf(properties: Properties, files: FileReader, clock: 
   }
 }
 
-export function securedNetwork(plain: Network, { tls, credentials, onRefused }: ClientSecurity, clock: Clock): Network {
+export function securedNetwork(plain: Network, security: ClientSecurity, clock: Clock): Network {
+  const { tls, credentials, onRefused, trustSetting = 'ssl.truststore.location' } = security
   const { names } = plain
   return {
     names,
@@ -110,11 +113,11 @@ export function securedNetwork(plain: Network, { tls, credentials, onRefused }: 
           // refused only when the client reads a response.
           if (credentials === null) return void (await send(apiVersions, 0, {}))
           const startMs = clock.monotonicMs()
-          dueMs = startMs + ((await logIn(credentials(), send)) || Number.POSITIVE_INFINITY) * SESSION_PART
+          dueMs = startMs + ((await logIn(credentials(address), send)) || Number.POSITIVE_INFINITY) * SESSION_PART
         },
         isDue: () => clock.monotonicMs() >= dueMs,
         explain(failure) {
-          const refusal = refusalIn(failure, address)
+          const refusal = refusalIn(failure, address, trustSetting)
           return refusal === null ? failure : (onRefused?.(refusal) ?? refusal)
         }
       }
@@ -166,13 +169,17 @@ async function logIn({ mechanism, client }: Credentials, send: Send): Promise<nu
 }
 
 /** Returns null for a failure of the network, after which another attempt may succeed. */
-function refusalIn({ code, message, cause }: MoldauError, { host, port }: Address): MoldauError | null {
+function refusalIn(
+  { code, message, cause }: MoldauError,
+  { host, port }: Address,
+  trustSetting: string
+): MoldauError | null {
   const refusal = (what: string, why: string) =>
     new MoldauError('ERR_AUTHENTICATION', `${what} ${host}:${port} failed: ${why}`, { cause })
   if (code === 'ERR_AUTHENTICATION' || code === 'ERR_CONFIG') return refusal('authentication at', message)
   if (!isTlsRefusal(cause)) return null
   const advice = /SELF_SIGNED|^UNABLE_TO_/.test(systemCode(cause) ?? '')
-    ? "; ssl.truststore.location must contain the broker's CA certificate"
+    ? `; ${trustSetting} must contain the broker's CA certificate`
     : ''
   return refusal('the TLS handshake with', tlsReason(cause as Error) + advice)
 }

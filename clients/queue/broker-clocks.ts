@@ -14,7 +14,7 @@ export function announceClock(addresses: readonly string[], nowMs: () => number)
   }
 }
 
-export function brokerNowMs({ bootstrap = [] }: QueueOptions): number {
+export function brokerNowMs({ brokers, bootstrap = Array.isArray(brokers) ? brokers : [] }: QueueOptions): number {
   const [address = ''] = [bootstrap].flat().join().split(',')
   return holder[KEY]?.get(address)?.() ?? Date.now()
 }

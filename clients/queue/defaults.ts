@@ -11,7 +11,7 @@ import { ofTopic, settingsOf } from '../operations/requests/configs.ts'
 import { type Remote, ResponseError, throwIfError } from '../operations/requests/remote.ts'
 import { together } from '../operations/requests/together.ts'
 import { topicsOf } from '../operations/requests/topics.ts'
-import type { QueueOptions } from './options.ts'
+import type { WorkerOptions } from './options.ts'
 
 type Response = ResponseOf<typeof describeCluster>
 export type StoredDefaults = Response['queueDefaultsResponse'][number]
@@ -20,7 +20,7 @@ export type StoredDefaults = Response['queueDefaultsResponse'][number]
 export function requestDefaults(
   remote: Remote,
   topics: readonly string[],
-  { group, deadLetters, isolation }: QueueOptions,
+  { group, deadLetters, isolation }: WorkerOptions,
   { raisesLimits = false } = {}
 ): Promise<StoredDefaults | undefined> {
   // With `true`, the application also wants a topic dlq.GROUP that it has created without the setting for dead letters.

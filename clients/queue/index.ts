@@ -1,5 +1,5 @@
 // `moldau/queue`: the worker without the broker, for applications and their bundlers.
 export type { TopicRecord } from '../operations/records/topic-record.ts'
-export type { AddOptions, Job, NewJob, Queue, ReleaseOptions } from './job.ts'
+export type { AddOptions, Job, JobPosition, NewJob, Queue, ReleaseOptions } from './job.ts'
 export type { Backoff, QueueOptions } from './options.ts'
 export { queue } from './queue.ts'

@@ -3,7 +3,7 @@ import type { Clock } from '../../broker/runtime/clock.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { Job } from './job.ts'
 import { type Delivery, errorText } from './lock.ts'
-import type { QueueOptions } from './options.ts'
+import type { WorkerOptions } from './options.ts'
 import { runTraced } from './tracing.ts'
 
 /** How long a job of an ordered queue waits for an earlier handler of its key that has lost its lock or timed out.
@@ -19,12 +19,12 @@ interface WorkerParts {
 }
 
 export class JobRunner {
-  readonly #o: QueueOptions
+  readonly #o: WorkerOptions
   readonly #worker: WorkerParts
   /** In an ordered queue, the latest job of each key whose handler has not returned. */
   readonly #runningByKey = new Map<string, Job>()
 
-  constructor(options: QueueOptions, worker: WorkerParts) {
+  constructor(options: WorkerOptions, worker: WorkerParts) {
     this.#o = options
     this.#worker = worker
   }

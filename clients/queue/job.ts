@@ -34,10 +34,10 @@ export interface Queue extends AsyncIterable<Job> {
    *  job is accepted when the handler returns and released with a backoff when the handler throws. Resolves when the
    *  queue has stopped. */
   run(handler: (job: Job) => unknown): Promise<void>
-  /** Adds a job, and resolves when all in-sync replicas have it. Starts no worker. */
-  add(value: string | Uint8Array, options?: AddOptions): Promise<void>
-  /** Adds several jobs, in this order. If it fails, some of them may have been added. */
-  addAll(jobs: readonly NewJob[]): Promise<void>
+  /** Adds a job, and resolves when all in-sync replicas have it. Creates a missing topic. Starts no worker. */
+  add(value: string | Uint8Array, options?: AddOptions): Promise<JobPosition>
+  /** Adds several jobs, in this order, and resolves with their positions. If it fails, some of them may have been added. */
+  addAll(jobs: readonly NewJob[]): Promise<JobPosition[]>
   /** Stops the queue, like aborting the `signal` option. Resolves when the worker has left the group and closed its
    *  connections. Stopping waits for running jobs and `add` calls, so a handler should not await this promise. */
   close(): Promise<void>
@@ -54,6 +54,13 @@ export interface AddOptions {
   readonly headers?: Readonly<Record<string, string | Uint8Array>> | undefined
   /** One of the queue's topics. Required if it has several. */
   readonly topic?: string | undefined
+}
+
+export interface JobPosition {
+  /** These three are the same in the job that a worker gets. */
+  readonly topic: string
+  readonly partition: number
+  readonly offset: number
 }
 
 export interface NewJob extends AddOptions {

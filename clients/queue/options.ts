@@ -1,13 +1,22 @@
 // The options of queue(). They are validated at run time, because callers in plain JavaScript get no type checking.
 import { inspect } from 'node:util'
+import type { KafkaConfig } from 'kafkajs'
+import { DELIVERY_LIMIT_MAX } from '../../protocol/delivery-limit.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 
 export interface QueueOptions {
-  /** The share group. Each record goes to one of the workers that have the same group. */
-  readonly group: string
+  /** The share group. Each record goes to one of the workers that have the same group. Required for a worker,
+   *  and for adding a delayed job. */
+  readonly group?: string | undefined
   /** Brokers as HOST:PORT. The default is bootstrap.servers in `properties`, then $MOLDAU_BOOTSTRAP, then
    *  localhost:9092. */
   readonly bootstrap?: string | readonly string[] | undefined
+  /** Instead of `bootstrap`, as in kafkajs: a list, or a function that returns one. */
+  readonly brokers?: KafkaConfig['brokers'] | undefined
+  /** As in kafkajs: `true`, or options of `tls.connect()`. */
+  readonly ssl?: KafkaConfig['ssl'] | undefined
+  /** As in kafkajs: the mechanism and its credentials. */
+  readonly sasl?: KafkaConfig['sasl'] | undefined
   /** The maximum number of unsettled jobs at a time. Without this option the worker has one job at a time, and a loop
    *  must settle each job before it takes the next job. */
   readonly concurrency?: number | undefined
@@ -16,7 +25,7 @@ export interface QueueOptions {
   readonly from?: 'start' | 'end' | undefined
   /** With 'key', a job is delivered only after the previous job with its key is finished. A group setting. */
   readonly order?: 'key' | undefined
-  /** The maximum number of deliveries of a job. A group setting, which is 5 by default. */
+  /** The maximum number of deliveries of a job, from 1 to 32,767. A group setting, which is 5 by default. */
   readonly attempts?: number | undefined
   /** The delay after a job has failed, has timed out, or is released without a delay. The default is the group's backoff
    *  if that is set, and otherwise about 1, 6, 36 and 216 seconds. */
@@ -43,6 +52,8 @@ export interface QueueOptions {
   readonly onWarning?: ((warning: Error) => void) | undefined
 }
 
+export type WorkerOptions = QueueOptions & { readonly group: string }
+
 export interface Backoff {
   /** The delay before the second attempt. The default is 1 second; 0 retries at once. */
   readonly firstMs?: number | undefined
@@ -60,6 +71,9 @@ export interface Rule {
 const CONCURRENCY_MAX = 10_000
 /** 100 years. */
 const DURATION_MAX_MS = 100 * 365 * 86_400_000
+const SECURITY_PROPERTY = /^(security\.protocol$|ssl\.|sasl\.)/
+/** Their values are not shown in errors, because they may contain a password or a key. */
+const SECRET_OPTIONS = ['properties', 'ssl', 'sasl']
 const EXAMPLE = "queue('orders', { group: 'billing' })"
 
 const isName = (value: unknown): boolean => typeof value === 'string' && value.trim() !== ''
@@ -81,6 +95,18 @@ const BACKOFF_RULES: Readonly<Record<keyof Backoff, Rule>> = {
 const RULES: Readonly<Record<keyof QueueOptions, Rule>> = {
   group: { expected: 'the name of a group', allows: isName },
   bootstrap: { expected: "'HOST:PORT' or a list of such addresses", allows: areNames },
+  brokers: {
+    expected: "a list such as ['HOST:PORT'], or a function that returns one",
+    allows: value => typeof value === 'function' || (Array.isArray(value) && areNames(value))
+  },
+  ssl: {
+    expected: 'true, false or an object with options of tls.connect()',
+    allows: value => value === null || typeof value === 'boolean' || isObject(value)
+  },
+  sasl: {
+    expected: "an object such as { mechanism: 'scram-sha-512', username, password }",
+    allows: value => value === null || (isObject(value) && isName(Reflect.get(value, 'mechanism')))
+  },
   concurrency: {
     expected: `a whole number from 1 to ${CONCURRENCY_MAX}`,
     allows: value => Number.isInteger(value) && Number(value) >= 1 && Number(value) <= CONCURRENCY_MAX
@@ -88,8 +114,8 @@ const RULES: Readonly<Record<keyof QueueOptions, Rule>> = {
   from: { expected: "'start' or 'end'", allows: value => value === 'start' || value === 'end' },
   order: { expected: "'key'", allows: value => value === 'key' },
   attempts: {
-    expected: 'a whole number of at least 2 (job.reject() prevents a second attempt)',
-    allows: value => Number.isInteger(value) && Number(value) >= 2
+    expected: `a whole number from 1 to ${DELIVERY_LIMIT_MAX}`,
+    allows: value => Number.isInteger(value) && Number(value) >= 1 && Number(value) <= DELIVERY_LIMIT_MAX
   },
   backoff: { expected: 'an object such as { firstMs: 1000, factor: 2, maxMs: 60000 }', allows: isObject },
   deadLetters: { expected: 'true, false or a topic', allows: value => typeof value === 'boolean' || isName(value) },
@@ -115,11 +141,8 @@ const RULES: Readonly<Record<keyof QueueOptions, Rule>> = {
 /** Maps kafkajs option names to the equivalent options of queue(). */
 const KAFKAJS_OPTIONS = new Map<string, keyof QueueOptions>([
   ['groupId', 'group'],
-  ['brokers', 'bootstrap'],
   ['fromBeginning', 'from'],
-  ['clientId', 'properties'],
-  ['ssl', 'properties'],
-  ['sasl', 'properties']
+  ['clientId', 'properties']
 ])
 
 export function usageError(message: string): MoldauError {
@@ -129,12 +152,24 @@ export function usageError(message: string): MoldauError {
 /** Throws ERR_USAGE for the first argument that cannot be used. */
 export function checkArguments(topics: unknown, options: unknown): void {
   if (!areNames(topics)) throw usageError(`the first argument must be a topic or a list of topics, as in ${EXAMPLE}`)
-  if (!isObject(options)) throw usageError(`the second argument must be an object with a group, as in ${EXAMPLE}`)
+  if (!isObject(options)) throw usageError(`the second argument must be an object, as in ${EXAMPLE}`)
   checkOptions(options, RULES)
   checkOptions((options as QueueOptions).backoff ?? {}, BACKOFF_RULES)
-  if ((options as Partial<QueueOptions>).group === undefined) {
-    throw usageError(`the option 'group' is required, as in ${EXAMPLE}`)
+  checkConflicts(options)
+}
+
+function checkConflicts({ brokers, bootstrap, ssl, sasl, properties = {} }: QueueOptions): void {
+  const refuse = (one: string, other: string) => usageError(`give either '${one}' or ${other}, not both`)
+  if (brokers && bootstrap) throw refuse('brokers', "'bootstrap'")
+  for (const name of Object.keys(properties)) {
+    if (brokers && name === 'bootstrap.servers') throw refuse('brokers', `${name} in 'properties'`)
+    if ((ssl || sasl) && SECURITY_PROPERTY.test(name)) throw refuse(ssl ? 'ssl' : 'sasl', `${name} in 'properties'`)
   }
+}
+
+export function workerOptionsOf(options: QueueOptions): WorkerOptions {
+  if (options.group === undefined) throw usageError(`a worker needs the option 'group', as in ${EXAMPLE}`)
+  return options as WorkerOptions
 }
 
 export function checkOptions(options: unknown, rules: Readonly<Record<string, Rule>>): void {
@@ -150,7 +185,6 @@ function checkOption(name: string, value: unknown, rules: Readonly<Record<string
   }
   const { expected, allows } = rules[name] as Rule
   if (value === undefined || allows(value)) return
-  // The value of `properties` is not shown in the error, because it may contain a password.
-  const given = name === 'properties' ? '' : `, but it is ${inspect(value, { depth: -1 })}`
+  const given = SECRET_OPTIONS.includes(name) ? '' : `, but it is ${inspect(value, { depth: -1 })}`
   throw usageError(`the option '${name}' must be ${expected}${given}`)
 }

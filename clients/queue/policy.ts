@@ -9,7 +9,7 @@ import { type BrokerView, brokerViews, ORDER } from '../operations/queue-setting
 import { isDenied } from '../operations/requests/denied.ts'
 import { hasErrorCode, type Remote, ResponseError } from '../operations/requests/remote.ts'
 import { defaultTopicName, requestDefaults, type StoredDefaults } from './defaults.ts'
-import type { QueueOptions } from './options.ts'
+import type { WorkerOptions } from './options.ts'
 
 export const SETTING_OF_OPTION = {
   attempts: 'share.delivery.count.limit',
@@ -51,7 +51,7 @@ interface Wanted {
 export async function applyPolicy(
   remote: Remote,
   topics: readonly string[],
-  options: QueueOptions,
+  options: WorkerOptions,
   warn: Warn
 ): Promise<void> {
   const { group } = options
@@ -78,7 +78,7 @@ export async function applyPolicy(
 }
 
 /** Leaves out what the broker's response shows to be in effect. */
-function wantedSettings(options: QueueOptions, stored: StoredDefaults | undefined): Wanted[] {
+function wantedSettings(options: WorkerOptions, stored: StoredDefaults | undefined): Wanted[] {
   const own = { deadLetters: stored?.deadLetterTopic, isolation: stored?.isolation }
   return (Object.keys(SETTING_OF_OPTION) as PolicyOption[]).flatMap(option => {
     const value = options[option] ?? Reflect.get(SAFE, option)

@@ -1,16 +1,14 @@
 // What a worker does before it joins its group: it checks the broker and the topics, applies its policy, and sets the
 // offsets at which the group begins in topics that the group has never read.
-import { clientNetwork } from '../../broker/security/client-network.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { shareFetch } from '../../protocol/messages/share-fetch.ts'
-import { addressText, BOOTSTRAP_VARIABLE, DEFAULT_BOOTSTRAP, parseAddresses } from '../operations/requests/addresses.ts'
+import { addressText } from '../operations/requests/addresses.ts'
 import { alterSettings, isCompacted, ofGroup, type RemoteSetting, settingsOf } from '../operations/requests/configs.ts'
 import { isDenied, unlessDenied } from '../operations/requests/denied.ts'
-import { hasErrorCode, type Remote, type RemoteOptions } from '../operations/requests/remote.ts'
+import { hasErrorCode, type Remote } from '../operations/requests/remote.ts'
 import { setShareOffsets, shareOffsets } from '../operations/requests/share-offsets.ts'
-import { timeLimits } from '../operations/requests/time-limits.ts'
 import { together } from '../operations/requests/together.ts'
 import {
   allPartitions,
@@ -22,40 +20,22 @@ import {
   topicsOf
 } from '../operations/requests/topics.ts'
 import { requestDefaults } from './defaults.ts'
-import type { QueueOptions } from './options.ts'
+import { topicsOnFirstUse } from './first-use.ts'
+import type { WorkerOptions } from './options.ts'
 import { applyPolicy, untilApplied } from './policy.ts'
 import { SHARE_VERSION } from './session.ts'
 
-export type Connection = RemoteOptions & Required<Pick<RemoteOptions, 'network' | 'clientId' | 'requestTimeoutMs'>>
-
-/** This timeout is shorter than the lock duration and the session timeout, so that the worker can try another broker
- *  before it loses its locks or its membership. */
-const REQUEST_TIMEOUT_MS = 10_000
 const RESET = 'share.auto.offset.reset'
-
-export async function connectionOf(options: QueueOptions): Promise<Connection> {
-  const properties = new Map(Object.entries(options.properties ?? {}).map(([name, value]) => [name, String(value)]))
-  const bootstrap =
-    options.bootstrap ?? properties.get('bootstrap.servers') ?? (process.env[BOOTSTRAP_VARIABLE] || DEFAULT_BOOTSTRAP)
-  return {
-    addresses: parseAddresses([bootstrap].flat().join(','), 'queue: bootstrap'),
-    network: await clientNetwork(properties),
-    clientId: properties.get('client.id') ?? 'moldau-queue',
-    securityOrigin: "the option 'properties'",
-    requestTimeoutMs: REQUEST_TIMEOUT_MS,
-    ...timeLimits(properties, 'queue: properties')
-  }
-}
 
 type Warn = (warning: Error) => void
 
 export async function prepareGroup(
   remote: Remote,
   names: readonly string[],
-  options: QueueOptions,
+  options: WorkerOptions,
   warn: Warn
 ): Promise<void> {
-  const [, topics] = await together([checkVersion(remote), topicsOf(remote, names)])
+  const [, topics] = await together([checkVersion(remote), topicsOnFirstUse(remote, names, warn)])
   const [, , read] = await together([
     applyPolicy(remote, names, options, warn),
     Promise.all(names.map(name => warnIfCompacted(remote, name, warn))),
@@ -72,7 +52,7 @@ export async function prepareGroup(
 async function raiseLimits(
   remote: Remote,
   added: readonly TopicInfo[],
-  options: QueueOptions,
+  options: WorkerOptions,
   warn: Warn
 ): Promise<void> {
   const names = added.map(each => each.name)
@@ -83,7 +63,7 @@ async function raiseLimits(
 }
 
 /** All jobs of a topic that was created again are newer than the worker, so `from` does not apply. */
-export async function startRecreated(remote: Remote, name: string, options: QueueOptions, warn: Warn): Promise<void> {
+export async function startRecreated(remote: Remote, name: string, options: WorkerOptions, warn: Warn): Promise<void> {
   const unread = await unreadTopics(remote, options.group, await topicsOf(remote, [name]))
   await setStarts(remote, unread, { ...options, from: undefined }, warn)
 }
@@ -100,7 +80,7 @@ async function warnIfCompacted(remote: Remote, topic: string, warn: Warn): Promi
 async function setStarts(
   remote: Remote,
   topics: readonly TopicInfo[],
-  options: QueueOptions,
+  options: WorkerOptions,
   warn: Warn
 ): Promise<void> {
   const { group, from } = options
@@ -128,7 +108,7 @@ async function setStarts(
 }
 
 /** For coordinators that set no offsets while the group has members. Returns true if the group starts at `from`. */
-async function startBySetting(remote: Remote, { group, from }: QueueOptions): Promise<boolean> {
+async function startBySetting(remote: Remote, { group, from }: WorkerOptions): Promise<boolean> {
   const value = from === 'end' ? 'latest' : 'earliest'
   const setting = await resetSetting(remote, group)
   if (setting?.value !== value) {

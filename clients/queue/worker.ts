@@ -7,14 +7,15 @@ import { pause } from '../cluster/pause.ts'
 import { isDenied } from '../operations/requests/denied.ts'
 import { Remote } from '../operations/requests/remote.ts'
 import { brokerNowMs } from './broker-clocks.ts'
+import { connectionOf } from './connection.ts'
 import type { Job } from './job.ts'
 import { JobRunner } from './job-runner.ts'
 import { discardWarning, earlyWarning } from './job-warnings.ts'
 import { LastingFailures } from './lasting-failures.ts'
 import type { Delivery, SharePartition } from './lock.ts'
 import { Membership } from './membership.ts'
-import { type QueueOptions, usageError } from './options.ts'
-import { connectionOf, prepareGroup, startRecreated } from './preparation.ts'
+import { usageError, type WorkerOptions } from './options.ts'
+import { prepareGroup, startRecreated } from './preparation.ts'
 import { rulesReader } from './rules.ts'
 import { Sessions } from './sessions.ts'
 
@@ -33,7 +34,7 @@ const PAUSE_MS = 10
 
 export class Worker {
   readonly #topics: readonly string[]
-  readonly #o: QueueOptions
+  readonly #o: WorkerOptions
   readonly #clock: Clock
   readonly #runner: JobRunner
   readonly #failures = new LastingFailures()
@@ -62,7 +63,7 @@ export class Worker {
   #lifetime: Promise<void> = Promise.resolve()
   readonly #waiters = new Set<() => void>()
 
-  constructor(topics: readonly string[], options: QueueOptions, clock: Clock = systemClock) {
+  constructor(topics: readonly string[], options: WorkerOptions, clock: Clock = systemClock) {
     this.#topics = topics
     this.#o = options
     this.#clock = clock

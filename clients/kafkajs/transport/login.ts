@@ -55,7 +55,7 @@ export class SaslLogin implements Login {
       return response.authBytes
     }
     try {
-      await saslClientOf(this.#sasl, mechanism, this.#address, this.#logger)(exchange)
+      await saslClientOf(this.#sasl, mechanism, this.#address, this.#logger, AuthenticationError)(exchange)
     } catch (error) {
       throw this.#failureOf(error, code, mechanism)
     }

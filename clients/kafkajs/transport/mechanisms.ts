@@ -6,7 +6,6 @@ import { scramClient } from '../../../broker/security/sasl/scram.ts'
 import { isScram } from '../../../protocol/scram.ts'
 import { SIZE_BYTES, withSize } from '../../cluster/frames.ts'
 import type { Address } from '../../cluster/transport.ts'
-import { AuthenticationError } from '../hooks/stock.ts'
 
 export interface Sasl {
   readonly mechanism: string
@@ -20,11 +19,18 @@ export interface Sasl {
   readonly oauthBearerProvider?: () => Promise<OauthbearerProviderResponse & { extensions?: Record<string, string> }>
 }
 
-/** The options are read at each login, because applications rotate passwords by changing the object. */
-export function saslClientOf(sasl: Sasl, mechanism: string, address: Address, logger: Logger): SaslClient {
+/** The options are read at each login, because applications rotate passwords by changing the object. `Refusal`
+ *  is thrown for a missing one. */
+export function saslClientOf(
+  sasl: Sasl,
+  mechanism: string,
+  address: Address,
+  logger: Logger,
+  Refusal: new (message: string) => Error
+): SaslClient {
   const required = <K extends keyof Sasl>(name: K): NonNullable<Sasl[K]> => {
     const value = sasl[name]
-    if (value == null) throw new AuthenticationError(`SASL ${mechanism}: the option sasl.${name} is missing`)
+    if (value == null) throw new Refusal(`SASL ${mechanism}: the option sasl.${name} is missing`)
     return value
   }
   if (!sasl.authenticationProvider) {

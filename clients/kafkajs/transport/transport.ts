@@ -1,7 +1,6 @@
 // The options of `new Kafka()` as a transport of clients/cluster.
-import net from 'node:net'
-import tls from 'node:tls'
-import type { ISocketFactory, KafkaConfig, Logger } from 'kafkajs'
+import type tls from 'node:tls'
+import type { KafkaConfig, Logger } from 'kafkajs'
 import { VERSION } from '../../../broker/version.ts'
 import { KAFKAJS_SOFTWARE } from '../../../protocol/constants.ts'
 import type { Transport } from '../../cluster/transport.ts'
@@ -10,6 +9,7 @@ import { invalidOption } from '../option-checks.ts'
 import { withoutRepeats } from '../quiet-logger.ts'
 import { SaslLogin } from './login.ts'
 import { observerOf } from './observer.ts'
+import { openSocket } from './socket.ts'
 
 export interface TransportOptions extends KafkaConfig {
   readonly logger: Logger
@@ -26,14 +26,6 @@ const CONNECTION_TIMEOUT_MS = 10_000
 const REQUEST_TIMEOUT_MS = 30_000
 const AUTHENTICATION_TIMEOUT_MS = 10_000
 const REAUTHENTICATION_MS = 10_000
-const KEEP_ALIVE_MS = 60_000
-
-/** With Nagle's algorithm, a small request waits for the ACK of the one before it, which usually comes with its response. */
-const openSocket: ISocketFactory = ({ host, port, ssl, onConnect }) => {
-  const name = net.isIP(host) === 0 ? { servername: host } : undefined
-  const socket = ssl ? tls.connect({ host, port, ...name, ...ssl }, onConnect) : net.connect({ host, port }, onConnect)
-  return socket.setKeepAlive(true, KEEP_ALIVE_MS).setNoDelay(true)
-}
 
 export function withDefaults<T extends TransportOptions>(given: T): T & CompleteOptions {
   return {

@@ -4,23 +4,24 @@
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { CODECS, type Codec } from '../../../protocol/records/batch.ts'
-import type { RecordDraft } from '../../../protocol/records/builder.ts'
+import type { RecordContent, RecordDraft } from '../../../protocol/records/builder.ts'
 import { compress } from '../../../protocol/records/compression.ts'
 import { partitionOfKey } from '../../../protocol/records/partitioner.ts'
 import type { TopicPartition } from '../../../protocol/types.ts'
 import { hasMeaning } from '../../cluster/errors.ts'
 import { estimatedBytes, ledPartitionFrom, type ProducerRecord } from '../../cluster/produce/context.ts'
 import { Idempotence } from '../../cluster/produce/idempotence.ts'
-import { Send } from '../../cluster/produce/open-sends.ts'
+import { type PartitionResponse, Send } from '../../cluster/produce/open-sends.ts'
 import { SHARED_BYTES } from '../../cluster/produce/partition-queue.ts'
 import { Producer } from '../../cluster/produce/producer.ts'
 import { causeOf } from '../../cluster/produce/recovery.ts'
 import type { Failures } from '../../cluster/waiting.ts'
 import { hasErrorCode, type Remote, ResponseError } from './remote.ts'
-import { keyOf, type TopicInfo } from './topics.ts'
+import { keyOf } from './topics.ts'
 
-export interface OutgoingRecord extends Omit<RecordDraft, 'timestamp' | 'offsetDelta'> {
+export interface OutgoingRecord<Value = RecordDraft['value']> extends Pick<RecordDraft, 'key' | 'headers'> {
   readonly topic: string
+  readonly value: Value
   /** By default, the partition is chosen by the key. Records without a key use the partitions in turn. */
   readonly partition?: number | null
   /** By default, the time at which it is sent. */
@@ -47,7 +48,8 @@ export interface PlacedRecord extends ProducerRecord {
 }
 
 export interface Recipient {
-  onStored(records: readonly PlacedRecord[]): void
+  /** The records are consecutive in one partition, from `offset` on. That is -1 if the leader has not told it. */
+  onStored(records: readonly PlacedRecord[], offset: number): void
   /** With the first of the records that have failed together. */
   onRefused(error: Error, topic: string, record: PlacedRecord): void
 }
@@ -70,6 +72,7 @@ class RunSend extends Send {
   /** Set if it is ended because of an earlier send. */
   isWithdrawn = false
   readonly #sender: RecordSender
+  #offset = -1
 
   constructor(sender: RecordSender, codec: Codec, run: Run) {
     super(sender.producer.sends, { acks: -1, timeout: ACK_TIMEOUT_MS, compression: CODECS.indexOf(codec) })
@@ -78,12 +81,18 @@ class RunSend extends Send {
     this.#sender = sender
   }
 
+  override onStored(_index: number, _topic: string, _response: PartitionResponse, offset: number): void {
+    this.#offset = offset
+  }
+
   protected onSuccess(): void {
-    this.run.recipient.onStored(this.run.records)
+    this.run.recipient.onStored(this.run.records, this.#offset)
+    this.#sender.noteEnd()
   }
 
   protected onFailure(error: unknown): void {
     if (!this.isWithdrawn) this.#sender.recover(this, error as Error)
+    this.#sender.noteEnd()
   }
 }
 
@@ -92,10 +101,10 @@ export class RecordSender {
   sendCount = 0
   readonly #remote: Remote
   readonly #o: SenderOptions
-  /** The runs that the producer has not got yet, by topic and partition. */
-  readonly #collected = new Map<string, Run[][]>()
-  /** Set once the records of a run were refused. The producer then finds those at fault by splitting its batches. */
-  #sendsSingly = false
+  /** The runs that the producer has not got yet. */
+  #collected: Run[] = []
+  /** The latest of them by partition number. A run of another topic replaces it. */
+  #latest: Run[] = []
   /** Determines the partition of records without a key. */
   #turn = 0
   #turnBytes = 0
@@ -136,36 +145,52 @@ export class RecordSender {
     return new RecordSender(remote, producerIds, options)
   }
 
-  /** Keeps the record for the next `send`, and returns its size. */
-  collect(topic: TopicInfo, given: OutgoingRecord, recipient: Recipient, origin?: number): number {
-    const { key, value, headers = NO_HEADERS, fallbackHeaders } = given
+  /** Keeps the record for the next `send`, and returns its size. `partitions` is the number that its topic has. */
+  collect(
+    given: OutgoingRecord<RecordContent['value']>,
+    partitions: number,
+    recipient: Recipient,
+    origin?: number
+  ): number {
+    const { topic, key, value, headers = NO_HEADERS, fallbackHeaders } = given
     const bytes = estimatedBytes(given)
     const partition =
-      given.partition ?? (key === null ? this.#inTurn(topic, bytes) : partitionOfKey(key, topic.partitions.length))
-    if (!this.#collected.has(topic.name)) this.#collected.set(topic.name, [])
-    const byPartition = this.#collected.get(topic.name)!
-    byPartition[partition] ??= []
-    let run = byPartition[partition].at(-1)
-    if (run?.recipient !== recipient || run.bytes + bytes > Math.min(RUN_BYTES, this.#o.batchBytes ?? RUN_BYTES)) {
-      run = { topic: topic.name, partition, recipient, records: [], bytes: 0 }
-      byPartition[partition].push(run)
-    }
+      given.partition ?? (key === null ? this.#inTurn(topic, partitions, bytes) : partitionOfKey(key, partitions))
     const timestamp = given.timestamp ?? undefined
-    run.records.push({ key, value, headers, timestamp, bytes, partition, origin, fallbackHeaders })
-    run.bytes += bytes
+    const record = { key, value, headers, timestamp, bytes, partition, origin, fallbackHeaders }
+    const run = this.#latest[partition]
+    const maxBytes = Math.min(RUN_BYTES, this.#o.batchBytes ?? RUN_BYTES)
+    if (run?.recipient === recipient && run.topic === topic && run.bytes + bytes <= maxBytes) {
+      run.records.push(record)
+      run.bytes += bytes
+    } else {
+      this.#latest[partition] = { topic, partition, recipient, records: [record], bytes }
+      this.#collected.push(this.#latest[partition])
+    }
     return bytes
   }
 
   /** The next records without a key go to another partition. */
   send(): void {
-    for (const byPartition of this.#collected.values()) for (const run of byPartition.flat()) this.#start(run)
-    this.#collected.clear()
+    const runs = this.#collected
+    this.#collected = []
+    this.#latest = []
+    for (const run of runs) this.#start(run)
     this.#endTurn()
   }
 
   #start(run: Run): void {
-    const runs = this.#sendsSingly ? run.records.map(each => ({ ...run, records: [each] })) : [run]
-    for (const each of runs) this.producer.accept(new RunSend(this, this.#o.compression ?? 'none', each), [each])
+    this.producer.accept(new RunSend(this, this.#o.compression ?? 'none', run), [run])
+  }
+
+  /** The producer's timer keeps the process alive until the last send has ended. A caller that awaits each send starts
+   *  the next one before the check, so that one timer serves all. */
+  noteEnd(): void {
+    if (this.producer.sends.isEmpty) process.nextTick(this.#endTimerIfIdle)
+  }
+
+  readonly #endTimerIfIdle = (): void => {
+    if (this.producer.sends.isEmpty) void this.producer.idle()
   }
 
   #endTurn(): void {
@@ -174,11 +199,11 @@ export class RecordSender {
   }
 
   /** Records without a key go to one partition until they fill a batch. */
-  #inTurn({ name, partitions }: TopicInfo, bytes: number): number {
+  #inTurn(topic: string, partitions: number, bytes: number): number {
     if (this.#turnBytes >= SHARED_BYTES) this.#endTurn()
     this.#turnBytes += bytes
-    const known = this.#remote.cluster.topics.get(name)
-    if (!known?.partitions.length) return this.#turn % partitions.length
+    const known = this.#remote.cluster.topics.get(topic)
+    if (!known?.partitions.length) return this.#turn % partitions
     return known.partitions[ledPartitionFrom(known, this.#turn)]!.partitionIndex
   }
 
@@ -194,11 +219,14 @@ export class RecordSender {
     const { fallbackHeaders: headers, ...first } = run.records[0]!
     const error = this.#remote.explain(cause) as Error
     const isTooLarge = hasMeaning(error, 'too-large')
-    let replacement: Run | undefined
     if (run.records.length > 1 && causeOf(error) === 'records') {
-      this.#sendsSingly = true
-      replacement = run
-    } else if (isTooLarge && headers !== undefined) {
+      // With one send for each record, the producer finds those at fault by splitting its batches.
+      for (const each of [run, ...this.#withdrawAfter(failed, error)])
+        for (const record of each.records) this.#start({ ...each, records: [record] })
+      return
+    }
+    let replacement: Run | undefined
+    if (isTooLarge && headers !== undefined) {
       this.#o.onFallback?.()
       replacement = { ...run, records: [{ ...first, headers }] }
     }

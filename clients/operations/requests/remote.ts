@@ -14,6 +14,7 @@ import { pause } from '../../cluster/pause.ts'
 import { Requests as ClusterRequests } from '../../cluster/requests.ts'
 import type { ClusterMetadata } from '../../cluster/topics.ts'
 import { ConnectionFailure, type Transport } from '../../cluster/transport.ts'
+import { ignore } from '../../cluster/waiting.ts'
 import { addressText } from './addresses.ts'
 import { missingLogin } from './listener-security.ts'
 import { missAt, NoBrokerError } from './no-broker.ts'
@@ -22,6 +23,8 @@ import { DEFAULT_SECURITY_ORIGIN, listenerProblem, Silence } from './what-answer
 
 export interface RemoteOptions extends TransportOptions {
   readonly addresses: readonly Address[]
+  /** Asks a discovery service for further addresses, whenever `addresses` are needed. It may fail. */
+  readonly findAddresses?: () => Promise<readonly Address[]>
   /** The timeout for a request including all its retries. */
   readonly apiTimeoutMs?: number
   /** Called when an operation has been retried for WAIT_NOTED_MS. It is called only once for each distinct reason. */
@@ -61,7 +64,7 @@ export class Remote extends ClusterRequests {
         return plain.connect(address, onConnect)
       }
     }
-    const seeds = async () => options.addresses
+    const seeds = async () => [...((await options.findAddresses?.().catch(ignore)) ?? []), ...options.addresses]
     const cluster = new Cluster({
       transport,
       seeds,

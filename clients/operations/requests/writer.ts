@@ -65,7 +65,7 @@ export class RecordWriter implements Recipient {
     if (!this.#topics.has(topic)) this.learnTopics(await topicsOf(this.#remote, [topic]))
     const info = this.#topics.get(topic)!
     if (partition != null) partitionOf(info, partition)
-    const bytes = this.#sender.collect(info, record, this, origin)
+    const bytes = this.#sender.collect(record, info.partitions.length, this, origin)
     this.#collectedBytes += bytes
     this.#queuedBytes += bytes
     if (this.#collectedBytes >= SHARED_BYTES) this.#sendCollected()

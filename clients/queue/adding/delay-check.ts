@@ -7,15 +7,17 @@ import { brokerViews } from '../../operations/queue-settings.ts'
 import { ofTopic, settingsOf } from '../../operations/requests/configs.ts'
 import { unlessDenied } from '../../operations/requests/denied.ts'
 import type { Remote } from '../../operations/requests/remote.ts'
-import type { OutgoingRecord } from '../../operations/requests/writer.ts'
 import { brokerNowMs } from '../broker-clocks.ts'
-import type { QueueOptions } from '../options.ts'
+import { type QueueOptions, usageError } from '../options.ts'
 import { namingOptions, SETTING_OF_OPTION } from '../policy.ts'
+import type { JobRecord } from './new-job.ts'
 
 /** A successful check is reused for this long, so that adding a delayed job rarely needs a further request. */
 const VALID_MS = 10_000
 /** A job needs some time to run after it is due. This also refuses a delay that equals the retention. */
 const SHARE_OF_RETENTION = 0.99
+
+export const hasDelay = ({ headers }: JobRecord): boolean => headers !== undefined && notBeforeOf(headers) > 0
 
 export class DelayCheck {
   readonly #remote: Remote
@@ -32,7 +34,7 @@ export class DelayCheck {
   }
 
   /** Returns the error for each call that is refused. */
-  async refusals<Call extends { readonly records: readonly OutgoingRecord[] }>(
+  async refusals<Call extends { readonly records: readonly JobRecord[] }>(
     calls: readonly Call[]
   ): Promise<Map<Call, unknown>> {
     if (performance.now() > this.#validUntilMs) {
@@ -46,7 +48,7 @@ export class DelayCheck {
     return refusals
   }
 
-  async #check(records: readonly OutgoingRecord[]): Promise<void> {
+  async #check(records: readonly JobRecord[]): Promise<void> {
     const nowMs = brokerNowMs(this.#o)
     for (const { topic, headers } of records) {
       const delayMs = (notBeforeOf(headers ?? []) || 0) - nowMs
@@ -72,6 +74,8 @@ export class DelayCheck {
 async function checkGroup(remote: Remote, { group, delays }: QueueOptions): Promise<void> {
   const refusal = 'queue: the job was not added, because its delay would be ignored'
   if (delays === false) throw new MoldauError('ERR_USAGE', `${refusal}: the option 'delays' is false`)
+  if (group === undefined)
+    throw usageError("a delayed job needs the option 'group', to check that the workers' group obeys its delay")
   const views = await brokerViews(remote, group, [SETTING_OF_OPTION.delays]).catch(error => {
     throw namingOptions("'delayMs', 'at'", error)
   })

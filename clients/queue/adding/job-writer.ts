@@ -5,23 +5,20 @@ import type { Address, Network } from '../../../broker/net/network.ts'
 import { keepingAlive } from '../../../broker/runtime/clock.ts'
 import { hasMeaning } from '../../cluster/errors.ts'
 import { ignore } from '../../cluster/waiting.ts'
-import { type OutgoingRecord, type Recipient, RecordSender } from '../../operations/requests/record-sender.ts'
+import { type PlacedRecord, type Recipient, RecordSender } from '../../operations/requests/record-sender.ts'
 import { Remote } from '../../operations/requests/remote.ts'
-import { type TopicInfo, topicsOf } from '../../operations/requests/topics.ts'
+import { topicsOf } from '../../operations/requests/topics.ts'
+import { connectionOf } from '../connection.ts'
+import { topicsOnFirstUse } from '../first-use.ts'
+import type { JobPosition } from '../job.ts'
 import type { QueueOptions } from '../options.ts'
-import { connectionOf } from '../preparation.ts'
-import { DelayCheck } from './delay-check.ts'
-
-interface Call extends Recipient {
-  readonly records: readonly OutgoingRecord[]
-  readonly reject: (error: unknown) => void
-}
+import { DelayCheck, hasDelay } from './delay-check.ts'
+import type { JobRecord } from './new-job.ts'
 
 interface Client {
   readonly remote: Remote
   readonly sender: RecordSender
   readonly delays: DelayCheck
-  readonly topics: Map<string, TopicInfo & { readonly askedMs: number }>
 }
 
 /** After partitions were added, writers disagree about the partition of a key for this long. */
@@ -29,10 +26,53 @@ const METADATA_AGE_MS = 1000
 /** A leader reads a whole batch to deliver one of its jobs. */
 const BATCH_BYTES = 32 * 1024
 
+class Call implements Recipient {
+  readonly records: readonly JobRecord[]
+  readonly result: Promise<JobPosition[]>
+  hasFailed = false
+  readonly #writer: JobWriter
+  readonly #positions: JobPosition[]
+  #unacknowledged: number
+  #resolve!: (positions: JobPosition[]) => void
+  #reject!: (error: unknown) => void
+
+  constructor(writer: JobWriter, records: readonly JobRecord[]) {
+    this.records = records
+    this.#writer = writer
+    this.#positions = new Array(records.length)
+    this.#unacknowledged = records.length
+    this.result = new Promise((resolve, reject) => {
+      this.#resolve = resolve
+      this.#reject = reject
+    })
+  }
+
+  onStored(records: readonly PlacedRecord[], firstOffset: number): void {
+    let offset = firstOffset
+    for (const { origin, partition } of records)
+      this.#positions[origin!] = { topic: this.records[origin!]!.topic, partition, offset: offset < 0 ? -1 : offset++ }
+    this.#unacknowledged -= records.length
+    if (this.#unacknowledged === 0) this.#resolve(this.#positions)
+  }
+
+  onRefused(error: Error, topic: string): void {
+    this.fail(error)
+    if (!hasMeaning(error, 'too-large')) this.#writer.failUnsent(error, topic)
+  }
+
+  fail(error: unknown): void {
+    this.hasFailed = true
+    this.#reject(error)
+  }
+}
+
 export class JobWriter {
   readonly #o: QueueOptions
+  /** When the partitions of each topic were last asked for. Only a topic that was never found is created, so that a
+   *  running application does not undo a deletion. */
+  readonly #askedMs = new Map<string, number>()
   /** The calls whose jobs the producer has not got yet. */
-  readonly #unsent = new Set<Call>()
+  readonly #unsent: Call[] = []
   #isScheduled = false
   #lastWork: Promise<void> = Promise.resolve()
   #client: Client | undefined
@@ -44,22 +84,13 @@ export class JobWriter {
     this.#o = options
   }
 
-  async add(records: readonly OutgoingRecord[]): Promise<void> {
-    if (records.length === 0) return
-    await new Promise<void>((resolve, reject) => {
-      let unacknowledged = records.length
-      const onStored = ({ length }: readonly unknown[]): void => {
-        unacknowledged -= length
-        if (unacknowledged === 0) resolve()
-      }
-      const onRefused = (error: Error, topic: string): void => {
-        reject(error)
-        if (!hasMeaning(error, 'too-large')) this.#failUnsent(error, topic)
-      }
-      this.#unsent.add({ records, reject, onStored, onRefused })
-      if (!this.#isScheduled) this.#lastWork = keepingAlive(this.#lastWork.then(() => this.#sendCalls()))
-      this.#isScheduled = true
-    })
+  add(records: readonly JobRecord[]): Promise<JobPosition[]> {
+    if (records.length === 0) return Promise.resolve([])
+    const call = new Call(this, records)
+    this.#unsent.push(call)
+    if (!this.#isScheduled) this.#lastWork = this.#lastWork.then(this.#sendCalls)
+    this.#isScheduled = true
+    return call.result
   }
 
   /** Waits for the earlier calls. A later call connects again. */
@@ -68,57 +99,72 @@ export class JobWriter {
     return this.#lastWork
   }
 
-  async #sendCalls(): Promise<void> {
+  /** Their jobs would otherwise be stored without the earlier jobs of their keys. */
+  failUnsent(error: unknown, topic?: string): void {
+    this.#hasFailed = true
+    for (const call of this.#unsent)
+      if (topic === undefined || call.records.some(each => each.topic === topic)) call.fail(error)
+  }
+
+  readonly #sendCalls = (): Promise<void> | void => {
     this.#isScheduled = false
-    const calls = [...this.#unsent]
+    const client = this.#client
+    const count = this.#unsent.length
+    if (client !== undefined && !this.#hasFailed && this.#areReady(client)) return this.#send(client, count)
+    return keepingAlive(this.#prepareAndSend(count))
+  }
+
+  #areReady({ remote }: Client): boolean {
+    const nowMs = performance.now()
+    const isReady = (record: JobRecord) => !hasDelay(record) && !this.#needsMetadata(remote, record, nowMs)
+    return !remote.cluster.isOlder() && this.#unsent.every(call => call.records.every(isReady))
+  }
+
+  #needsMetadata({ cluster }: Remote, { topic, key }: JobRecord, nowMs: number): boolean {
+    return !cluster.knows(topic) || (key !== null && nowMs > this.#askedMs.get(topic)! + METADATA_AGE_MS)
+  }
+
+  async #prepareAndSend(count: number): Promise<void> {
+    const calls = this.#unsent.filter(each => !each.hasFailed)
     try {
       // A new client fails at once if no broker responds.
       if (this.#hasFailed && !this.#client?.remote.cluster.isConnected()) await this.#disconnect()
       this.#hasFailed = false
-      if (calls.length === 0) return
-      this.#client ??= await this.#connect()
+      if (calls.length > 0) this.#client ??= await this.#connect()
     } catch (error) {
-      this.#failUnsent(error)
-      return
+      this.failUnsent(error)
     }
-    const { sender, delays, topics } = this.#client
-    await this.#describeTopics(this.#client, calls)
-    const refusals = await delays.refusals(calls)
-    for (const call of calls.filter(each => this.#unsent.delete(each))) {
-      if (refusals.has(call)) call.reject(refusals.get(call))
-      else for (const record of call.records) sender.collect(topics.get(record.topic)!, record, call)
-    }
-    sender.send()
-    // The producer's timer keeps the process alive until then.
-    void sender.producer.idle()
-  }
-
-  /** Their jobs would otherwise be stored without the earlier jobs of their keys. */
-  #failUnsent(error: unknown, topic?: string): void {
-    this.#hasFailed = true
-    for (const call of this.#unsent) {
-      if (topic !== undefined && !call.records.some(each => each.topic === topic)) continue
-      this.#unsent.delete(call)
-      call.reject(error)
-    }
+    if (this.#client === undefined) return void this.#unsent.splice(0, count)
+    await this.#describeTopics(this.#client.remote, calls)
+    for (const [call, error] of await this.#client.delays.refusals(calls)) call.fail(error)
+    this.#send(this.#client, count)
   }
 
   /** A job without a key waits for metadata only after a lost connection, which may have been that of a leader. */
-  async #describeTopics({ remote, topics }: Client, calls: readonly Call[]): Promise<void> {
+  async #describeTopics(remote: Remote, calls: readonly Call[]): Promise<void> {
     const { cluster } = remote
     const startMs = performance.now()
-    const awaited = new Set<string>()
-    for (const { topic, key } of calls.flatMap(each => each.records)) {
-      const isKnown = cluster.knows(topic) && !cluster.isOlder()
-      if (!isKnown || (key !== null && startMs > topics.get(topic)!.askedMs + METADATA_AGE_MS)) awaited.add(topic)
-    }
-    if (awaited.size === 0) cluster.refreshIfOlder(METADATA_AGE_MS).catch(ignore)
+    const isExpired = cluster.isOlder()
+    const records = calls.flatMap(each => each.records)
+    const awaited = records.filter(each => isExpired || this.#needsMetadata(remote, each, startMs))
     const describe = async (topic: string): Promise<void> => {
-      const [info] = await topicsOf(remote, [topic])
+      await (this.#askedMs.has(topic) ? topicsOf : topicsOnFirstUse)(remote, [topic])
       cluster.track([topic])
-      topics.set(topic, { ...info!, askedMs: startMs })
+      this.#askedMs.set(topic, startMs)
     }
-    await Promise.all(Array.from(awaited, topic => describe(topic).catch(error => this.#failUnsent(error, topic))))
+    const topics = new Set(awaited.map(each => each.topic))
+    await Promise.all(Array.from(topics, topic => describe(topic).catch(error => this.failUnsent(error, topic))))
+  }
+
+  #send({ remote: { cluster }, sender }: Client, count: number): void {
+    for (const call of this.#unsent.splice(0, count)) {
+      if (call.hasFailed) continue
+      let origin = 0
+      // For a topic that was deleted a moment ago, the producer reports the error.
+      for (const each of call.records) sender.collect(each, cluster.partitionCount(each.topic) || 1, call, origin++)
+    }
+    sender.send()
+    if (cluster.isOlder(METADATA_AGE_MS)) cluster.refresh().catch(ignore)
   }
 
   async #disconnect(): Promise<void> {
@@ -136,7 +182,7 @@ export class JobWriter {
     const remote = await Remote.connect({ ...connection, addresses, network: unreferenced(connection.network) })
     try {
       const sender = await RecordSender.open(remote, { batchBytes: BATCH_BYTES, skipsTooLarge: true })
-      return { remote, sender, topics: new Map(), delays: new DelayCheck(remote, this.#o) }
+      return { remote, sender, delays: new DelayCheck(remote, this.#o) }
     } catch (error) {
       remote.close()
       throw error

@@ -16,8 +16,9 @@ const SETTER = { set: Reflect.set }
 const globals = globalThis as { [OPEN_TELEMETRY]?: OpenTelemetry; _ddtrace?: Datadog }
 
 /** Must be called in the caller's context. A given header is kept, whatever the case of its name. */
-export function withTraceHeaders<T>(given: Readonly<Record<string, T>>): Record<string, T | string> {
+export function withTraceHeaders<T>(given: Readonly<Record<string, T>> = {}): Record<string, T | string> {
   const { [OPEN_TELEMETRY]: api, _ddtrace: datadog } = globals
+  if (api === undefined && datadog === undefined) return given
   const headers: Headers = {}
   const span = datadog?.scope().active()
   if (span) datadog?.inject(span, 'text_map', headers)

@@ -151,7 +151,7 @@ test('a job that cannot be added as given is refused', async t => {
     [{ topic: undefined }, /one of the queue's topics: a, b/]
   ]
   for (const [job, message] of cases)
-    t.throws(() => recordsOf([{ value: '', topic: 'a', ...job } as NewJob], ['a', 'b'], 0), {
+    t.throws(() => recordsOf([{ value: '', topic: 'a', ...job } as NewJob], ['a', 'b'], Date.now), {
       code: 'ERR_USAGE',
       message
     })
@@ -168,12 +168,20 @@ test('a worker reports a continuing failure once per outage', async t => {
 test('queue() refuses invalid arguments with a message that says how to fix them', async t => {
   t.throws(() => checkArguments([], { group: 'g' }), /must be a topic or a list of topics/)
   const cases: [unknown, RegExp][] = [
-    ['billing', /must be an object with a group/],
-    [{}, /'group' is required/],
+    ['billing', /the second argument must be an object/],
     [{ groupId: 'g' }, /no option 'groupId'; use 'group'/],
-    [{ group: 'g', concurency: 2 }, /the options are group, bootstrap, concurrency/],
+    [{ group: 'g', concurency: 2 }, /the options are group, bootstrap, brokers/],
     [{ group: 'g', concurrency: '4' }, /a whole number from 1 to 10000, but it is '4'/],
-    [{ group: 'g', attempts: 1 }, /at least 2/],
+    [{ group: 'g', attempts: 0 }, /from 1 to 32767/],
+    [{ group: 'g', attempts: 32_768 }, /from 1 to 32767/],
+    [{ brokers: ['a:1'], bootstrap: 'a:1' }, /either 'brokers' or 'bootstrap'/],
+    [{ brokers: ['a:1'], properties: { 'bootstrap.servers': 'a:1' } }, /either 'brokers' or bootstrap.servers in/],
+    [{ ssl: true, properties: { 'sasl.mechanism': 'PLAIN' } }, /either 'ssl' or sasl.mechanism in 'properties'/],
+    [
+      { sasl: { mechanism: 'plain' }, properties: { 'security.protocol': 'SSL' } },
+      /either 'sasl' or security.protocol/
+    ],
+    [{ sasl: 'bob:secret' }, /username, password }$/],
     [{ group: 'g', order: true }, /must be 'key'/],
     [{ group: 'g', backoff: { delay: 5 } }, /the options are firstMs, factor, maxMs/],
     [{ group: 'g', jobTimeoutMs: 0 }, /a positive number/],

@@ -18,7 +18,7 @@ import { QUEUE_SETTINGS, Stage, titleOf } from './stage.ts'
 const warned = (stage: Stage, text: RegExp) => until(async () => text.test(stage.warnings.join()), `a warning ${text}`)
 
 test('queue() applies its policy', async t => {
-  const broker = await startBroker({ settings: QUEUE_SETTINGS })
+  const broker = await startBroker({ settings: { ...QUEUE_SETTINGS, 'group.share.max.delivery.count.limit': '999' } })
   t.teardown(() => broker.stop())
   const runs = Object.entries(POLICY_SCENARIOS).map(([title, scenario], index) => {
     return t.resolves(Stage.use(broker.bootstrap, `queue-${index}`, scenario), title)
@@ -31,7 +31,7 @@ test('queue() applies its policy', async t => {
     await Promise.all([rejectOne(), rejectOne()])
     await until(async () => (await broker.records('dlq.letters')).length === 2, 'the dead letters')
     t.strictSame(stage.warnings, [], 'workers that agree can start together')
-    await t.rejects(stage.worker({ attempts: 1000 })(), /cannot apply 'attempts'/)
+    await t.rejects(stage.worker({ attempts: 1000 })(), /cannot apply 'attempts'.*at most .* \(999\)/)
     await (await stage.worker({ deadLetters: false, attempts: 4 })()).reject()
     t.match(stage.warnings.join(), /attempts: 4 has replaced share.delivery.count.limit=3.*is discarded/)
 
@@ -48,7 +48,6 @@ test('queue() applies its policy', async t => {
 
   await Stage.use(broker.bootstrap, 'delays', async stage => {
     const jobs = stage.queue()
-    await t.rejects(jobs.add('a'), /there is no topic 'delays'/)
     await stage.fill([])
     broker.faults.fail('Produce', 'NOT_LEADER_OR_FOLLOWER')
     await jobs.addAll([{ value: 'later', delayMs: HOUR_MS }, { value: 'now' }])
@@ -79,7 +78,7 @@ test('a new job gets the headers of the active trace, unless the caller sets the
   Reflect.set(globalThis, api, { context: { active: () => 'active' }, propagation: { inject } })
   t.teardown(() => Reflect.deleteProperty(globalThis, api))
   const sent = (headers = {}) =>
-    recordOf('a', { headers }, ['jobs'], 0).headers?.map(each => `${each.key}=${each.value}`)
+    recordOf('a', { headers }, ['jobs'], Date.now).headers?.map(each => `${each.key}=${each.value}`)
   t.strictSame(sent(), ['traceparent=active'])
   t.strictSame(sent({ TraceParent: 'own' }), ['TraceParent=own'])
 })
@@ -97,6 +96,15 @@ test('a failing job has a backoff by default, and its last attempts do not keep 
     const [listed] = await listedOffsets(stage.remote, [query], { shareGroupId: 'orders' })
     shows(t, listed?.sharePartitions[0]?.ranges[0], { firstOffset: 0, state: 'delayed', deliveryCount: 4 })
   })
+  for (const attempts of [1, 30]) {
+    await Stage.use(broker.bootstrap, `tried-${attempts}`, async stage => {
+      await stage.fill(['a'])
+      const taken = await stage.take(attempts, 'release', { attempts, backoff: { firstMs: 0 } })
+      await stage.finished()
+      t.equal(taken.at(-1), `a#${attempts}`)
+      t.equal((await broker.records(`dlq.${stage.name}`)).length, 1)
+    })
+  }
   await Stage.use(broker.bootstrap, 'payments', async stage => {
     await stage.fill(['a'])
     // Without long timers, a pause in fetching would never end.

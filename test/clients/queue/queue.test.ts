@@ -117,12 +117,17 @@ test("when the only broker stops, a running job's signal is aborted, and the wor
 })
 
 test('a wrong use of queue() fails with a message that names the cause', async t => {
-  const broker = await startBroker({ settings: QUEUE_SETTINGS })
+  const broker = await startBroker({ settings: { ...QUEUE_SETTINGS, 'auto.create.topics.enable': 'false' } })
   t.teardown(() => broker.stop())
   await Stage.use(broker.bootstrap, 'orders', async stage => {
     await stage.fill(['a'])
     const ignore = (): void => {}
-    await t.rejects(queue('ordres', stage.options()).run(ignore), /there is no topic 'ordres'; did you mean 'orders'/)
+    const misspelled = queue('ordres', stage.options())
+    const message = /auto.create.topics.enable=true\): there is no topic 'ordres'; did you mean 'orders'/
+    await Promise.all(
+      [misspelled.run(ignore), misspelled.add('a')].map((each: Promise<unknown>) => t.rejects(each, message))
+    )
+    await misspelled.close()
     const next = stage.worker()
     await next()
     await t.rejects(next(), /offset 0: the loop continued without settling the job/)

@@ -41,6 +41,29 @@ test('a worker needs Read on its topic and group; a redrive with a missing permi
   await t.rejects(rejectOne(undefined, { order: 'key' }), /cannot apply 'order'.*DESCRIBE_CONFIGS on the group/)
   await t.rejects(open({}).add('b'), /lacks the permission WRITE/)
 
+  const sasl = { mechanism: 'scram-sha-512', username: 'bob', password: bob.auth.slice('bob:'.length) } as const
+  const likeKafkajs = { brokers: async () => [bootstrap], ssl: { ca: authority.certificate }, sasl }
+  const addWith = (changes: QueueOptions, topic = 'orders') => {
+    const jobs = queue(topic, { ...likeKafkajs, ...changes })
+    return jobs.add('b').finally(() => jobs.close())
+  }
+  await t.rejects(addWith({}), /lacks the permission WRITE/)
+  await t.rejects(addWith({ sasl: { ...sasl, password: 'wrong' } }), { code: 'ERR_AUTHENTICATION' })
+  await t.rejects(addWith({ sasl: { ...sasl, password: undefined! } }), /the option sasl.password is missing/)
+  await t.rejects(addWith({ sasl: undefined }), /requires authentication .* give the options 'ssl' and 'sasl'/)
+  await t.rejects(addWith({ ssl: true }), /ssl.ca must contain the broker's CA certificate/)
+  await t.rejects(addWith({ ssl: false }), /the port speaks TLS/)
+  await t.rejects(addWith({ ssl: { key: 'none' } }), /the option 'ssl' cannot be used/)
+  await addAcls(allow('bob', 'WRITE', 'TOPIC', 'invoices'))
+  await t.rejects(addWith({}, 'invoices'), /cannot create topic invoices .*permission CREATE/)
+  await addAcls(allow('bob', 'CREATE', 'TOPIC', 'invoices'))
+  await addWith({}, 'invoices')
+  await addAcls(allow('bob', 'READ', 'TOPIC', 'invoices'))
+  await addAcls(allow('bob', 'READ', 'GROUP', 'clerks'))
+  const clerk = queue('invoices', { ...likeKafkajs, group: 'clerks' })
+  await t.resolves(clerk.run(() => void clerk.close()))
+  await ask(ADMIN, 'DELETE /api/groups/clerks')
+
   const view = async (caller: typeof bob): Promise<Group> =>
     JSON.parse((await ask(caller, 'GET /api/groups/billing')).text)
   await until(async () => (await view(ADMIN)).queue?.deadLetters?.pending || undefined, 'the dead letter')

@@ -9,6 +9,7 @@ import { requestDeletion } from '../../../clients/operations/requests/topic-chan
 import { topicsOf } from '../../../clients/operations/requests/topics.ts'
 import { RecordWriter } from '../../../clients/operations/requests/writer.ts'
 import { createEach, whenKnown } from '../../../clients/operations/topics.ts'
+import type { WorkerOptions } from '../../../clients/queue/options.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
 import type { Codec } from '../../../protocol/records/batch.ts'
 import { until } from '../../harness/waiting.ts'
@@ -85,13 +86,13 @@ export class Stage {
     }, name)
   }
 
-  options(more: Partial<QueueOptions> = {}): QueueOptions {
+  options(more: Partial<QueueOptions> = {}): WorkerOptions {
     return {
-      group: this.name,
       bootstrap: this.bootstrap,
       onWarning: each => this.warnings.push(each),
       ...this.baseOptions,
-      ...more
+      ...more,
+      group: more.group ?? this.name
     }
   }
 

@@ -166,7 +166,7 @@ for (const large of [0, 7]) {
     interceptAtLeaders(client, produce, send => send().finally(() => requests++))
     const [topic] = await topicsOf(client, ['orders'])
     const recipient: Recipient = { onStored() {}, onRefused: (_error, _topic, { origin }) => refused.push(origin) }
-    for (const each of records) sender.collect(topic!, each, recipient, each.origin)
+    for (const each of records) sender.collect(each, topic!.partitions.length, recipient, each.origin)
     sender.send()
     await sender.producer.idle()
     t.ok(requests <= RECORDS.length + 5, 'only the batches in flight are repeated')
@@ -182,6 +182,20 @@ for (const large of [0, 7]) {
     t.strictSame([writer.acknowledged, await stored(remote)], [RECORDS.length, RECORDS])
   })
 }
+
+test('records are sent together again after one was refused', async t => {
+  const { client, records } = await writing(t, 7)
+  const sender = await RecordSender.open(client, { skipsTooLarge: true })
+  const sendCountOf = async (sent: typeof records): Promise<number> => {
+    const before = sender.sendCount
+    for (const each of sent) sender.collect(each, 1, recipient)
+    sender.send()
+    while (!sender.producer.sends.isEmpty) await sender.producer.idle()
+    return sender.sendCount - before
+  }
+  const recipient: Recipient = { onStored() {}, onRefused() {} }
+  t.strictSame([await sendCountOf(records), await sendCountOf(records.slice(0, 5))], [1 + RECORDS.length, 1])
+})
 
 test('batches in flight are counted after another partition has failed', async t => {
   const { remote, writer } = await writing(t)

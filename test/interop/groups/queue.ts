@@ -57,6 +57,13 @@ const KAFKA_SCENARIOS: typeof SCENARIOS = {
     await assert.rejects(stage.queue().add('a', { delayMs: 60_000 }), unsupported)
   },
 
+  async 'the first job creates its topic, and attempts beyond the range are refused'(stage) {
+    assert.deepEqual(await stage.queue().add('a'), { topic: stage.name, partition: 0, offset: 0 })
+    for (const attempts of [1, 11])
+      await assert.rejects(stage.worker({ attempts })(), /cannot apply 'attempts'.*share.delivery.count.limit/)
+    assert.deepEqual(await stage.take(1), ['a#1'])
+  },
+
   async 'the default backoff of a failing job does not stop its partition'(stage) {
     await stage.set('share.partition.max.record.locks', '100')
     await stage.fill(numbers(300))

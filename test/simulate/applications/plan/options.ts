@@ -139,6 +139,9 @@ const BACKOFF: TableOf<Backoff> = { firstMs: [0, 300], factor: [1, 2], maxMs: [3
 const WORKER: TableOf<QueueOptions> = {
   group: BY_PLAN,
   bootstrap: BY_PROCESS,
+  brokers: BY_PROCESS,
+  ssl: BY_PROCESS,
+  sasl: BY_PROCESS,
   concurrency: [1, 4, 100],
   from: ['start', 'end'],
   order: ['key'],

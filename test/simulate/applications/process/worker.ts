@@ -72,7 +72,7 @@ export class Worker {
     const jobs = sizes.map(bytes => ({ ...options, ...time, value: padded(`${machine.name}#${this.#count++}`, bytes) }))
     machine.transfer.add(sizes.reduce((sum, each) => sum + each, 0))
     for (const { value } of jobs) this.#jobs.adding(nameOf(value), at ? SOON_MS : Number(delayMs ?? 0))
-    const write = () =>
+    const write = (): Promise<unknown> =>
       count === 1 ? this.queue.add(jobs[0]!.value, { ...options, ...time }) : this.queue.addAll(jobs)
     // Without a connection, a call fails at once if no broker responds.
     // It also fails together with an earlier call.
