@@ -8,6 +8,7 @@ import { command } from './bench/command.ts'
 import { restartWithReno } from './bench/congestion-control.ts'
 import { benchDeploy } from './bench/deploy/command.ts'
 import { benchDistance } from './bench/distance/command.ts'
+import { benchDurable } from './bench/durable/command.ts'
 import { benchGoals } from './bench/goals.ts'
 import { benchHalfBroken } from './bench/half-broken/command.ts'
 import { benchHeadline } from './bench/headline/command.ts'
@@ -58,6 +59,7 @@ const COMMANDS = [
   { name: 'deploy', run: benchDeploy, what: 'measure the pauses in a rolling deploy of consumers' },
   { name: 'overload', run: benchOverload, what: 'measure three brokers with more load than they can handle' },
   { name: 'queues', run: benchQueues, what: 'measure moldau/queue with order, delays and retries' },
+  { name: 'durable', run: benchDurable, what: 'compare moldau with NATS, Redis, BullMQ and pg-boss, all with fsync' },
   { name: 'half-broken', run: benchHalfBroken, what: 'measure three brokers of which one has partly failed' },
   { name: 'rented', run: benchRented, what: 'measure three brokers with simulated cloud latency' }
 ]

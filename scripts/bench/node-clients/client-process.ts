@@ -1,23 +1,21 @@
 // Starts the process of a client, and lets it run rounds.
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
-import { join } from 'node:path'
 import { atWorst, ended } from '../subjects/launch.ts'
-import type { Round } from './meter.ts'
-import type { Order, Task } from './program.ts'
 
 const HANG_MS = 120_000
 
-export class ClientProcess {
+export class ClientProcess<Order extends { readonly seconds: number }, Round> {
   readonly name: string
   /** Why the process runs no further rounds. The other clients of the row continue. */
   failure: string | undefined
   readonly #child: ChildProcess
   readonly #exited = new AbortController()
 
-  constructor(task: Task) {
-    this.name = `${task.client.name} on ${task.cluster}`
-    this.#child = fork(join(import.meta.dirname, 'program.js'), [JSON.stringify(task)], {
+  /** `program` gets `task` as its argument, and responds to each order. */
+  constructor(name: string, program: string, task: object) {
+    this.name = name
+    this.#child = fork(program, [JSON.stringify(task)], {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
       // Stock kafkajs causes a warning about negative timeouts in each process.
       execArgv: ['--no-warnings'],

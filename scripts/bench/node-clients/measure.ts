@@ -12,7 +12,7 @@ import { fill } from './backlog.ts'
 import { ClientProcess } from './client-process.ts'
 import type { Client } from './library.ts'
 import type { Round } from './meter.ts'
-import type { Task } from './program.ts'
+import type { Order, Task } from './program.ts'
 import type { Result } from './results.ts'
 import { PARTITIONS, PARTITIONS_PER_IDLE_CONSUMER, type Row } from './rows.ts'
 
@@ -41,7 +41,12 @@ export async function startClusters(subjects: readonly Subject[]): Promise<Clust
 }
 
 /** The profile comes from an additional round, because the profiler slows the client down. */
-async function profile(client: ClientProcess, row: Row, { seconds, profileDirectory }: Plan): Promise<void> {
+type Process = ClientProcess<Order, Round>
+
+const startClient = (task: Task): Process =>
+  new ClientProcess(`${task.client.name} on ${task.cluster}`, join(import.meta.dirname, 'program.js'), task)
+
+async function profile(client: Process, row: Row, { seconds, profileDirectory }: Plan): Promise<void> {
   if (profileDirectory === undefined) return
   const profileFile = join(profileDirectory, `${row.name}.${client.name.replace(/\W+/g, '-')}.cpuprofile`)
   if ((await client.run({ seconds, profileFile })) === undefined) return
@@ -57,7 +62,7 @@ async function warmBrokers(task: Task, { warmSeconds, warmLimitSeconds }: Plan):
   const { row, brokerPids } = task
   const isCold = !usedClusters.has(brokerPids.join())
   if (row.kind === 'idle' || warmSeconds === 0 || (warmSeconds !== null && !isCold)) return undefined
-  const client = new ClientProcess(task)
+  const client = startClient(task)
   const measureCost = async () => (await client.run({ seconds: 1 }))?.brokerCpuMicros ?? Number.NaN
   try {
     const note = await warmUpBrokers(brokerPids, measureCost, { isCold, coldLimitSeconds: warmLimitSeconds })
@@ -75,9 +80,9 @@ async function warmBrokers(task: Task, { warmSeconds, warmLimitSeconds }: Plan):
 async function withWarmClient(
   task: Task,
   plan: Plan,
-  use: (client: ClientProcess) => Promise<void>
+  use: (client: Process) => Promise<void>
 ): Promise<string | undefined> {
-  const client = new ClientProcess(task)
+  const client = startClient(task)
   try {
     await flushFileSystem(DEFAULT_DIRECTORY)
     await client.run({ seconds: plan.warmSeconds ?? CLIENT_WARM_SECONDS })

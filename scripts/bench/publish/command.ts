@@ -5,15 +5,18 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { availableParallelism, cpus } from 'node:os'
 import { join, resolve } from 'node:path'
 import { text as readText } from 'node:stream/consumers'
+import { VERSION } from '../../../broker/version.ts'
 import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
 import { withMarkedText } from '../../marked-text.ts'
 import { announce, command } from '../command.ts'
+import { PEER_OPTIONS } from '../durable/command.ts'
 import { chartOf } from '../headline/chart.ts'
 import { versionsText } from '../headline/command.ts'
 import { count, failWith, flag, listOf, type Values } from '../options.ts'
 import type { Run } from '../runs.ts'
 import { atWorst } from '../subjects/launch.ts'
 import { APPLICATION, FAILOVER } from './application.ts'
+import { DURABLE } from './durable.ts'
 import { ONE_NODE } from './one-node.ts'
 import type { Part } from './part.ts'
 import { QUEUES } from './queues.ts'
@@ -22,7 +25,8 @@ import { SIZING } from './sizing.ts'
 import { summaryOf } from './summary.ts'
 import { TLS } from './tls.ts'
 
-const PARTS = [SIZING, APPLICATION, FAILOVER, ONE_NODE, TLS, RENTED, QUEUES]
+/** The first fails at once if a peer is missing. */
+const PARTS = [DURABLE, SIZING, APPLICATION, FAILOVER, ONE_NODE, TLS, RENTED, QUEUES]
 const PROJECT = resolve(import.meta.dirname, '../../../..')
 const BENCH = resolve(import.meta.dirname, '../../bench.js')
 const PAGE = 'docs/reference/performance.md'
@@ -32,21 +36,24 @@ const OPTIONS = {
   runs: count('runs of each benchmark, each with new brokers', 3),
   failover: flag('renew only the table and the chart of restarts and failures'),
   tls: flag('renew only the table of TLS'),
+  durable: flag('renew only the tables of other logs and job queues'),
+  ...PEER_OPTIONS,
   resume: flag('keep the results in .work/published, and measure only those that are missing')
 }
 
 const NOTES = `Writes README.md, docs/reference/performance.md and its charts when all runs are complete.
-Needs Linux, Apache Kafka and a C compiler. A run takes about an hour, and consists of these benchmarks:
+Needs Linux, Apache Kafka, a C compiler and the peers of durable. A run takes about an hour, and consists of these benchmarks:
 
 ${listOf(PARTS.map(part => ({ name: part.name, what: part.arguments })))}`
 
-function machineText(): string {
-  return `${versionsText()}, on ${availableParallelism()} cores of ${cpus()[0]?.model}`
+function machineText(part: Part): string {
+  const versions = part === DURABLE ? `moldau ${VERSION} and Node.js ${process.versions.node}` : versionsText()
+  return `${versions}, on ${availableParallelism()} cores of ${cpus()[0]?.model}`
 }
 
 /** Each benchmark has a process of its own, because it sets up its own network namespace. */
-async function measure(part: Part): Promise<Run> {
-  const words = [BENCH, ...part.arguments.split(' '), '--json']
+async function measure(part: Part, peerFlags: readonly string[]): Promise<Run> {
+  const words = [BENCH, ...part.arguments.split(' '), ...(part === DURABLE ? peerFlags : []), '--json']
   const child = spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'inherit'] })
   const cancel = atWorst(() => child.kill('SIGTERM'))
   const [output, [status]] = await Promise.all([readText(child.stdout), once(child, 'exit')]).finally(cancel)
@@ -54,9 +61,9 @@ async function measure(part: Part): Promise<Run> {
   return JSON.parse(output)
 }
 
-async function savedOrMeasured(part: Part, number: number): Promise<Run> {
+async function savedOrMeasured(part: Part, number: number, peerFlags: readonly string[]): Promise<Run> {
   const file = join(SAVED, `${part.name}-${number}.json`)
-  const origin = `${part.arguments}; ${machineText()}`
+  const origin = `${part.arguments}; ${machineText(part)}`
   if (existsSync(file)) {
     const saved = JSON.parse(readFileSync(file, 'utf8'))
     return saved.origin === origin
@@ -64,7 +71,7 @@ async function savedOrMeasured(part: Part, number: number): Promise<Run> {
       : failWith(`--resume cannot use ${file}, which is from ${saved.origin}`)
   }
   announce(`${part.name}, run ${number}`)
-  const figures = await measure(part)
+  const figures = await measure(part, peerFlags)
   // This throws if a row has failed, so that an incomplete run is not saved.
   announce(`${part.name} is done\n${Object.values(part.tablesOf([figures])).join('\n\n')}`)
   writeFileSync(file, JSON.stringify({ origin, figures }))
@@ -92,26 +99,28 @@ function publish(part: Part, runs: readonly Run[]): void {
   if (headline !== undefined) {
     const { mark, chart, one, several } = headline
     const what = runs.length === 1 ? one : `${several} ${runs.length} runs`
-    tables[mark] += `\n\n${what} with ${machineText()}. Counts of records are totals.`
+    tables[mark] += `\n\n${what} with ${machineText(part)}. Counts of records are totals.`
     writeFileSync(join(PROJECT, chart), chartOf(runs, `Three nodes. ${versionsText()}.`))
   }
-  if (part === TLS) {
+  if (part === TLS || part === DURABLE) {
     const what = runs.length === 1 ? 'One run' : `Median (and range) of ${runs.length} runs`
-    tables.tls += `\n\n${what} with ${machineText()}.`
+    tables[part.name] += `\n\n${what} with ${machineText(part)}.`
   }
   writePage(PAGE, tables)
 }
 
-async function run({ runs, failover, tls, resume }: Values<typeof OPTIONS>): Promise<number> {
-  if (findKafka() === undefined) failWith(KAFKA_PREREQUISITES)
+async function run(values: Values<typeof OPTIONS>): Promise<number> {
+  const { runs, failover, tls, durable, resume, packages, servers } = values
+  const selected = [durable && DURABLE, failover && FAILOVER, tls && TLS].filter(part => part !== false)
+  const parts = selected.length > 0 ? selected : PARTS
+  if (parts.some(part => part !== DURABLE) && findKafka() === undefined) failWith(KAFKA_PREREQUISITES)
   if (!resume) rmSync(SAVED, { recursive: true, force: true })
   mkdirSync(SAVED, { recursive: true })
-  const selected = PARTS.filter(part => (part === FAILOVER && failover) || (part === TLS && tls))
-  const parts = selected.length > 0 ? selected : PARTS
+  const peerFlags = ['--packages', packages, ...(servers === undefined ? [] : ['--servers', servers])]
   const results = new Map(parts.map((part): [Part, Run[]] => [part, []]))
   try {
     for (let number = 1; number <= runs; number++) {
-      for (const [part, ofPart] of results) ofPart.push(await savedOrMeasured(part, number))
+      for (const [part, ofPart] of results) ofPart.push(await savedOrMeasured(part, number, peerFlags))
     }
     for (const [part, ofPart] of results) publish(part, ofPart)
     writePage('README.md', { summary: summaryOf(readFileSync(join(PROJECT, PAGE), 'utf8')) })
