@@ -165,6 +165,11 @@ export class Connection extends PeerState {
     return this.#role === 'node'
   }
 
+  /** True if a fetch waits for the end of an earlier one. */
+  get hasQueuedFetch(): boolean {
+    return !this.#deferred.isEmpty
+  }
+
   /** Received and sent. */
   get movedBytes(): number {
     return this.#reader.receivedBytes + this.#outlet.sentBytes

@@ -52,7 +52,11 @@ export interface RequestContext extends Caller {
   readonly connectedMs?: number
   /** Aborted when the connection has ended or the broker stops. A waiting request can then be dropped. */
   readonly signal: AbortSignal
-  readonly connection?: { readonly isClosing: boolean }
+  readonly connection?: {
+    readonly isClosing: boolean
+    readonly hasQueuedFetch?: boolean
+    onNextRequest?: (() => void) | null
+  }
   /** Keeps the pooled memory of the response's records from being reused until the records are sent. */
   readonly holds?: Holds | undefined
   /** True if records can go from a file directly to the socket, which is not possible with TLS. */

@@ -7,6 +7,10 @@ import type { Lock, SharePartition } from './lock.ts'
 
 export interface Acknowledgements {
   readonly isRenewal: boolean
+  readonly onlyAccepts: boolean
+  /** False if nothing depends on how soon the results arrive. */
+  readonly isAwaited: boolean
+  readonly count: number
   /** The locks of each partition, by ascending offset. */
   readonly partitions: readonly { readonly source: SharePartition; readonly locks: readonly Lock[] }[]
 }
@@ -17,6 +21,7 @@ export interface PartitionResult {
 }
 
 export const RETRY_MS = 200
+const DELIVERED_AGAIN = 'the broker has delivered the record again'
 /** Errors that mean the broker no longer leads the partition, and so holds no locks for it. */
 const NOT_LEADER: readonly number[] = [
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
@@ -28,35 +33,50 @@ const NOT_LEADER: readonly number[] = [
 export const partitionKey = (topicId: string, partition: number): string => `${topicId}:${partition}`
 export const sourceKey = ({ topicId, partition }: SharePartition): string => partitionKey(topicId, partition)
 const lockKey = ({ source, range }: Lock): string => `${sourceKey(source)}:${range.firstOffset}`
+const isAccepted = ({ acknowledgement }: Lock): boolean => acknowledgement === 'accept' || acknowledgement === 'gap'
 
 export class HeldLocks {
   readonly #locks = new Map<string, Lock>()
+  /** The locks whose outcomes are sent. A released record can arrive again before the result of its release. */
+  readonly #sent = new Set<Lock>()
   /** The highest offset that this worker has accepted, by partition. */
   readonly #accepted = new Map<string, number>()
 
   get all(): readonly Lock[] {
-    return [...this.#locks.values()]
+    return [...this.#locks.values(), ...this.#sent]
   }
 
   get size(): number {
-    return this.#locks.size
+    return this.#locks.size + this.#sent.size
+  }
+
+  /** The number of outcomes that the leader has yet to confirm. */
+  get settled(): number {
+    let count = this.#sent.size
+    for (const lock of this.#locks.values()) if (lock.acknowledgement !== 'renew') count++
+    return count
   }
 
   add(lock: Lock): void {
     // If the record has been delivered again, the job of the earlier delivery loses its lock. An acknowledgement names
     // only the offset, so acknowledging the earlier job would settle the new delivery.
-    this.#locks.get(lockKey(lock))?.lose('the broker has delivered the record again')
-    this.#locks.set(lockKey(lock), lock)
+    const key = lockKey(lock)
+    this.#locks.get(key)?.lose(DELIVERED_AGAIN)
+    this.#locks.set(key, lock)
+  }
+
+  #remove(lock: Lock): boolean {
+    return this.#sent.delete(lock) || (this.#locks.get(lockKey(lock)) === lock && this.#locks.delete(lockKey(lock)))
   }
 
   lose(locks: readonly Lock[], reason: string): void {
-    for (const lock of locks) if (this.#locks.delete(lockKey(lock))) lock.lose(reason)
+    for (const lock of locks) if (this.#remove(lock)) lock.lose(reason)
   }
 
   /** Marks the expired locks as lost. The worker cannot rely on the leader to detect expiry: a leader confirms any
    *  acknowledgement below the share partition's start offset, even if another worker has finished the record. */
   expire(nowMs: number): void {
-    const expired = this.all.filter(each => each.expiresMs <= nowMs)
+    const expired = this.all.filter(each => (this.#sent.has(each) ? each.dueMs : each.expiresMs) <= nowMs)
     this.lose(expired, 'share.record.lock.duration.ms has passed without a renewal')
   }
 
@@ -74,7 +94,7 @@ export class HeldLocks {
 
   /** The contents of the next request, or null if nothing is due. Renewals go first, because they have a deadline. */
   due(nowMs: number): Acknowledgements | null {
-    const due = this.all.filter(each => each.dueMs <= nowMs)
+    const due = [...this.#locks.values()].filter(each => each.dueMs <= nowMs)
     if (due.length === 0) return null
     const renewals = due.filter(each => each.acknowledgement === 'renew')
     const isRenewal = renewals.length > 0
@@ -83,11 +103,26 @@ export class HeldLocks {
       const alone = locks.find(each => each.isSentAlone)
       return { source: locks[0].source, locks: alone === undefined ? locks : [alone] }
     })
-    return { isRenewal, partitions }
+    const onlyAccepts = chosen.every(isAccepted)
+    const isAwaited = !onlyAccepts || chosen.some(each => each.isAwaited || each.isSentAlone)
+    const count = partitions.reduce((sum, each) => sum + each.locks.length, 0)
+    return { isRenewal, onlyAccepts, isAwaited, count, partitions }
+  }
+
+  /** Nothing more is sent for these locks until their result arrives, or the job of a renewed one is settled. The
+   *  result of an outcome may take until `untilMs`, even beyond the end of the lock: a job that has blocked the event
+   *  loop for 20 of its 30 s is accepted in time, although the next job delays the result by another 20 s. */
+  sent({ isRenewal, partitions }: Acknowledgements, untilMs: number): void {
+    for (const { locks } of partitions) {
+      for (const lock of locks) {
+        lock.dueMs = isRenewal ? lock.expiresMs : untilMs
+        if (!isRenewal && this.#locks.delete(lockKey(lock))) this.#sent.add(lock)
+      }
+    }
   }
 
   confirm(locks: readonly Lock[]): void {
-    for (const lock of locks) if (this.#locks.delete(lockKey(lock))) lock.confirm()
+    for (const lock of locks) if (this.#remove(lock)) lock.confirm()
     const last = locks.findLast(each => each.outcome === 'accept')
     if (last === undefined) return
     const key = sourceKey(last.source)
@@ -98,7 +133,7 @@ export class HeldLocks {
    *  because the new leader may already be delivering these records to other workers. */
   fetchFailed(source: SharePartition, { errorCode }: PartitionResult): void {
     if (!NOT_LEADER.includes(errorCode)) return
-    const locks = this.all.filter(each => sourceKey(each.source) === sourceKey(source))
+    const locks = [...this.#locks.values()].filter(each => sourceKey(each.source) === sourceKey(source))
     this.lose(locks, `${errorMessage(errorCode)} (${errorName(errorCode)})`)
   }
 
@@ -110,14 +145,25 @@ export class HeldLocks {
       // A single lost lock makes the leader refuse the whole request for the partition, and the response does not say
       // which lock was lost. So each lock is retried in a separate request.
       for (const lock of locks) lock.isSentAlone = true
+      this.#repeat(locks, isRenewal, nowMs)
     } else if (isWrongState && isRenewal) {
       // A group that forbids renewals returns the same error as a lost lock. So the worker stops renewing, and keeps
       // the locks until they expire.
       for (const lock of locks) if (lock.acknowledgement === 'renew') lock.dueMs = lock.expiresMs
     } else if (isTransient(errorCode) && !NOT_LEADER.includes(errorCode)) {
-      for (const lock of locks) lock.dueMs = nowMs + RETRY_MS
+      this.#repeat(locks, isRenewal, nowMs + RETRY_MS)
     } else {
       this.lose(locks, `${result.errorMessage || errorMessage(errorCode)} (${errorName(errorCode)})`)
+    }
+  }
+
+  #repeat(locks: readonly Lock[], isRenewal: boolean, dueMs: number): void {
+    for (const lock of locks) {
+      if (isRenewal && this.#sent.has(lock)) continue
+      lock.dueMs = dueMs
+      if (!this.#sent.delete(lock)) continue
+      if (this.#locks.has(lockKey(lock))) lock.lose(DELIVERED_AGAIN)
+      else this.#locks.set(lockKey(lock), lock)
     }
   }
 }

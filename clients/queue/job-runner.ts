@@ -29,6 +29,7 @@ export class JobRunner {
     this.#worker = worker
   }
 
+  /** Resolves when the job's place is free. Its outcome may not be stored yet. */
   async run(delivery: Delivery, handler: (job: Job) => unknown): Promise<void> {
     const { job, lock } = delivery
     const key =
@@ -43,8 +44,9 @@ export class JobRunner {
       })
       await this.withTimeout(delivery, returned)
     }
-    const lost = await lock.ended
-    if (lost !== null) this.#worker.warn(lost)
+    void lock.ended.then(lost => {
+      if (lost !== null) this.#worker.warn(lost)
+    })
   }
 
   async #awaitEarlierHandler(key: string, { lock }: Delivery): Promise<void> {

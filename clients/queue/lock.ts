@@ -78,9 +78,11 @@ export class Lock {
    *  the lock is lost. */
   readonly ended: Promise<MoldauError | null>
   /** The time at which the next request for this lock is due: the acknowledgement if the job is settled, and otherwise
-   *  a renewal. */
+   *  a renewal. Once the acknowledgement is sent, its result is due. */
   dueMs = 0
   expiresMs = 0
+  /** True if the application has settled the job itself, and so may be waiting for the result. */
+  isAwaited = false
   /** True if this lock must be the only lock of its partition in a request. */
   isSentAlone = false
   /** Why the job was released or rejected; empty if the application has not said it. */
@@ -90,7 +92,10 @@ export class Lock {
   keepsAttempt = false
   /** If the leader cannot delay a released record, the worker renews the lock until this time, and releases it then. */
   postponedUntilMs: number | null = null
-  readonly #lost = new AbortController()
+  #abortReason: MoldauError | null = null
+  /** Created on demand, because an AbortSignal costs more than the rest of a job. */
+  #controller: AbortController | null = null
+  #onClosed: (() => void) | null = null
   readonly #context: LockContext
   #deliveryCount = 0
   #outcome: Outcome | null = null
@@ -120,7 +125,21 @@ export class Lock {
 
   /** True while the worker holds the lock and has not settled the job. */
   get isOpen(): boolean {
-    return this.#outcome === null && !this.#lost.signal.aborted
+    return this.#outcome === null && this.#abortReason === null
+  }
+
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController()
+    if (this.#abortReason !== null) this.#controller.abort(this.#abortReason)
+    return this.#controller.signal
+  }
+
+  /** Resolves when the lock is no longer open. Only for one caller. */
+  closed(): Promise<void> {
+    return new Promise(resolve => {
+      this.#onClosed = resolve
+      if (!this.isOpen) resolve()
+    })
   }
 
   get title(): string {
@@ -145,7 +164,14 @@ export class Lock {
     } else {
       this.dueMs = 0
     }
+    this.#onClosed?.()
     this.#context.onSettled()
+  }
+
+  /** Releases a job that the application has not seen. */
+  giveBack(): void {
+    if (this.isOpen) this.keepsAttempt = this.rules.keepsAttempts === true
+    this.settle('release')
   }
 
   /** Releases a job that has failed, with the backoff for its attempt. */
@@ -172,7 +198,9 @@ export class Lock {
 
   /** Tells the application to stop its work. The lock remains until the leader has confirmed its outcome. */
   abort(reason: MoldauError): void {
-    this.#lost.abort(reason)
+    this.#abortReason ??= reason
+    this.#controller?.abort(reason)
+    this.#onClosed?.()
   }
 
   confirm(): void {
@@ -183,16 +211,26 @@ export class Lock {
     const message = `${this.title}: the lock is lost, and the record may be delivered again: ${reason}`
     const error = new MoldauError('ERR_LOCK_LOST', message)
     this.#end(error)
-    this.#lost.abort(error)
+    this.abort(error)
   }
 
   jobFor(record: LogRecord, deliveryCount: number): Job {
     this.#deliveryCount = deliveryCount
+    const lock = this
+    const { partition, offset, timestamp, key, value, headers, text } = topicRecord(this.source.partition, record)
     return {
       topic: this.source.topic,
-      ...topicRecord(this.source.partition, record),
+      partition,
+      offset,
+      timestamp,
+      key,
+      value,
+      headers,
+      text,
       deliveryCount,
-      signal: this.#lost.signal,
+      get signal() {
+        return lock.signal
+      },
       accept: () => this.#acknowledge('accept'),
       release: (error, options) =>
         isReleaseOptions(error) ? this.#release(undefined, error) : this.#release(error, options ?? delayIn(error)),
@@ -218,7 +256,8 @@ export class Lock {
   }
 
   async #acknowledge(outcome: Outcome, cause?: unknown, delay: Delay | null = null): Promise<void> {
-    this.#lost.signal.throwIfAborted()
+    if (this.#abortReason !== null) throw this.#abortReason
+    this.isAwaited = true
     this.settle(outcome, cause, delay)
     if (this.#outcome !== outcome) throw usageError(`${this.title}: ${outcome}() was called after ${this.#outcome}()`)
     const error = await this.ended

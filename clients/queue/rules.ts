@@ -14,6 +14,7 @@ export interface Rules {
   readonly isOrdered: boolean
   /** Whether a job can be released without using an attempt. */
   readonly keepsAttempts?: boolean
+  readonly pipelines?: boolean
   /** Present if the leader has not sent the rules. Such a leader also ignores the delay of a release. */
   readonly derived?: {
     readonly hasOwnBackoff: boolean

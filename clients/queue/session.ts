@@ -1,29 +1,36 @@
 // A share session: the connection on which a worker fetches from one leader and sends acknowledgements to that leader.
-// It has at most one request in flight, because each request carries the next epoch. The leader releases the session's
-// locks when the connection ends.
+// The leader releases the session's locks when the connection ends. If the leader pipelines (protocol/EXTENSIONS.md), a
+// request can follow a long poll, which it ends. Any other leader has at most one request in flight.
 
 import type { Address, Network } from '../../broker/net/network.ts'
 import type { Clock } from '../../broker/runtime/clock.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
-import { groupedBy } from '../../protocol/grouped.ts'
 import { shareAcknowledge } from '../../protocol/messages/share-acknowledge.ts'
-import { shareFetch } from '../../protocol/messages/share-fetch.ts'
+import { shareFetch, WITHDRAWN_FETCHES_MAX } from '../../protocol/messages/share-fetch.ts'
 import type { ResponseOf } from '../../protocol/schema.ts'
 import { Backoff } from '../cluster/backoff.ts'
 import { Connection } from '../cluster/connection.ts'
-import { SILENCE_MS, whileSilent } from '../cluster/waiting.ts'
+import { SILENCE_MS } from '../cluster/waiting.ts'
 import { addressText } from '../operations/requests/addresses.ts'
 import { isDenied } from '../operations/requests/denied.ts'
 import { ResponseError, throwIfError } from '../operations/requests/remote.ts'
 import { transportOf } from '../operations/requests/transport.ts'
 import { acquiredIn } from './acquired.ts'
-import { fetchIntervalMs, type LeaderState } from './fetch-plan.ts'
-import { type Acknowledgements, HeldLocks, partitionKey, RETRY_MS, sourceKey } from './held-locks.ts'
+import { fetchIntervalMs, type LeaderState, LONG_POLL_MS } from './fetch-plan.ts'
+import {
+  type Acknowledgements,
+  HeldLocks,
+  type PartitionResult,
+  partitionKey,
+  RETRY_MS,
+  sourceKey
+} from './held-locks.ts'
 import { deletionWarning } from './job-warnings.ts'
 import { type Delivery, Lock, type SharePartition } from './lock.ts'
 import type { QueueOptions } from './options.ts'
 import type { Rules } from './rules.ts'
+import { byPartition, byTopic, topicsWith } from './share-requests.ts'
 
 export interface SessionOptions {
   readonly groupId: string
@@ -34,9 +41,12 @@ export interface SessionOptions {
   readonly requestTimeoutMs: number
   readonly requiresOrder: boolean
   readonly backoff: QueueOptions['backoff']
+  readonly unconfirmedMax: number
   /** The rules for a leader that sends none. */
   readonly derivedRules: () => Promise<Rules>
   readonly onDelivery: (delivery: Delivery) => void
+  /** Called after the deliveries of a response, before any of their jobs begins. */
+  readonly onDelivered: () => void
   /** Called when a request has ended or a job was settled, because another request may be due then. */
   readonly onChange: () => void
   /** Called for a failed request or partition. The session tries again later. */
@@ -46,7 +56,26 @@ export interface SessionOptions {
   readonly onWarning: (warning: Error) => void
 }
 
-type Fetched = ResponseOf<typeof shareFetch>['responses'][number]['partitions'][number]
+type FetchResponse = ResponseOf<typeof shareFetch>
+type Fetched = FetchResponse['responses'][number]['partitions'][number]
+
+interface InFlight {
+  readonly maxRecords: number
+  readonly maxWaitMs: number
+  readonly awaitsResults: boolean
+  isWithdrawn: boolean
+}
+
+/** The acknowledgements for one partition in one request, until their result has arrived. */
+interface Unconfirmed {
+  readonly epoch: number
+  readonly source: SharePartition
+  readonly locks: readonly Lock[]
+  readonly isRenewal: boolean
+  readonly isAwaited: boolean
+  /** A result that nobody waits for comes with a later response. At this time, a request is sent if there is none. */
+  readonly askMs: number
+}
 
 /** What applies to all records of a response. */
 interface Grant {
@@ -58,7 +87,6 @@ interface Grant {
 /** The first version of ShareFetch and ShareAcknowledge with renewals and with an exact limit on the records. */
 export const SHARE_VERSION = 2
 const VERSIONS = { from: SHARE_VERSION, upTo: SHARE_VERSION }
-const ACKNOWLEDGE_TYPES = { gap: 0, accept: 1, release: 2, reject: 3, renew: 4 } as const
 const RECORD_LIMIT_MODE = 1
 const OPENING_EPOCH = 0
 const CLOSING_EPOCH = -1
@@ -72,23 +100,30 @@ const NO_RESULT = { errorCode: ErrorCode.UNKNOWN_SERVER_ERROR, errorMessage: 'th
 
 export class Session implements LeaderState {
   readonly locks = new HeldLocks()
-  /** The partitions to fetch from. The session may still have locks in other partitions. */
-  assigned: readonly SharePartition[] = []
-  requested = 0
-  isBusy = false
-  /** True while a response is late. */
+  pipelines = false
   isSilent = false
   emptyFetches = 0
   fetchDueMs = 0
-  /** True if the latest request was a fetch. */
-  hasJustFetched = false
   readonly #address: Address
   readonly #o: SessionOptions
   readonly #backoff = new Backoff()
   #link: Connection | null = null
+  #isConnecting = false
+  /** The epoch of the next request. */
   #epoch = OPENING_EPOCH
+  #inFlight: InFlight[] = []
+  #unconfirmed: Unconfirmed[] = []
+  /** When the next response counts as late. */
+  #lateMs = 0
+  /** The partitions to fetch from. The session may still have locks in other partitions. */
+  #assigned: ReadonlyMap<string, SharePartition> = new Map()
   /** The partitions that the leader has in this session. */
   #registered: ReadonlyMap<string, SharePartition> = new Map()
+  /** What the next request has to carry. */
+  #due: Acknowledgements | null = null
+  /** True if the next request has to wait for the results of acknowledgements. */
+  #needsResults = false
+  #hasManyUnconfirmed = false
   /** The throttle time of the last response. If the worker has exceeded a quota, the next response is delayed by this
    *  time. */
   #throttleMs = 0
@@ -106,31 +141,108 @@ export class Session implements LeaderState {
     return this.locks.size > 0
   }
 
-  /** Sends a fetch. If there is no connection yet, only connects and sends ApiVersions. A fetch sent to a hung broker
-   *  would tie up the worker's capacity until the timeout, and the worker could not fetch from other leaders. */
-  fetch(maxRecords: number, maxWaitMs: number): void {
-    if (this.#link === null) {
-      void this.#track(this.#connect())
-      this.#o.onChange()
-      return
-    }
-    this.requested = maxRecords
-    this.hasJustFetched = true
-    void this.#track(this.#fetch(this.#link, maxRecords, maxWaitMs), maxWaitMs)
+  get hasPartitions(): boolean {
+    return this.#assigned.size > 0
   }
 
-  acknowledge(acknowledgements: Acknowledgements): void {
-    this.hasJustFetched = false
-    void this.#track(this.#acknowledge(acknowledgements))
+  get hasRequests(): boolean {
+    return this.#isConnecting || this.#inFlight.length > 0
+  }
+
+  get requested(): number {
+    return this.#inFlight.reduce((sum, each) => sum + (each.isWithdrawn ? 0 : each.maxRecords), 0)
+  }
+
+  get longPoll(): number | null {
+    const latest = this.#inFlight.at(-1)
+    return latest !== undefined && latest.maxWaitMs > 0 ? latest.maxRecords : null
+  }
+
+  /** ShareFetch of moldau 0.7 lacks the fields of a release, and Kafka's cannot both renew and acquire. */
+  get isBusy(): boolean {
+    if (!this.#maySend) return true
+    return this.pipelines ? this.#hasManyUnconfirmed : this.#due !== null && !this.#due.onlyAccepts
+  }
+
+  get hasNews(): boolean {
+    return this.#due !== null || this.#registered !== this.#assigned
+  }
+
+  /** True if no request in flight can bring a job, or has to end before the session can be closed. */
+  get isQuiet(): boolean {
+    return this.#inFlight.every(each => this.pipelines && (each.isWithdrawn || each.maxRecords === 0))
+  }
+
+  /** The times at which `update` has something to do. */
+  get deadlines(): readonly number[] {
+    return [this.fetchDueMs, this.hasRequests ? this.#lateMs : (this.#unconfirmed[0]?.askMs ?? 0)]
+  }
+
+  assign(partitions: readonly SharePartition[]): void {
+    const isSame = partitions.length === this.#assigned.size && partitions.every(each => this.#isAssigned(each))
+    if (!isSame) this.#assigned = new Map(partitions.map(each => [sourceKey(each), each]))
+  }
+
+  /** Finds out what is due. `fetch` or `sendDue` has to follow. With `isHurried`, all results are awaited. */
+  update(nowMs: number, isHurried: boolean): void {
+    const { locks } = this
+    locks.expire(nowMs)
+    locks.endPostponements(nowMs)
+    if (this.hasRequests && nowMs >= this.#lateMs) {
+      this.#lateMs = nowMs + SILENCE_MS
+      this.isSilent = !this.#link?.isReceiving
+      if (this.isSilent) this.#o.onSilence()
+    }
+    this.#due = this.#maySend ? locks.due(nowMs) : null
+    this.#hasManyUnconfirmed = locks.settled > this.#o.unconfirmedMax
+    const isUrgent = isHurried || this.#hasManyUnconfirmed
+    this.#needsResults =
+      (this.#due !== null && (isUrgent || this.#due.isAwaited)) ||
+      this.#unconfirmed.some(each => isUrgent || each.isAwaited || (this.#inFlight.length === 0 && each.askMs <= nowMs))
+  }
+
+  /** Sends a fetch, with the acknowledgements that are due. If there is no connection yet, only connects and sends
+   *  ApiVersions. A fetch sent to a hung broker would tie up the worker's capacity until the timeout. */
+  fetch(maxRecords: number, maxWaitMs: number): void {
+    if (this.#link !== null) {
+      void this.#track(this.#fetch(this.#link, maxRecords, maxWaitMs))
+      return
+    }
+    void this.#track(this.#connect())
+    this.#o.onChange()
+  }
+
+  /** Has the leader undo the deliveries of the fetches in flight, whose records are then ignored. */
+  withdraw(): void {
+    for (const each of this.#inFlight) each.isWithdrawn = true
+    void this.#track(this.#fetch(this.#link!, 0, LONG_POLL_MS, this.#inFlight.length))
+  }
+
+  /** Sends the acknowledgements that no fetch has taken along, or asks for results. */
+  sendDue(): void {
+    const due = this.#due
+    if (due === null) {
+      const isAsked = this.#inFlight.at(-1)?.awaitsResults
+      if (this.pipelines && this.#needsResults && !isAsked && this.#maySend) this.fetch(0, LONG_POLL_MS)
+      return
+    }
+    // The response to ShareAcknowledge waits for the share coordinator, and with it those to any renewals that follow.
+    const isAlone = this.#inFlight.length === 0 && due.count === this.locks.size
+    if (this.pipelines && !(isAlone && due.isAwaited)) this.fetch(0, LONG_POLL_MS)
+    // Locks end with their connection, so there is one.
+    else void this.#track(this.#acknowledge(this.#link!, due))
   }
 
   /** Closes the session with an explicit request, so that the leader has removed the session when the promise
    *  resolves. */
   async close(): Promise<void> {
     if (this.#epoch !== OPENING_EPOCH) {
-      const request = { ...this.#identity, shareSessionEpoch: CLOSING_EPOCH, topics: [] }
+      const { groupId, memberId } = this.#o
+      const request = { groupId, memberId, shareSessionEpoch: CLOSING_EPOCH, topics: [] }
+      // ShareAcknowledge could overtake a withdrawal, which waits at the leader for the end of the fetch before it.
+      const api = this.pipelines ? shareFetch : shareAcknowledge
       // A failure is ignored, because closing the connection also ends the session.
-      await this.#link?.send(shareAcknowledge, request, VERSIONS).catch(() => {})
+      await this.#link?.send(api, request, VERSIONS).catch(() => {})
     }
     this.disconnect('the session was closed')
   }
@@ -140,13 +252,24 @@ export class Session implements LeaderState {
     this.#link?.abandon()
     this.#link = null
     this.#isOrdered = false
+    this.pipelines = false
+    this.isSilent = false
     this.#epoch = OPENING_EPOCH
+    this.#inFlight = []
+    this.#unconfirmed = []
+    this.#due = null
     this.#registered = new Map()
     this.locks.lose(this.locks.all, reason)
   }
 
-  get #identity(): { groupId: string; memberId: string; shareSessionEpoch: number } {
-    return { groupId: this.#o.groupId, memberId: this.#o.memberId, shareSessionEpoch: this.#epoch }
+  #isAssigned(source: SharePartition): boolean {
+    return this.#assigned.has(sourceKey(source))
+  }
+
+  /** Only a withdrawal is sent regardless of this. It must be able to name all requests in flight. */
+  get #maySend(): boolean {
+    if (this.#inFlight.length === 0) return !this.#isConnecting
+    return this.pipelines && this.longPoll !== null && this.#inFlight.length < WITHDRAWN_FETCHES_MAX
   }
 
   get #lacksOrder(): boolean {
@@ -157,24 +280,23 @@ export class Session implements LeaderState {
     return `the broker at ${addressText(this.#address)}`
   }
 
-  async #connect(): Promise<Connection> {
+  async #connect(): Promise<void> {
     const onLost = (): void => {
       this.disconnect(`the connection to ${this.#title} has ended`)
       this.#o.onChange()
     }
     this.#link = new Connection(this.#address, transportOf(this.#o), onLost, this.#backoff)
-    return await this.#link.ready()
+    this.#isConnecting = true
+    this.#expectResponse()
+    await this.#link.ready().finally(() => {
+      this.#isConnecting = false
+      this.isSilent = false
+    })
   }
 
-  /** `waitMs` is how long the leader may wait on purpose before it responds. */
-  async #track(request: Promise<unknown>, waitMs = 0): Promise<void> {
-    const dueMs = this.#o.clock.monotonicMs() + this.#throttleMs + waitMs + SILENCE_MS / 2
-    this.isBusy = true
+  async #track(request: Promise<void>): Promise<void> {
     try {
-      await whileSilent(request, async () => {
-        this.isSilent = this.#o.clock.monotonicMs() >= dueMs
-        if (this.isSilent) this.#o.onSilence()
-      })
+      await request
     } catch (cause) {
       const isOfConnection = isFailure(cause) && !(cause instanceof ResponseError)
       const error = isOfConnection ? new MoldauError(cause.code, `${this.#title}: ${cause.message}`) : (cause as Error)
@@ -183,69 +305,140 @@ export class Session implements LeaderState {
       this.fetchDueMs = this.#o.clock.monotonicMs() + RETRY_MS
       this.#o.onFailure(error)
     }
-    this.isBusy = false
-    this.isSilent = false
-    this.requested = 0
     this.#o.onChange()
   }
 
-  #advanceEpoch(response: { errorCode: number; errorMessage: string | null; throttleTimeMs: number }): void {
-    throwIfError(response.errorCode, `group ${this.#o.groupId}`, response.errorMessage, 'READ')
-    this.#epoch = (this.#epoch % EPOCH_MAX) + 1
-    this.#throttleMs = response.throttleTimeMs
+  #expectResponse(): void {
+    const waitMs = this.#throttleMs + (this.#inFlight[0]?.maxWaitMs ?? 0) + this.#link!.roundTripMs
+    this.#lateMs = this.#o.clock.monotonicMs() + waitMs + SILENCE_MS
   }
 
-  async #fetch(link: Connection, maxRecords: number, maxWaitMs: number): Promise<void> {
-    const startMs = this.#o.clock.monotonicMs()
-    const sources = new Map(this.assigned.map(each => [sourceKey(each), each]))
-    const forgotten = [...this.#registered.values()].filter(each => !sources.has(sourceKey(each)))
-    const added = this.assigned.filter(each => !this.#registered.has(sourceKey(each)))
-    this.#registered = sources
+  /** Notes a request that carries the due acknowledgements. Returns its epoch and its timeout. */
+  #begin(request: InFlight): { readonly epoch: number; readonly timeoutMs: number } {
+    const epoch = this.#epoch
+    const due = this.#due
+    this.#epoch = (epoch % EPOCH_MAX) + 1
+    this.#due = null
+    if (this.#inFlight.push(request) === 1) this.#expectResponse()
+    const timeoutMs = this.#o.requestTimeoutMs + this.#throttleMs + request.maxWaitMs
+    if (due === null) return { epoch, timeoutMs }
+    const { isRenewal, isAwaited } = due
+    const nowMs = this.#o.clock.monotonicMs()
+    const askMs = nowMs + RETRY_MS
+    this.locks.sent(due, nowMs + this.#lockMs)
+    for (const { source, locks } of due.partitions)
+      this.#unconfirmed.push({ epoch, source, locks, isRenewal, isAwaited, askMs })
+    // A leader may delay its response while the share coordinator is unavailable. A timeout closes the session and
+    // releases all its locks, so it gains nothing before those locks expire. A renewal does not need the coordinator.
+    return { epoch, timeoutMs: Math.max(timeoutMs, isRenewal ? 0 : this.#lockMs) }
+  }
+
+  #check({ errorCode, errorMessage }: PartitionResult): void {
+    throwIfError(errorCode, `group ${this.#o.groupId}`, errorMessage, 'READ')
+  }
+
+  #end(response: { readonly throttleTimeMs: number }): void {
+    this.#throttleMs = response.throttleTimeMs
+    this.#inFlight.shift()
+    this.isSilent = false
+    if (this.#inFlight.length > 0) this.#expectResponse()
+  }
+
+  async #fetch(link: Connection, maxRecords: number, maxWaitMs: number, withdrawnFetches = 0): Promise<void> {
+    const { groupId, memberId, requiresOrder, clock } = this.#o
+    const startMs = clock.monotonicMs()
+    const sources = this.#assigned
+    const partitions = this.#namePartitions()
+    const isRenewAck = this.#due?.isRenewal ?? false
+    const inFlight = { maxRecords, maxWaitMs, awaitsResults: this.#needsResults, isWithdrawn: false }
+    const { epoch, timeoutMs } = this.#begin(inFlight)
     const request = {
-      ...this.#identity,
+      groupId,
+      memberId,
+      shareSessionEpoch: epoch,
       maxWaitMs,
       minBytes: 1,
       maxBytes: FETCH_BYTES,
       // A leader that does not know `requiresOrder` would use up deliveries of records that the worker must not run.
       maxRecords: this.#lacksOrder ? 0 : maxRecords,
-      wantsRules: true,
-      requiresOrder: this.#o.requiresOrder,
       batchSize: maxRecords,
       shareAcquireMode: RECORD_LIMIT_MODE,
-      topics: byTopic(added, each => ({ partitionIndex: each.partition, acknowledgementBatches: [] })),
-      forgottenTopicsData: byTopic(forgotten, each => each.partition)
+      isRenewAck,
+      topics: partitions.topics,
+      forgottenTopicsData: partitions.forgotten,
+      wantsRules: true,
+      requiresOrder,
+      isPipelined: true,
+      awaitsResults: inFlight.awaitsResults,
+      withdrawnFetches
     }
-    const timeoutMs = this.#o.requestTimeoutMs + this.#throttleMs + maxWaitMs
     const response = await link.send(shareFetch, request, { ...VERSIONS, timeoutMs })
-    this.#advanceEpoch(response)
-    const receivedMs = this.#o.clock.monotonicMs()
-    const rules = response.groupRules[0] ?? (await this.#o.derivedRules())
+    const receivedMs = clock.monotonicMs()
+    this.#check(response)
+    const rules: Rules = response.groupRules[0] ?? (await this.#o.derivedRules())
     if (link !== this.#link) return
+    this.#end(response)
+    this.pipelines = rules.pipelines === true
     this.#isOrdered = rules.isOrdered
-    if (this.#lacksOrder) {
-      throw new MoldauError('ERR_CONFIG', `it does not order group ${this.#o.groupId} by key, so its jobs are not run`)
-    }
+    const fetched = byPartition(response.responses)
+    this.#takeResults(response, fetched)
+    if (this.#lacksOrder)
+      throw new MoldauError('ERR_CONFIG', `it does not order group ${groupId} by key, so its jobs are not run`)
     this.emptyFetches++
-    for (const [key, fetched] of byPartition(response.responses)) {
+    const grant = { rules, receivedMs, lockMs: response.acquisitionLockTimeoutMs }
+    for (const [key, each] of fetched) {
       const source = sources.get(key)
-      if (source !== undefined)
-        this.#receive(source, fetched, { rules, receivedMs, lockMs: response.acquisitionLockTimeoutMs })
+      if (source !== undefined) this.#receive(source, each, inFlight.isWithdrawn ? null : grant)
     }
-    this.fetchDueMs = startMs + Math.max(this.#throttleMs, fetchIntervalMs(this))
+    const hasOnlyErrors = this.emptyFetches > 0 && [...fetched.values()].some(each => each.errorCode !== ErrorCode.NONE)
+    if (this.pipelines) this.emptyFetches = response.hasBacklog ? 0 : 1
+    // A fetch for no records is not a turn.
+    if (maxRecords > 0) this.fetchDueMs = startMs + fetchIntervalMs(this, hasOnlyErrors)
+    if (this.#throttleMs > 0) this.fetchDueMs = Math.max(this.fetchDueMs, receivedMs + this.#throttleMs)
+    this.#o.onDelivered()
   }
 
-  #receive(source: SharePartition, fetched: Fetched, { rules, receivedMs, lockMs }: Grant): void {
+  /** A fetch adds every partition that it names to the session, even if only to acknowledge its records. */
+  #namePartitions() {
+    const registered = this.#registered
+    const isChanged = registered !== this.#assigned
+    const added = isChanged ? [...this.#assigned.values()].filter(each => !registered.has(sourceKey(each))) : []
+    const known = isChanged ? new Map(registered) : new Map<string, SharePartition>()
+    for (const { source } of this.#due?.partitions ?? []) known.set(sourceKey(source), source)
+    const forgotten = [...known.values()].filter(each => !this.#isAssigned(each))
+    this.#registered = this.#assigned
+    return { topics: topicsWith(this.#due, added), forgotten: byTopic(forgotten, each => each.partition) }
+  }
+
+  #takeResults(response: FetchResponse, fetched: ReadonlyMap<string, Fetched>): void {
+    const { results, acquisitionLockTimeoutMs: lockMs } = response
+    this.#conclude(lockMs, each => {
+      const key = sourceKey(each.source)
+      if (this.pipelines)
+        return results.find(
+          to => to.shareSessionEpoch === each.epoch && partitionKey(to.topicId, to.partitionIndex) === key
+        )
+      const found = fetched.get(key)
+      if (found === undefined) return NO_RESULT
+      return { errorCode: found.acknowledgeErrorCode, errorMessage: found.acknowledgeErrorMessage }
+    })
+  }
+
+  /** Without a `grant`, the records are ignored. */
+  #receive(source: SharePartition, fetched: Fetched, grant: Grant | null): void {
+    if (fetched.errorCode !== ErrorCode.NONE) {
+      this.locks.fetchFailed(source, fetched)
+      this.#o.onFailure(partitionError(source, fetched))
+    }
+    if (fetched.deletedRecords > 0) this.#o.onWarning(deletionWarning(source, fetched.deletedRecords))
+    if (grant === null) return
+    const { rules, receivedMs, lockMs } = grant
     const context = {
       rules,
       backoff: this.#o.backoff,
       nowMs: () => this.#o.clock.monotonicMs(),
       onSettled: this.#o.onChange
     }
-    if (fetched.errorCode !== ErrorCode.NONE) {
-      this.locks.fetchFailed(source, fetched)
-      this.#o.onFailure(partitionError(source, fetched))
-    }
-    if (fetched.deletedRecords > 0) this.#o.onWarning(deletionWarning(source, fetched.deletedRecords))
     for (const part of acquiredIn(fetched.records ?? Buffer.alloc(0), fetched.acquiredRecords)) {
       this.emptyFetches = 0
       this.#lockMs = lockMs
@@ -265,71 +458,46 @@ export class Session implements LeaderState {
     }
   }
 
-  async #acknowledge({ isRenewal, partitions }: Acknowledgements): Promise<void> {
-    const topics = byTopic(
-      partitions.map(({ source, locks }) => ({ ...source, locks })),
-      ({ partition, locks }) => ({
-        partitionIndex: partition,
-        acknowledgementBatches: locks.map(batchOf)
-      })
-    )
-    const request = { ...this.#identity, isRenewAck: isRenewal, topics }
-    // The leader delays its response while the share coordinator is unavailable. A timeout closes the session and
-    // releases all its locks, so it gains nothing before those locks expire. A renewal does not need the coordinator.
-    const timeoutMs = Math.max(this.#o.requestTimeoutMs + this.#throttleMs, isRenewal ? 0 : this.#lockMs)
-    // Locks end with their connection, so there is one.
-    const response = await this.#link!.send(shareAcknowledge, request, { ...VERSIONS, timeoutMs })
-    this.#advanceEpoch(response)
-    const nowMs = this.#o.clock.monotonicMs()
+  async #acknowledge(link: Connection, due: Acknowledgements): Promise<void> {
+    const { groupId, memberId, clock } = this.#o
+    const { epoch, timeoutMs } = this.#begin({ maxRecords: 0, maxWaitMs: 0, awaitsResults: true, isWithdrawn: false })
+    const request = { groupId, memberId, shareSessionEpoch: epoch, isRenewAck: due.isRenewal, topics: topicsWith(due) }
+    const response = await link.send(shareAcknowledge, request, { ...VERSIONS, timeoutMs })
+    this.#check(response)
+    if (link !== this.#link) return
+    this.#end(response)
     const results = byPartition(response.responses)
-    for (const { source, locks } of partitions) {
-      const result = results.get(sourceKey(source)) ?? NO_RESULT
-      if (result.errorCode !== ErrorCode.NONE) {
+    this.#conclude(response.acquisitionLockTimeoutMs, each =>
+      each.epoch === epoch ? (results.get(sourceKey(each.source)) ?? NO_RESULT) : undefined
+    )
+    if (this.pipelines || due.isRenewal) return
+    // The outcome may have made a record available, such as the next one of its key.
+    this.emptyFetches = 0
+    this.fetchDueMs = Math.min(this.fetchDueMs, clock.monotonicMs() + this.#throttleMs)
+  }
+
+  /** Applies the results that have arrived. */
+  #conclude(lockMs: number, resultOf: (sent: Unconfirmed) => PartitionResult | undefined): void {
+    const nowMs = this.#o.clock.monotonicMs()
+    for (const sent of this.#unconfirmed.splice(0)) {
+      const { source, locks, isRenewal } = sent
+      const result = resultOf(sent)
+      if (result === undefined) {
+        this.#unconfirmed.push(sent)
+      } else if (result.errorCode !== ErrorCode.NONE) {
         this.locks.refused(locks, isRenewal, result, nowMs)
         const error = partitionError(source, result)
         if (isDenied(error)) this.#o.onFailure(error)
       } else if (isRenewal) {
-        for (const lock of locks) lock.extend(nowMs, response.acquisitionLockTimeoutMs)
+        for (const lock of locks) lock.extend(nowMs, lockMs)
       } else {
         this.locks.confirm(locks)
-        // The outcome may have made a record available, such as the next one of its key.
-        this.emptyFetches = 0
-        this.fetchDueMs = Math.min(this.fetchDueMs, nowMs + this.#throttleMs)
       }
     }
   }
 }
 
-function batchOf({ range, acknowledgement, workerError, delay, keepsAttempt }: Lock) {
-  return {
-    ...range,
-    acknowledgeTypes: [ACKNOWLEDGE_TYPES[acknowledgement]],
-    workerError,
-    keepsAttempt,
-    delayMs: delay?.isDefault === false ? delay.ms : -1,
-    defaultDelayMs: delay?.isDefault ? delay.ms : -1
-  }
-}
-
-function partitionError(source: SharePartition, result: Pick<Fetched, 'errorCode' | 'errorMessage'>): ResponseError {
+function partitionError(source: SharePartition, result: PartitionResult): ResponseError {
   const what = `topic ${source.topic}, partition ${source.partition}`
   return new ResponseError(result.errorCode, what, result.errorMessage, 'READ')
-}
-
-function byTopic<S extends SharePartition, P>(
-  sources: readonly S[],
-  entryOf: (source: S) => P
-): { topicId: string; partitions: P[] }[] {
-  const topics = groupedBy(sources, each => each.topicId)
-  return [...topics].map(([topicId, partitions]) => ({ topicId, partitions: partitions.map(entryOf) }))
-}
-
-function byPartition<P extends { readonly partitionIndex: number }>(
-  topics: readonly { readonly topicId: string; readonly partitions: readonly P[] }[]
-): ReadonlyMap<string, P> {
-  return new Map(
-    topics.flatMap(({ topicId, partitions }) =>
-      partitions.map(each => [partitionKey(topicId, each.partitionIndex), each])
-    )
-  )
 }

@@ -3,13 +3,17 @@
 import type { Timer } from '../../broker/runtime/clock.ts'
 import { groupedBy } from '../../protocol/grouped.ts'
 import { addressText } from '../operations/requests/addresses.ts'
-import { planFetches } from './fetch-plan.ts'
+import { leadersWithSurplus, planFetches } from './fetch-plan.ts'
 import type { Routes } from './membership.ts'
 import { Session, type SessionOptions } from './session.ts'
 
-export interface SessionsOptions extends SessionOptions {
-  /** The number of jobs that the worker can begin now. */
-  readonly wanted: () => number
+export interface SessionsOptions extends Omit<SessionOptions, 'onDelivered'> {
+  /** The number of further jobs that the worker may hold. */
+  readonly places: () => number
+  /** True while the application is ready for a job. */
+  readonly wantsJob: () => boolean
+  /** True while the worker waits until all outcomes are confirmed. */
+  readonly isHurried: () => boolean
 }
 
 export class Sessions {
@@ -17,25 +21,26 @@ export class Sessions {
   /** By the address of the leader. */
   readonly #sessions = new Map<string, Session>()
   #timer: Timer | null = null
+  #timerMs = Number.POSITIVE_INFINITY
   #isScheduled = false
 
   constructor(options: SessionsOptions) {
     this.#o = options
   }
 
-  /** True if the worker has no lock and no request in flight. */
+  /** True if the worker has no lock, and no request can bring a job. */
   get isIdle(): boolean {
-    return this.#all.every(each => !each.isBusy && !each.hasLocks)
+    return this.#all.every(each => each.isQuiet && !each.hasLocks)
   }
 
   /** Like `isIdle`, but postponed releases do not count. */
   get hasNoWork(): boolean {
-    return this.#all.every(each => !each.isBusy && each.locks.all.every(lock => lock.postponedUntilMs !== null))
+    return this.#all.every(each => each.isQuiet && each.locks.all.every(lock => lock.postponedUntilMs !== null))
   }
 
-  /** True if no request is in flight, and every outcome is confirmed. */
+  /** True if no request can bring a job, and every outcome is confirmed. */
   get isSettled(): boolean {
-    return this.#all.every(each => !each.isBusy && each.locks.all.every(lock => lock.acknowledgement === 'renew'))
+    return this.#all.every(each => each.isQuiet && each.locks.settled === 0)
   }
 
   get #all(): readonly Session[] {
@@ -45,12 +50,13 @@ export class Sessions {
   route({ partitions, brokers, leaders }: Routes): void {
     const byLeader = groupedBy(partitions, each => addressText(each.leader))
     for (const [address, [{ leader }]] of byLeader) {
-      if (!this.#sessions.has(address)) this.#sessions.set(address, new Session(leader, this.#o))
+      if (this.#sessions.has(address)) continue
+      this.#sessions.set(address, new Session(leader, { ...this.#o, onDelivered: () => this.#withdrawSurplus() }))
     }
     const running = new Set(brokers.map(addressText))
     const leading = new Set(leaders.map(addressText))
     for (const [address, session] of this.#sessions) {
-      session.assigned = byLeader.get(address) ?? []
+      session.assign(byLeader.get(address) ?? [])
       // Aborts requests to a broker that has left or was replaced. A hung fetch would otherwise keep the worker from
       // fetching from the new leader.
       if (!running.has(address)) session.disconnect(`the broker at ${address} has left the cluster`)
@@ -85,7 +91,7 @@ export class Sessions {
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#all.filter(each => !each.isBusy).map(each => each.close()))
+    await Promise.all(this.#all.filter(each => each.isQuiet).map(each => each.close()))
   }
 
   disconnect(): void {
@@ -95,41 +101,53 @@ export class Sessions {
   }
 
   #sendDue(): void {
-    const nowMs = this.#o.clock.monotonicMs()
+    const { clock, places, wantsJob, isHurried } = this.#o
+    const nowMs = clock.monotonicMs()
     for (const [address, session] of this.#sessions) {
-      session.locks.expire(nowMs)
-      session.locks.endPostponements(nowMs)
-      if (session.assigned.length > 0 || session.hasLocks || session.isBusy) continue
+      session.update(nowMs, isHurried())
+      if (session.hasPartitions || session.hasLocks || session.hasRequests) continue
       session.disconnect('the session has no partitions')
       this.#sessions.delete(address)
     }
-    // If a session has both acknowledgements and a fetch to send, it alternates between them.
-    for (const session of this.#all) if (session.hasJustFetched) acknowledgeDue(session, nowMs)
-    const leaders = this.#all.filter(each => each.assigned.length > 0 || each.requested > 0)
-    for (const { leader, maxRecords, maxWaitMs } of planFetches(leaders, this.#o.wanted(), nowMs)) {
-      leader.fetch(maxRecords, maxWaitMs)
+    const all = this.#all
+    const leaders = all.filter(each => each.hasPartitions || each.requested > 0)
+    for (const { leader, maxRecords, maxWaitMs } of planFetches(leaders, wantsJob() ? places() : 0, nowMs)) {
+      if (leader.hasPartitions) leader.fetch(maxRecords, maxWaitMs)
     }
-    for (const session of this.#all) acknowledgeDue(session, nowMs)
+    this.#withdrawSurplus()
+    for (const session of all) session.sendDue()
     this.#setTimer(nowMs)
   }
 
-  /** Sets a timer for the next future deadline. An overdue request needs no timer: it is waiting for another request or
-   *  a job, and `schedule` is called when that request or job ends. */
-  #setTimer(nowMs: number): void {
-    const times = this.#all
-      .flatMap(({ fetchDueMs, locks }) => [
-        fetchDueMs,
-        ...locks.all.flatMap(each => [each.dueMs, each.expiresMs, each.postponedUntilMs ?? 0])
-      ])
-      .filter(each => each > nowMs)
-    this.#timer?.cancel()
-    if (times.length === 0) return
-    const nextMs = times.reduce((a, b) => Math.min(a, b))
-    this.#timer = this.#o.clock.after(Math.ceil(nextMs - nowMs), this.#o.onChange)
+  /** After a delivery, this cannot wait for the end of the turn. With one place and jobs from two leaders, the first
+   *  handler may block the event loop for a minute, or crash the process, while the second job is locked. */
+  #withdrawSurplus(): void {
+    const surplus = leadersWithSurplus(this.#all, this.#o.places())
+    for (const session of surplus) session.withdraw()
+    if (surplus.length > 0) this.#o.onChange()
   }
-}
 
-function acknowledgeDue(session: Session, nowMs: number): void {
-  const due = session.isBusy ? null : session.locks.due(nowMs)
-  if (due !== null) session.acknowledge(due)
+  /** Sets a timer for the next future deadline, unless one fires earlier. An overdue request needs no timer: it is
+   *  waiting for another request or a job, and `schedule` is called when that request or job ends. */
+  #setTimer(nowMs: number): void {
+    let nextMs = this.#timerMs
+    const consider = (ms: number): void => {
+      if (ms > nowMs && ms < nextMs) nextMs = ms
+    }
+    for (const { deadlines, locks } of this.#sessions.values()) {
+      for (const each of deadlines) consider(each)
+      for (const { dueMs, expiresMs, postponedUntilMs } of locks.all) {
+        consider(dueMs)
+        consider(expiresMs)
+        consider(postponedUntilMs ?? 0)
+      }
+    }
+    if (nextMs === this.#timerMs) return
+    this.#timer?.cancel()
+    this.#timerMs = nextMs
+    this.#timer = this.#o.clock.after(Math.ceil(nextMs - nowMs), () => {
+      this.#timerMs = Number.POSITIVE_INFINITY
+      this.#o.onChange()
+    })
+  }
 }

@@ -8,6 +8,7 @@ import { isDenied } from '../operations/requests/denied.ts'
 import { Remote } from '../operations/requests/remote.ts'
 import { brokerNowMs } from './broker-clocks.ts'
 import { connectionOf } from './connection.ts'
+import { unconfirmedMax } from './fetch-plan.ts'
 import type { Job } from './job.ts'
 import { JobRunner } from './job-runner.ts'
 import { discardWarning, earlyWarning } from './job-warnings.ts'
@@ -79,7 +80,7 @@ export class Worker {
     const isSequential = this.#o.concurrency === undefined
     for await (const delivery of this.#deliveries(isSequential)) {
       const { job, lock } = delivery
-      this.#countUntil(this.#runner.withTimeout(delivery, lock.ended).then(() => lock.ended))
+      this.#countUntil(this.#runner.withTimeout(delivery, lock.closed()))
       yield job
       // Throws if a sequential loop has not settled its job. Waiting for the job would block forever, and releasing it
       // automatically would use up the deliveries of every record.
@@ -127,15 +128,16 @@ export class Worker {
       // The loop may have called close() before it threw, so its job counts as failed during a stop too.
       if (isSequential) this.#sessions?.releaseOpen(true)
       const stopped = this.stop()
-      for (let next = await this.#next(); next !== undefined; next = await this.#next()) next.lock.settle('release')
+      for (let next = await this.#next(); next !== undefined; next = await this.#next()) next.lock.giveBack()
       await stopped
     }
     if (this.#failure !== null) throw this.#failure
   }
 
-  /** Resolves with undefined when the worker has stopped. Jobs that arrive during a stop are still returned, because
-   *  releasing them would use up one of their deliveries. */
+  /** Resolves with undefined when the worker has stopped. Jobs of a fetch that cannot be withdrawn are still returned
+   *  during a stop, because releasing them would use up one of their deliveries. */
   async #next(): Promise<Delivery | undefined> {
+    if (this.#fetched.length > 0) return this.#fetched.shift()
     this.#wantsJob = true
     this.#sessions?.schedule()
     await this.#until(() => this.#fetched.length > 0 || this.#closed.signal.aborted)
@@ -146,10 +148,9 @@ export class Worker {
   #receive(delivery: Delivery): void {
     const { lock } = delivery
     this.#turnMs = performance.now()
-    // Each leader isolates only among its own records, and the fetches from several leaders overlap.
+    // Each leader isolates only among its own records, and a fetch from moldau 0.7 cannot be withdrawn.
     if (this.#isolated > 0 && lock.source !== this.#isolatedSource && lock.rules.keepsAttempts) {
-      lock.keepsAttempt = true
-      lock.settle('release')
+      lock.giveBack()
       return
     }
     this.#fetched.push(delivery)
@@ -189,8 +190,12 @@ export class Worker {
     })
   }
 
-  #wanted(): number {
-    if (!this.#wantsJob || this.#isStopping || this.#isolated > 0) return 0
+  get #isHurried(): boolean {
+    return this.#isStopping || this.#isolated > 0
+  }
+
+  #places(): number {
+    if (this.#isHurried) return 0
     return (this.#o.concurrency ?? 1) - this.#inWork - this.#fetched.length
   }
 
@@ -229,7 +234,10 @@ export class Worker {
       requiresOrder: this.#o.order === 'key',
       backoff: this.#o.backoff,
       derivedRules: rulesReader(remote, this.#o.group, this.#clock),
-      wanted: () => this.#wanted(),
+      unconfirmedMax: unconfirmedMax(this.#o.concurrency ?? 1),
+      places: () => this.#places(),
+      wantsJob: () => this.#wantsJob,
+      isHurried: () => this.#isHurried,
       onDelivery: delivery => this.#receive(delivery),
       onSilence: () => this.#membership?.refreshRoutes(),
       onChange: () => this.#changed()

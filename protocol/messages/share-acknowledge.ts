@@ -7,6 +7,21 @@ export const WORKER_ERROR_CHARACTERS = 500
 /** The header of a dead letter that has the `workerError` of the record's last delivery. */
 export const WORKER_ERROR_HEADER = 'moldau.worker.error'
 
+/** Also in ShareFetch, where moldau's own fields need `groupRules.pipelines`. */
+export const acknowledgementBatches = array({
+  firstOffset: i64,
+  lastOffset: i64,
+  acknowledgeTypes: array(i8),
+  /** moldau's own, skipped by Kafka: why the worker releases or rejects these records. */
+  workerError: text.tag(1000, 1),
+  /** moldau's own: the released records are not delivered for this long, whatever the group's backoff is. */
+  delayMs: i64.tag(1001, 1).default(-1),
+  /** moldau's own: the backoff for the released records if the group has no setting for it. */
+  defaultDelayMs: i64.tag(1002, 1).default(-1),
+  /** moldau's own: this delivery of the released records does not count. */
+  keepsAttempt: bool.tag(1003, 1)
+})
+
 /** A member of a share group acknowledges records. */
 export const shareAcknowledge = api({
   key: 79,
@@ -23,19 +38,7 @@ export const shareAcknowledge = api({
       topicId: uuid,
       partitions: array({
         partitionIndex: i32,
-        acknowledgementBatches: array({
-          firstOffset: i64,
-          lastOffset: i64,
-          acknowledgeTypes: array(i8),
-          /** moldau's own, skipped by Kafka: why the worker releases or rejects these records. */
-          workerError: text.tag(1000, 1),
-          /** moldau's own: the released records are not delivered for this long, whatever the group's backoff is. */
-          delayMs: i64.tag(1001, 1).default(-1),
-          /** moldau's own: the backoff for the released records if the group has no setting for it. */
-          defaultDelayMs: i64.tag(1002, 1).default(-1),
-          /** moldau's own: this delivery of the released records does not count. */
-          keepsAttempt: bool.tag(1003, 1)
-        })
+        acknowledgementBatches
       })
     })
   },

@@ -5,6 +5,7 @@ import { type MemoryLimit, NEEDS_MORE_MEMORY } from '../../../protocol/memory-li
 import type { Uuid } from '../../../protocol/types.ts'
 import { type Outcome, refused } from '../../../replication/controller/decision.ts'
 import type { Waiting } from '../../runtime/waiters.ts'
+import { Pipeline } from './pipeline.ts'
 import type { SharePartition } from './share-partition.ts'
 
 export const OPENING_EPOCH = 0
@@ -46,6 +47,7 @@ export interface Session extends Member {
   fetchedMs: number
   /** The fetch that is in progress. */
   fetch: Waiting | null
+  readonly pipeline: Pipeline
 }
 
 export function partitionKey(topicId: Uuid, partitionIndex: number): string {
@@ -92,7 +94,8 @@ export class ShareSessions {
       isOpen: true,
       bytes: 0,
       fetchedMs: 0,
-      fetch: null
+      fetch: null,
+      pipeline: new Pipeline()
     }
     this.#sessions.set(memberKey(member), session)
     this.#sessionsOf(signal).add(session)

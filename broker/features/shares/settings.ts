@@ -17,6 +17,7 @@ const UNIT_MS: Readonly<Record<string, number>> = { d: 86_400_000, h: 3_600_000,
 export interface ShareSettings extends Rules {
   /** For workers, which cannot tell the leader's release otherwise. */
   readonly keepsAttempts: true
+  readonly pipelines: true
   readonly offsetReset: string
   readonly isReadCommitted: boolean
   readonly deadLetterTopic: string
@@ -73,6 +74,7 @@ function settingsOf(config: GroupConfig, version: number, storesPages: boolean):
     obeysNotBefore: config.get('moldau.share.not.before.enable'),
     hasOwnBackoff: config.has('moldau.share.retry.backoff.ms'),
     keepsAttempts: true,
+    pipelines: true,
     isOrdered: config.get('moldau.share.order') === 'key',
     isPaused: config.get('moldau.share.paused'),
     storesPages,

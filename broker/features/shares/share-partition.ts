@@ -18,10 +18,10 @@ import { KeyScanner } from './key-scanner.ts'
 import { initialOffset, type ShareSettings } from './settings.ts'
 import { NOT_LEADER, StoredWindow, type StoredWindowOptions } from './stored-window.ts'
 import { type Acknowledgements, acknowledge } from './window/acknowledge.ts'
-import { type AcquiredRange, Acquisition, type Demand, nextOffset } from './window/acquire.ts'
+import { type AcquiredRange, Acquisition, type Demand, nextOffset, withdraw } from './window/acquire.ts'
 import { expire, releaseMember, untilExpiryMs } from './window/expiry.ts'
 import { type Stall, stallOf } from './window/limits.ts'
-import { NEVER, type Time } from './window/status.ts'
+import { NEVER, type Range, type Time, type Waiting as WaitingStatus } from './window/status.ts'
 import { type Exhausted, needsPages } from './window/stored.ts'
 import type { Window } from './window/window.ts'
 
@@ -61,6 +61,7 @@ export interface ReadDemand extends Demand {
 
 export interface Delivery extends Selection {
   readonly ranges: AcquiredRange[]
+  readonly previous: readonly Range<WaitingStatus>[]
   readonly count: number
   readonly isIsolated: boolean
   /** True if more records may be available beyond the reach of this read, because finished ones lie in between. */
@@ -271,6 +272,12 @@ export class SharePartition implements Waiting {
     return result || (isLate && !this.stored.isStartStored) ? this.stored.write() : DONE
   }
 
+  withdraw(memberId: string, previous: Delivery['previous']): void {
+    if (this.stored.window === null) return
+    withdraw(this.stored.window, memberId, previous)
+    this.wake()
+  }
+
   release(memberId: string): void {
     if (this.stored.window === null) return
     releaseMember(this.stored.window, memberId, this.#o.settings(), this.time)
@@ -379,8 +386,8 @@ export class SharePartition implements Waiting {
     const acquisition = new Acquisition(window, from, demand, settings, this.time)
     const options = { readsHeaders: settings.obeysNotBefore, cuts: window.order ? 'all' : 'small parts' } as const
     const selection = this.#selector.select(read.records, acquisition, aborted, options)
-    const { ranges, count, isIsolated } = acquisition
-    return count === 0 ? null : { ...selection, ranges, count, isIsolated, isScattered }
+    const { ranges, previous, count, isIsolated } = acquisition
+    return count === 0 ? null : { ...selection, ranges, previous, count, isIsolated, isScattered }
   }
 
   /** Sets the timer, unless it is already due to fire earlier. So most requests do not have to replace the timer. */

@@ -9,6 +9,7 @@ import type { Deadline } from '../../runtime/deadlines.ts'
 import { Later } from '../../runtime/later.ts'
 import { type Waiting, waitersFor } from '../../runtime/waiters.ts'
 import type { ShareParts } from './parts.ts'
+import type { Delivered } from './pipeline.ts'
 import type { PartitionId, Session, Target } from './sessions.ts'
 import { type AcquireResult, type Delivery, SharePartition } from './share-partition.ts'
 import { OUTDATED, UNAVAILABLE } from './stored-window.ts'
@@ -45,6 +46,7 @@ export class SharePoll extends Later<Fetched> implements Waiting {
   readonly #plan: PollPlan
   readonly #fetched: Fetched = new Map()
   readonly #watched = new Set<SharePartition>()
+  readonly #delivered: Delivered[] = []
   #recordsLeft: number
   #bytesLeft: number
   #furtherReads = 0
@@ -67,7 +69,15 @@ export class SharePoll extends Later<Fetched> implements Waiting {
   }
 
   begin(hasAcknowledged: boolean): this {
-    const { session, arrivedMs } = this.#plan
+    const { session, arrivedMs, request, context } = this.#plan
+    if (request.isPipelined) {
+      const { pipeline } = session
+      const { connection } = context
+      const end = (): void => this.endWait()
+      if (connection !== undefined) connection.onNextRequest = end
+      if (request.awaitsResults) pipeline.onResult = end
+      this.#isOver ||= connection?.hasQueuedFetch === true || (request.awaitsResults && pipeline.results.length > 0)
+    }
     // No comparison is needed if the request had acknowledgements, because storing the acknowledgements would have
     // detected a reset.
     if (!hasAcknowledged && arrivedMs - session.fetchedMs >= ABSENCE_MS) {
@@ -96,11 +106,22 @@ export class SharePoll extends Later<Fetched> implements Waiting {
     if (this.#isSuspended || this.#isAnswered) return
     try {
       const ready = this.#isWanted() ? this.#readyTargets() : []
-      if (this.#plan.context.responseMemory?.isWaiting) this.#answerOrWait(true)
+      if (this.#plan.request.maxRecords <= 0) this.#watch(ready.length > 0)
+      else if (this.#plan.context.responseMemory?.isWaiting) this.#answerOrWait(true)
       else this.#readFrom(this.#hasMinBytes(ready) ? ready : [], 0)
     } catch (error) {
       this.#abort(error)
     }
+  }
+
+  /** A backlog that the member knows of does not end the wait. Otherwise a busy member would fetch in a tight loop. */
+  #watch(hasBacklog: boolean): void {
+    this.#isOver ||= hasBacklog && !this.#plan.session.pipeline.hasBacklog
+    this.#answerOrWait(false)
+  }
+
+  #offersRecords(share: SharePartition): boolean {
+    return share.hasRecords && (share.isOrdered || !this.#plan.request.requiresOrder)
   }
 
   readonly #isWanted = (): boolean => this.#plan.session.isOpen && !this.#plan.context.signal.aborted
@@ -119,7 +140,7 @@ export class SharePoll extends Later<Fetched> implements Waiting {
       if (found === null) this.#isVerifying = true
       else if (found instanceof SharePartition) {
         this.#watched.add(found)
-        if (found.hasRecords && (found.isOrdered || !this.#plan.request.requiresOrder)) ready.push([target, found])
+        if (this.#offersRecords(found)) ready.push([target, found])
       } else {
         // Hide COORDINATOR_NOT_AVAILABLE: the Java consumer would pass this error to the application, although the next
         // fetch may succeed.
@@ -222,7 +243,8 @@ export class SharePoll extends Later<Fetched> implements Waiting {
       return false
     }
     this.#fetched.set(target, earlier ? joined(earlier, result) : result)
-    const { count, isIsolated } = result
+    const { count, isIsolated, previous } = result
+    this.#delivered.push({ share: target.share!, previous })
     this.#hasRecords = true
     this.#bytesLeft -= result.bytes
     this.#recordsLeft = isIsolated || this.#bytesLeft <= 0 ? 0 : this.#recordsLeft - count
@@ -242,13 +264,18 @@ export class SharePoll extends Later<Fetched> implements Waiting {
         const result = this.#fetched.get(target)
         target.reportedError = result !== undefined && 'errorCode' in result ? result.errorCode : ErrorCode.NONE
       }
+      if (request.isPipelined) {
+        session.pipeline.noteFetch(this.#delivered)
+        session.pipeline.hasBacklog = [...this.#watched].some(each => this.#offersRecords(each))
+      }
       this.settle(this.#fetched)
       return
     }
     context.holds?.letGo()
     if (!context.responseMemory?.isWaiting) context.responseMemory?.waitIfLacking(this)
     waitersFor(context.signal).add(this)
-    for (const share of this.#watched) share.fetches.add(this)
+    if (request.maxRecords > 0 || !session.pipeline.hasBacklog)
+      for (const share of this.#watched) share.fetches.add(this)
     this.#deadline ??= parts.partitions.deadlines.add(limitMs - waitedMs, () => {
       this.#deadline = null
       this.wake()
@@ -262,8 +289,10 @@ export class SharePoll extends Later<Fetched> implements Waiting {
   }
 
   #end(): void {
-    const { parts, context, session } = this.#plan
+    const { parts, request, context, session } = this.#plan
     this.#isAnswered = true
+    session.pipeline.onResult = null
+    if (request.isPipelined && context.connection !== undefined) context.connection.onNextRequest = null
     // If a comparison with the stored state is still running, make sure that the next fetch does not start another
     // comparison. Otherwise a member that fetches rarely would never get a record.
     session.fetchedMs = this.#isVerifying ? Number.POSITIVE_INFINITY : parts.clock.monotonicMs()

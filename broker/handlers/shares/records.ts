@@ -1,11 +1,12 @@
 // The APIs with which the members of share groups fetch and acknowledge records.
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { shareAcknowledge } from '../../../protocol/messages/share-acknowledge.ts'
-import { shareFetch } from '../../../protocol/messages/share-fetch.ts'
+import { shareFetch, WITHDRAWN_FETCHES_MAX } from '../../../protocol/messages/share-fetch.ts'
 import type { Api, RequestOf } from '../../../protocol/schema.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import { DONE, type Outcome, refused } from '../../../replication/controller/decision.ts'
 import { pause } from '../../../storage/files/pause.ts'
+import type { Acknowledged } from '../../features/shares/pipeline.ts'
 import {
   CLOSING_EPOCH,
   type Member,
@@ -76,23 +77,42 @@ async function answer(
   const tooLarge = sessions.resize(session)
   if (tooLarge !== null) return await pause(services.clock, request.maxWaitMs, context.signal).then(() => tooLarge)
   const locate = locator(member, services, topicRefusal)
+  const { isPipelined } = request
+  const { pipeline } = session
+  // This comes first, because a request that closes the session releases its locks as failed deliveries.
+  if (isPipelined) pipeline.withdraw(member.memberId, request.withdrawnFetches)
   const pending = acknowledgeAll(request, session, locate, services)
   const wantsRecords = request.maxRecords > 0 && request.maxBytes > 0 && session.targets.size > 0
-  const poll = wantsRecords ? new SharePoll({ parts, request, context, session, arrivedMs, locate }) : null
+  const mayWait = wantsRecords || isPipelined
+  const poll = mayWait ? new SharePoll({ parts, request, context, session, arrivedMs, locate }) : null
+  if (isPipelined) {
+    const reported = Promise.all(pending.splice(0).map(each => pipeline.report(epoch, each)))
+    // The member would wait for a result that never comes.
+    reported.catch(error => {
+      parts.logger.error({ api: shareFetch.name, err: error }, 'request-failed')
+      if (session.isOpen) sessions.close(session)
+    })
+    if (pipeline.isFull) await reported
+  }
   const acknowledged = pending.length === 0 ? [] : await Promise.all(pending)
   const fetched: Fetched = poll === null ? new Map() : await poll.begin(pending.length > 0)
   count(fetched, services)
-  const response = responseOf(listPartitions(acknowledged, fetched, request, session), member, context, services)
-  return request.wantsRules
-    ? { ...response, groupRules: [services.shares.partitions.settingsOf(member.groupId)] }
-    : response
+  return {
+    ...responseOf(listPartitions(acknowledged, fetched, request, session), member, context, services),
+    groupRules: request.wantsRules ? [services.shares.partitions.settingsOf(member.groupId)] : [],
+    results: isPipelined ? pipeline.results.splice(0) : [],
+    hasBacklog: isPipelined && pipeline.hasBacklog
+  }
 }
 
 function requestRefusal(request: Request): string | null {
   const { shareAcquireMode: mode, isRenewAck, maxWaitMs, minBytes, maxBytes, maxRecords } = request
   if (mode !== AcquireMode.BATCH_OPTIMIZED && mode !== AcquireMode.RECORD_LIMIT) return `${mode} is not an acquire mode`
-  if (isRenewAck && [maxWaitMs, minBytes, maxBytes, maxRecords].some(limit => limit !== 0)) {
+  if (isRenewAck && !request.isPipelined && [maxWaitMs, minBytes, maxBytes, maxRecords].some(limit => limit !== 0)) {
     return 'MaxWaitMs, MinBytes, MaxBytes and MaxRecords must be 0 if IsRenewAck is set'
+  }
+  if (request.withdrawnFetches < 0 || request.withdrawnFetches > WITHDRAWN_FETCHES_MAX) {
+    return `a request can withdraw 0 to ${WITHDRAWN_FETCHES_MAX} fetches`
   }
   if (request.shareSessionEpoch !== OPENING_EPOCH) return null
   const acknowledges = request.topics.some(topic =>
@@ -215,7 +235,6 @@ function guardOfMember<A extends Api>(groupOf: (request: RequestOf<A>) => string
 
 type AcknowledgingRequest = RequestOf<typeof shareAcknowledge> | RequestOf<typeof shareFetch>
 type Locate = (id: PartitionId) => SharePartition | Outcome
-type Acknowledged = PartitionId & Outcome
 
 /** The longest string that a coordinator record can store. */
 const GROUP_ID_LENGTH_MAX = 32_767

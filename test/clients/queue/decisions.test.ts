@@ -4,7 +4,7 @@ import { test } from 'tap'
 import { acquiredIn } from '../../../clients/queue/acquired.ts'
 import { recordsOf } from '../../../clients/queue/adding/new-job.ts'
 import { retryDelay } from '../../../clients/queue/backoff.ts'
-import { type LeaderState, LONG_POLL_MS, planFetches } from '../../../clients/queue/fetch-plan.ts'
+import { type LeaderState, LONG_POLL_MS, leadersWithSurplus, planFetches } from '../../../clients/queue/fetch-plan.ts'
 import { HeldLocks, RETRY_MS } from '../../../clients/queue/held-locks.ts'
 import type { NewJob } from '../../../clients/queue/job.ts'
 import { LastingFailures } from '../../../clients/queue/lasting-failures.ts'
@@ -15,7 +15,18 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { shows } from '../../harness/shows.ts'
 
-const IDLE: LeaderState = { requested: 0, isBusy: false, hasLocks: false, emptyFetches: 1, fetchDueMs: 0 }
+const IDLE: LeaderState = {
+  pipelines: false,
+  requested: 0,
+  longPoll: null,
+  isBusy: false,
+  isSilent: false,
+  hasLocks: false,
+  hasNews: false,
+  emptyFetches: 1,
+  fetchDueMs: 0
+}
+const PIPELINING: LeaderState = { ...IDLE, pipelines: true }
 const WRONG_STATE = { errorCode: ErrorCode.INVALID_RECORD_STATE, errorMessage: null }
 
 function hold(held: HeldLocks, offset: number, rules = rulesFrom([])): Lock {
@@ -32,20 +43,53 @@ function hold(held: HeldLocks, offset: number, rules = rulesFrom([])): Lock {
 const dueOffsets = (held: HeldLocks, nowMs: number) =>
   held.due(nowMs)?.partitions[0]?.locks.map(each => each.range.firstOffset)
 
-test('a worker fetches only jobs that it can start, and never long-polls a leader from which it has jobs', async t => {
+const planOf = (leaders: readonly LeaderState[], wanted: number): string[] =>
+  planFetches(leaders, wanted, 5).map(each => `${leaders.indexOf(each.leader)}: ${each.maxRecords} ${each.maxWaitMs}`)
+
+test('whichever leader responds first, its records can start beside those that cannot be withdrawn', async t => {
   const leader = fc
-    .record({ requested: fc.nat(2), hasLocks: fc.boolean(), emptyFetches: fc.nat(3), fetchDueMs: fc.nat(3) })
-    .map(each => ({ ...each, isBusy: each.requested > 0 }))
+    .record({
+      pipelines: fc.boolean(),
+      requested: fc.nat(2),
+      longPoll: fc.option(fc.nat(2)),
+      isSilent: fc.boolean(),
+      hasLocks: fc.boolean(),
+      hasNews: fc.boolean(),
+      emptyFetches: fc.nat(3),
+      fetchDueMs: fc.nat(3)
+    })
+    .map(each => ({ ...each, isBusy: each.requested > 0 && (!each.pipelines || each.longPoll === null) }))
+  const firmOf = (leaders: readonly LeaderState[]): number =>
+    leaders.reduce((sum, each) => sum + (each.pipelines ? 0 : each.requested), 0)
   const property = fc.property(fc.array(leader, { maxLength: 4 }), fc.nat(10), (leaders, wanted) => {
+    fc.pre(firmOf(leaders) <= wanted)
     const planned = planFetches(leaders, wanted, 2)
-    const free = Math.max(0, wanted - leaders.reduce((sum, each) => sum + each.requested, 0))
-    const isSafe = planned.every(each => each.maxRecords > 0 && (each.maxWaitMs === 0 || !each.leader.hasLocks))
-    return isSafe && planned.reduce((sum, each) => sum + each.maxRecords, 0) <= free
+    for (const each of planned) each.leader.requested += each.maxRecords
+    for (const each of leadersWithSurplus(leaders, wanted)) each.requested = 0
+    const delaysAcknowledgement = planned.some(to => !to.leader.pipelines && to.leader.hasLocks && to.maxWaitMs > 0)
+    const fits = leaders.every(each => firmOf(leaders) + (each.pipelines ? each.requested : 0) <= wanted)
+    return fits && !delaysAcknowledgement
   })
   t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 1000 }))
 })
 
-test('an idle worker long-polls all leaders if its concurrency allows, and otherwise polls them in turn', async t => {
+test('one free place is enough for a long poll at each leader that pipelines', async t => {
+  t.strictSame(planOf([{ ...PIPELINING }, { ...PIPELINING, hasLocks: true }], 1), ['0: 1 500', '1: 1 500'])
+  const waiting = { ...PIPELINING, requested: 1, longPoll: 1 }
+  t.strictSame(planOf([waiting], 3), [])
+  t.strictSame(planOf([{ ...waiting, hasNews: true }], 3), ['0: 2 500'])
+  t.strictSame(planOf([{ ...PIPELINING, longPoll: 0 }], 3), ['0: 3 500'])
+})
+
+test('leaders with a backlog take turns, so no job is surplus, and one that hangs loses its places', async t => {
+  const backlog = { ...PIPELINING, emptyFetches: 0 }
+  t.strictSame(planOf([{ ...backlog, fetchDueMs: 1 }, backlog, PIPELINING], 1), ['1: 1 0', '2: 0 500'])
+  const asked = { ...backlog, requested: 1, isBusy: true }
+  t.strictSame(planOf([asked, backlog], 1), [])
+  t.strictSame(planOf([{ ...asked, isSilent: true }, backlog], 1), ['1: 1 0'])
+})
+
+test('other leaders get long polls if the concurrency allows, and are otherwise polled in turn', async t => {
   const leaders = [{ ...IDLE, fetchDueMs: 2 }, IDLE]
   t.strictSame(
     planFetches(leaders, 4, 5).map(each => [each.maxRecords, each.maxWaitMs]),
@@ -92,9 +136,22 @@ test('a lost lock does not fail the other acknowledgements in the same request',
   t.strictSame([await kept.ended, (await lost.ended)?.code], [null, 'ERR_LOCK_LOST'])
 })
 
+test('a released record can arrive again, and its lock can end, before the release is confirmed', async t => {
+  const held = new HeldLocks()
+  const released = hold(held, 0)
+  released.settle('release')
+  held.sent(held.due(0)!, 50_000)
+  held.expire(40_000)
+  const again = hold(held, 0)
+  t.equal(held.due(0), null)
+  held.confirm([released])
+  t.strictSame([await released.ended, again.isOpen, held.size], [null, true, 1])
+})
+
 test('an acknowledgement that the broker could not store is retried, unless the leader has changed', async t => {
   const held = new HeldLocks()
   hold(held, 0).settle('accept')
+  held.sent(held.due(0)!, 50_000)
   held.refused(held.all, false, { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE, errorMessage: null }, 0)
   t.strictSame([dueOffsets(held, 0), dueOffsets(held, RETRY_MS)], [undefined, [0]])
   held.refused(held.all, false, { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, errorMessage: null }, 0)

@@ -3,7 +3,7 @@ import type { Offset, TimestampMs } from '../../../../protocol/types.ts'
 import { delayByHeader } from './delays.ts'
 import { firstDeliveryEnd } from './limits.ts'
 import type { DueTimes } from './not-before.ts'
-import { type Acquired, NEVER, type Rules, type Time, UNDELIVERED, type Waiting } from './status.ts'
+import { type Acquired, NEVER, type Range, type Rules, type Time, UNDELIVERED, type Waiting } from './status.ts'
 import type { Window } from './window.ts'
 
 /** A larger batch is divided even if the member accepts whole batches. */
@@ -69,9 +69,24 @@ export function isolationLimit({ deliveryCount, deliverySize }: Waiting, { deliv
   return isEarly ? NEVER : Math.max(1, Math.floor(deliverySize / 2))
 }
 
+/** Undoes an acquisition whose records the member has not seen. No write is needed, because locks are not stored. */
+export function withdraw(window: Window, memberId: string, previous: readonly Range<Waiting>[]): void {
+  for (const range of previous) {
+    window.forEachPart(range.first, range.last, (first, last, status) => {
+      const isSameLock =
+        status.kind === 'acquired' &&
+        status.memberId === memberId &&
+        status.deliveryCount === range.status.deliveryCount + 1
+      if (isSameLock) window.set(first, last, range.status)
+    })
+  }
+}
+
 /** Acquires records for one member from consecutive batches. Nothing else may change the window meanwhile. */
 export class Acquisition {
   readonly ranges: AcquiredRange[] = []
+  /** The acquired records with the status that they had before. */
+  readonly previous: Range<Waiting>[] = []
   count = 0
   /** True if the records must not be delivered together with any others. */
   isIsolated = false
@@ -160,7 +175,7 @@ export class Acquisition {
       let size = Math.min(last - offset + 1, this.#firstDeliveriesLeft, this.#recordsLeft())
       if (batch.notBefore !== null) size = countDue(batch.notBefore, offset, size, nowMs)
       this.#firstDeliveriesLeft -= size
-      this.#lock(size, 1)
+      this.#lock(size, UNDELIVERED)
     }
   }
 
@@ -174,7 +189,7 @@ export class Acquisition {
       this.#isStopped = true
       return
     }
-    this.#lock(Math.min(last - this.#offset + 1, this.#recordsLeft()), deliveryCount)
+    this.#lock(Math.min(last - this.#offset + 1, this.#recordsLeft()), status)
   }
 
   /** How many more records of the current batch may be acquired. */
@@ -183,17 +198,19 @@ export class Acquisition {
     return isStrict ? this.#maxRecords - this.count : NEVER
   }
 
-  #lock(size: number, deliveryCount: number): void {
+  #lock(size: number, status: Waiting): void {
     if (size <= 0) {
       this.#isStopped = true
       return
     }
     const firstOffset = this.#offset
     const lastOffset = firstOffset + size - 1
+    const deliveryCount = status.deliveryCount + 1
+    this.previous.push({ first: firstOffset, last: lastOffset, status })
     this.#window.set(firstOffset, lastOffset, this.#locks.get(deliveryCount) ?? this.#newLock(deliveryCount))
-    const previous = this.ranges.at(-1)
-    if (previous?.deliveryCount === deliveryCount && previous.lastOffset + 1 === firstOffset) {
-      previous.lastOffset = lastOffset
+    const latest = this.ranges.at(-1)
+    if (latest?.deliveryCount === deliveryCount && latest.lastOffset + 1 === firstOffset) {
+      latest.lastOffset = lastOffset
     } else this.ranges.push({ firstOffset, lastOffset, deliveryCount })
     this.count += size
     this.#offset += size

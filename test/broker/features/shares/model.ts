@@ -63,6 +63,8 @@ export class Model {
     stateBatches: []
   }
   scannedRecords = 0
+  /** Of the latest acquisition. */
+  previous: Acquisition['previous'] = []
   readonly #records: number
   readonly #batchRecords: number
   readonly #chunkRanges: number | undefined
@@ -115,6 +117,7 @@ export class Model {
       acquisition.offer({ first, last: first + size - 1, bytes: size * 100, notBefore })
     }
     window.ranges.pack()
+    this.previous = acquisition.previous
     return acquisition.ranges
   }
 

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { test } from 'tap'
 import { AcknowledgeType } from '../../../../broker/features/shares/window/acknowledge.ts'
+import { withdraw } from '../../../../broker/features/shares/window/acquire.ts'
 import { deadLettered, releaseMember } from '../../../../broker/features/shares/window/expiry.ts'
 import { restore } from '../../../../broker/features/shares/window/restore.ts'
 import type { Changes } from '../../../../broker/features/shares/window/stored.ts'
@@ -15,6 +16,7 @@ const OFFSETS = Array.from({ length: RECORDS }, (_, offset) => offset)
 interface Step {
   readonly kind:
     | 'fetch'
+    | 'withdraw'
     | 'acknowledge'
     | 'write'
     | 'advance'
@@ -70,6 +72,14 @@ class Observer {
       }
     }
     assert(!flag || count <= amount, 'record_limit is exceeded')
+  }
+
+  /** A fetch whose records the member never sees, with a write before the withdrawal if `flag` is set. */
+  withdraw(step: Step): void {
+    const model = this.#model
+    model.acquire(step.amount, { memberId: step.memberId }, step.amount)
+    if (step.flag) this.write(step)
+    withdraw(model.window, step.memberId, model.previous)
   }
 
   #mayBeFinished(offset: number): boolean {
@@ -180,6 +190,7 @@ const steps = fc.array(
       ...FREQUENT,
       ...FREQUENT,
       ...FREQUENT,
+      'withdraw',
       'advance',
       'close',
       'leader',
