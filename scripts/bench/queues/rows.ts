@@ -1,4 +1,4 @@
-// The workloads of `npm run bench -- queues`. Each has one partition, and is compared with its `baseline`.
+// The workloads of `npm run bench -- queues`. Each is compared with its `baseline`.
 import type { Message } from 'kafkajs'
 
 export interface Row {
@@ -8,6 +8,8 @@ export interface Row {
   readonly reader: 'consumer' | 'queue' | 'ordered'
   readonly handlerMs: number
   readonly jobsPerRound: number
+  /** If set, the topic has a partition on each of this many brokers, and jobs arrive singly at a default worker. */
+  readonly idleLeaders?: number
   /** Before the rounds, this many jobs are left unfinished, with an ordinary job after every `run` of them. */
   readonly unfinished?: { readonly count: number; readonly run: number; readonly job: () => Message }
 }
@@ -59,4 +61,11 @@ export const ROWS: readonly Row[] = [
     what: 'the same with 100,000 jobs that instead wait for a retry',
     unfinished: { count: 100_000, run: 1, job: () => ({ value: FAILING }) }
   }
+]
+
+const IDLE = { baseline: 'idle', reader: 'queue', handlerMs: 0, jobsPerRound: 60 } as const
+
+export const IDLE_ROWS: readonly Row[] = [
+  { ...IDLE, name: 'idle', what: 'a default worker that gets about 20 jobs a second', idleLeaders: 1 },
+  { ...IDLE, name: 'idle-3', what: 'the same with three leaders', idleLeaders: 3 }
 ]

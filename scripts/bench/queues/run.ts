@@ -11,12 +11,15 @@ import type { Nodes } from '../workload.ts'
 import { CONCURRENCY, FAILING, HOUR_MS, ordinaryJob, type Row } from './rows.ts'
 
 const JOBS_PER_SEND = 100
+const IDLE_GAP_MS_MAX = 100
 
 export interface Round {
   readonly perSecond: number
   readonly brokerCpuMicros: number
   /** All bytes that the worker has received, divided by the size of the jobs in the log. */
   readonly sentPerByte: number
+  /** From `add()` to the handler. */
+  readonly p50Ms: number
 }
 
 /** Includes a few kilobytes per round that do not come from sockets. */
@@ -50,8 +53,11 @@ export class Run {
   async prepare(): Promise<void> {
     const admin = new Kafka(this.#config).admin()
     const replicas = (await admin.describeCluster()).brokers.map(each => each.nodeId).sort((a, b) => a - b)
+    const replicaAssignment = replicas
+      .slice(0, this.row.idleLeaders ?? 1)
+      .map((leader, partition) => ({ partition, replicas: [leader, ...replicas.filter(each => each !== leader)] }))
     await admin.createTopics({
-      topics: [{ topic: this.#topic, replicaAssignment: [{ partition: 0, replicas }] }],
+      topics: [{ topic: this.#topic, replicaAssignment }],
       waitForLeaders: false
     })
     await admin.disconnect()
@@ -62,6 +68,7 @@ export class Run {
   }
 
   async round(): Promise<Round> {
+    if (this.row.idleLeaders !== undefined) return await this.#trickle()
     await this.#write(this.row.jobsPerRound, ordinaryJob)
     return await this.#work(this.row.jobsPerRound)
   }
@@ -91,7 +98,32 @@ export class Run {
     const readBefore = bytesRead()
     await (reader === 'consumer' ? this.#consume(handle, finished) : this.#runQueue(handle, finished))
     const received = bytesRead() - readBefore
-    return { ...meter.round(), sentPerByte: received / jobs / logBytesPerJob() }
+    return { ...meter.round(), sentPerByte: received / jobs / logBytesPerJob(), p50Ms: Number.NaN }
+  }
+
+  async #trickle(): Promise<Round> {
+    const jobs = queue(this.#topic, { group: this.#topic, bootstrap: this.#config.brokers })
+    const meter = new Meter(this.#nodes.pids())
+    let handled = new Latch()
+    const running = jobs.run(() => handled.open())
+    const msOfJob = async (): Promise<number> => {
+      handled = new Latch()
+      const startMs = performance.now()
+      const added = jobs.add('job', { key: ordinaryJob().key })
+      const [ms] = await Promise.all([handled.opened.then(() => performance.now() - startMs), added])
+      return ms
+    }
+    // The first job waits until the worker has joined its group.
+    await msOfJob()
+    const stop = meter.start()
+    for (; meter.records < this.row.jobsPerRound; meter.records++) {
+      // Random, so that the jobs are not in step with any timer of the worker.
+      await pause(Math.random() * IDLE_GAP_MS_MAX)
+      meter.sends.record(await msOfJob())
+    }
+    stop()
+    await Promise.all([jobs.close(), running])
+    return { ...meter.round(), sentPerByte: Number.NaN, p50Ms: meter.sends.at(0.5) }
   }
 
   async #consume(eachMessage: () => Promise<void>, finished: Latch): Promise<void> {
