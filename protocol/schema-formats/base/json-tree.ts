@@ -23,6 +23,10 @@ export const isArray = (value: Json | undefined): value is readonly Json[] => Ar
 const ITEM_LENGTH_MAX = 2 ** 27
 
 const NUMBER = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y
+const QUOTE = 0x22
+const BACKSLASH = 0x5c
+const SPACE = 0x20
+const MAY_NEED_ESCAPE = /["\\\p{Cc}\p{Cs}]/u
 const WORDS = [
   ['true', true],
   ['false', false],
@@ -52,11 +56,18 @@ export async function* jsonItems(chunks: AsyncIterable<string>): AsyncGenerator<
 
 /** Without blanks. */
 export function printJson(value: Json): string {
+  if (typeof value === 'string') return quoted(value)
   if (value instanceof JsonNumber) return value.text
   if (isArray(value)) return `[${value.map(printJson).join(',')}]`
-  if (isObject(value))
-    return `{${[...value].map(([key, each]) => `${JSON.stringify(key)}:${printJson(each)}`).join(',')}}`
-  return JSON.stringify(value)
+  if (!isObject(value)) return String(value)
+  let members = ''
+  for (const [key, each] of value) members += `${members === '' ? '' : ','}${quoted(key)}:${printJson(each)}`
+  return `{${members}}`
+}
+
+/** The result of JSON.stringify, whose call takes longer than the test of a short text. */
+export function quoted(text: string): string {
+  return MAY_NEED_ESCAPE.test(text) ? JSON.stringify(text) : `"${text}"`
 }
 
 class Parser {
@@ -127,11 +138,15 @@ class Parser {
       this.#at++
       return first === '{' ? this.#object(depth + 1) : this.#array(depth + 1)
     }
-    for (const [word, value] of WORDS) if (this.#takes(word)) return value
-    NUMBER.lastIndex = this.#at
-    const digits = NUMBER.exec(this.#text)?.[0] ?? this.#expected('a value')
-    this.#at += digits.length
-    return new JsonNumber(digits)
+    const start = this.#at
+    NUMBER.lastIndex = start
+    if (NUMBER.test(this.#text)) {
+      this.#at = NUMBER.lastIndex
+      return new JsonNumber(this.#text.slice(start, this.#at))
+    }
+    const [word, value] = WORDS.find(([each]) => this.#text.startsWith(each, start)) ?? this.#expected('a value')
+    this.#at += word.length
+    return value
   }
 
   #object(depth: number): JsonObject {
@@ -156,11 +171,17 @@ class Parser {
   #string(): string {
     const text = this.#text
     let end = this.#at + 1
-    while (end < text.length && text[end] !== '"') end += text[end] === '\\' ? 2 : 1
+    let isPlain = true
+    while (end < text.length) {
+      const code = text.charCodeAt(end)
+      if (code === QUOTE) break
+      if (code === BACKSLASH || code < SPACE) isPlain = false
+      end += code === BACKSLASH ? 2 : 1
+    }
     this.#isInString = end >= text.length
     if (this.#isInString) this.#fail('a string does not end')
     try {
-      const value = JSON.parse(text.slice(this.#at, end + 1)) as string
+      const value = isPlain ? text.slice(this.#at + 1, end) : (JSON.parse(text.slice(this.#at, end + 1)) as string)
       this.#at = end + 1
       return value
     } catch {
@@ -168,9 +189,9 @@ class Parser {
     }
   }
 
-  #takes(word: string): boolean {
-    if (this.#peek() !== word[0] || !this.#text.startsWith(word, this.#at)) return false
-    this.#at += word.length
+  #takes(character: string): boolean {
+    if (this.#peek() !== character) return false
+    this.#at++
     return true
   }
 
