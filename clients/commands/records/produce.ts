@@ -254,7 +254,7 @@ async function checkAhead({ writer, complete, check }: Target, opened: OpenLines
 async function writeLines(target: Target, opened: OpenLines, flags: Flags): Promise<void> {
   const { writer, encode, complete, check } = target
   const parse = parserFor(flags)
-  const checked = await checkAhead(target, opened, parse)
+  const checked = await checkAhead(target, opened, parserFor(flags, true))
   const input = process.stdin as ReadStream & { readonly bytesRead: number }
   const size = sizeOfInput()
   let number = 0
@@ -302,9 +302,9 @@ function bareRecord(key: Buffer | null, value: Buffer): TypedRecord {
   return { topic: null, partition: null, timestamp: null, key, value, headers: [] }
 }
 
-function parserFor(flags: Flags): LineParser {
+function parserFor(flags: Flags, isForCheck = false): LineParser {
   const asJson = encodedSides(flags)
-  if (flags.json) return line => (isBlank(line) ? null : parseJsonLine(line, asJson))
+  if (flags.json) return line => (isBlank(line) ? null : parseJsonLine(line, asJson, isForCheck))
   const hasJsonValues = flags.schema !== undefined
   if (flags.keySeparator === undefined) return line => (hasJsonValues && isBlank(line) ? null : bareRecord(null, line))
   const separator = Buffer.from(flags.keySeparator.replaceAll('\\t', '\t'))

@@ -80,8 +80,9 @@ function jsonOf(bytes: Buffer | null): JsonBytes {
 
 /** Parses one line. Throws ERR_INVALID_RECORD with the reason. `value` must be present even if it is null: otherwise a
  *  line with a misspelt "value" would delete a key in a compacted topic. The sides in `asJson` are going to be encoded
- *  with a schema: they may be any JSON, and are returned as JSON text. */
-export function parseJsonLine(line: Buffer, asJson: readonly Side[] = []): TypedRecord {
+ *  with a schema: they may be any JSON, and are returned as JSON text. With `isForCheck`, a key or value that is JSON
+ *  becomes null unless a header may name its schema: it cannot begin with a schema id, and takes the most time. */
+export function parseJsonLine(line: Buffer, asJson: readonly Side[] = [], isForCheck = false): TypedRecord {
   const record = objectIn(line)
   for (const side of asJson) record[side] = jsonTextOf(line, record, side)
   const unknown = Object.keys(record).find(name => !FIELDS.includes(name) && !ADDED_FIELDS.includes(name))
@@ -100,7 +101,8 @@ export function parseJsonLine(line: Buffer, asJson: readonly Side[] = []): Typed
   }
   const side = (name: Side): Buffer | null => {
     const given = record[name] ?? null
-    return isBytes(given) ? bytesOf(given, name) : Buffer.from(printJson(exact(name)))
+    if (isBytes(given)) return bytesOf(given, name)
+    return isForCheck && record.headers === undefined ? null : Buffer.from(printJson(exact(name)))
   }
   const headers = record.headers ?? []
   return {

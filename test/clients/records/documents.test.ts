@@ -128,6 +128,13 @@ test('records and errors do not depend on where the chunks of the input end', as
   }
 })
 
+test('a check gets every value that may have a schema', async t => {
+  const checked = (line: object) => parseJsonLine(Buffer.from(JSON.stringify(line)), [], true).value?.toString()
+  const headers = { __value_schema_id: { base64: 'AAAAAAE=' } }
+  const lines = [{ value: { base64: 'AAAAAAE=' } }, { value: { a: 1 }, headers }, { value: { a: 1 } }]
+  t.strictSame(lines.map(checked), ['\0\0\0\0\u0001', '{"a":1}', undefined])
+})
+
 test('a message of kafkajs is a record', async t => {
   const parse = (message: object) => parseJsonLine(Buffer.from(JSON.stringify(message)))
   const value = Buffer.from([255])
