@@ -47,7 +47,12 @@ export function parseFormat(typed: string, isForTerminal = false): RecordFormat 
     } else parts.push(isForTerminal ? madeVisible(fieldFormat(placeholder)) : fieldFormat(placeholder))
   }
   if (end !== '\n' && end !== '\0') parts.push(() => [NEWLINE])
-  return (topic, partition, record) => parts.flatMap(part => part(topic, partition, record))
+  return (topic, partition, record) => {
+    // With flatMap, printing takes twice as long.
+    const pieces: Uint8Array[] = []
+    for (const part of parts) for (const each of part(topic, partition, record)) pieces.push(each)
+    return pieces
+  }
 }
 
 function madeVisible(format: RecordFormat): RecordFormat {
