@@ -14,6 +14,7 @@ import { Idempotence } from '../../cluster/produce/idempotence.ts'
 import { type PartitionResponse, Send } from '../../cluster/produce/open-sends.ts'
 import { SHARED_BYTES } from '../../cluster/produce/partition-queue.ts'
 import { Producer } from '../../cluster/produce/producer.ts'
+import type { ProducerIdAndEpoch } from '../../cluster/produce/producer-id.ts'
 import { causeOf } from '../../cluster/produce/recovery.ts'
 import type { Failures } from '../../cluster/waiting.ts'
 import { hasErrorCode, type Remote, ResponseError } from './remote.ts'
@@ -38,6 +39,8 @@ export interface SenderOptions {
   readonly skipsTooLarge?: boolean
   /** Called for each record that is sent again with its `fallbackHeaders`. */
   readonly onFallback?: () => void
+  /** The producer ids that earlier senders have released. One is taken from here before a broker is asked. */
+  readonly released?: ProducerIdAndEpoch[]
 }
 
 export interface PlacedRecord extends ProducerRecord {
@@ -98,6 +101,7 @@ class RunSend extends Send {
 
 export class RecordSender {
   readonly producer: Producer
+  readonly producerIds: Idempotence
   sendCount = 0
   readonly #remote: Remote
   readonly #o: SenderOptions
@@ -115,6 +119,7 @@ export class RecordSender {
     const timeoutMs = apiTimeoutMs + requestTimeoutMs
     this.#remote = remote
     this.#o = options
+    this.producerIds = producerIds
     this.producer = new Producer(
       {
         cluster,
@@ -133,7 +138,11 @@ export class RecordSender {
 
   static async open(remote: Remote, options: SenderOptions): Promise<RecordSender> {
     const { cluster } = remote
-    const producerIds = new Idempotence({ cluster, ask: question => question({ send: remote.any.bind(remote) }) })
+    const producerIds = new Idempotence({
+      cluster,
+      released: options.released ?? [],
+      ask: question => question({ send: remote.any.bind(remote) })
+    })
     await remote
       .persist(() => producerIds.writingTo())
       .catch(error => {

@@ -82,6 +82,12 @@ export class RecordWriter implements Recipient {
     if (this.#failure !== undefined) throw this.#failure
   }
 
+  /** Like `flush`, and then adds the producer id to `released`. After a failure, its sequence numbers are not known. */
+  async finish(): Promise<void> {
+    await this.flush()
+    this.#sender.producerIds.release()
+  }
+
   /** Resolves when acknowledgements have made `holds` true, when none is left to wait for, or when a record has failed. */
   async until(holds: () => boolean): Promise<void> {
     while (!holds() && this.#failure === undefined && this.#queuedBytes > 0) {

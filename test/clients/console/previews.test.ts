@@ -1,11 +1,13 @@
 // A seek, a redrive, a dismissal and a replay do what their preview has shown, once, over HTTP and as commands.
 import { test } from 'tap'
+import type { RecordView } from '../../../clients/console/contract/contract.ts'
 import { redrive } from '../../../clients/operations/redrive.ts'
 import { GroupMember } from '../../../clients/operations/requests/group-member.ts'
 import { topicsOf } from '../../../clients/operations/requests/topics.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
+import { describeProducers } from '../../../protocol/messages/describe-producers.ts'
 import { longOnly } from '../../form.ts'
 import { shows } from '../../harness/shows.ts'
 import { until } from '../../harness/waiting.ts'
@@ -125,6 +127,23 @@ test('previews on one broker', async t => {
     await until(async () => (await bench.do('GET topics/g')).partitions.length === 2)
     shows(t, await Promise.all(['a', 'a', 'b'].map(write)), [{ status: 200 }, { status: 200 }, { status: 200 }])
     t.equal((await bench.do('GET topics/g/records')).records.length, 2)
+  })
+
+  await t.test('writes share a producer id, also after a refusal and in a topic that is created again', async t => {
+    const write = async (value: string) => (await bench.ask('POST topics/h/records', { value })).status
+    const values = async () =>
+      (await bench.do('GET topics/h/records?from=start')).records.map((each: RecordView) => each.value?.text)
+    await bench.topic('h')
+    for (const value of 'abc') await write(value)
+    const { topics } = await bench.remote.any(describeProducers, { topics: [{ name: 'h', partitionIndexes: [0] }] })
+    shows(t, topics[0]?.partitions[0]?.activeProducers, [{ lastSequence: 2 }])
+    t.strictSame(await Promise.all(['x'.repeat(2_000_000), 'd', 'd'].map(write)), [422, 200, 200])
+    await write('e')
+    t.strictSame(await values(), [...'abcdde'])
+    await bench.do('DELETE topics/h')
+    await bench.topic('h')
+    for (const value of 'fg') await write(value)
+    t.strictSame(await values(), ['f', 'g'])
   })
 })
 

@@ -1,5 +1,6 @@
 // The latest writes of one caller. A request that is repeated because its response was lost writes no second record.
 import { hash } from 'node:crypto'
+import type { ProducerIdAndEpoch } from '../../../cluster/produce/producer-id.ts'
 
 const WRITES_MAX = 1000
 
@@ -9,6 +10,8 @@ interface Request {
 }
 
 export class Writes {
+  /** A broker remembers each producer id for a day, so the next write takes the id of a finished one. */
+  readonly idleProducerIds: ProducerIdAndEpoch[] = []
   readonly #outcomes = new Map<string, Promise<void>>()
 
   /** Equal requests with a `writeId` share one outcome. A write that has failed is forgotten, and can be tried again. */

@@ -182,7 +182,7 @@ function withLists<T extends { partition?: number[]; filter?: string[] }>({ part
 
 async function write(cluster: ClusterAccess, record: OutgoingRecord, body: RecordDraft | CopyChanges): Promise<void> {
   const encoded = await withSchemas(cluster.schemas.client, record, body)
-  const writer = await RecordWriter.open(await cluster.remote())
+  const writer = await RecordWriter.open(await cluster.remote(), { released: cluster.writes.idleProducerIds })
   await writer.write(encoded)
-  await writer.flush()
+  await writer.finish()
 }
