@@ -401,7 +401,6 @@ export class Member implements GenerationOwner {
     const generation = this.#generation
     if (generation === undefined || generation.isEnding) return
     const { cluster } = this.settings
-    generation.commitDeferred()
     generation.withdrawIfDue(false)
     generation.renewIfDue()
     if (this.joined.isOpen && this.#runner.running.size === 0) this.#fetcher.reportIfIdle()

@@ -281,3 +281,19 @@ test('a send to an added partition needs no retry', t =>
       .createPartitions({ topicPartitions: [{ topic: TOPIC, count: 3 }] })
     t.equal((await send({ topic: TOPIC, messages: [{ partition: 2, value: 'x' }] }))[0]?.partition, 2)
   }))
+
+test('a consumer that gets each record alone commits many at once, and the last one without a further record', t =>
+  Scene.play(async scene => {
+    const { send } = await producerOf(scene.kafka(), {})
+    const { consumer, handled } = await scene.read(scene.kafka())
+    let commits = 0
+    consumer.on('consumer.commit_offsets', () => commits++)
+    for (let sent = 0; sent < 200; sent++) await Promise.all([send(ONE), scene.pause(5)])
+    await scene.pause(60)
+    const [stored] = await scene
+      .kafka()
+      .admin()
+      .fetchOffsets({ groupId: 'service', topics: [TOPIC] })
+    t.strictSame([handled.length, stored!.partitions.find(each => each.partition === 0)!.offset], [201, '201'])
+    t.ok(commits < 30, `${commits} commits`)
+  }))

@@ -226,3 +226,32 @@ test('an abort does not take the epoch of a successor with the older protocol', 
   await write(successor, '3')
   t.strictSame(await readUpTo('3'), ['0', '3'])
 })
+
+test('an automatic commit does not undo the transaction of a running handler', async t => {
+  const { stage, topic, producer } = await prepare(t, 2)
+  const other = `${topic}-other`
+  await stage.create(1, other)
+  await broker.produce(topic, spread(['0']))
+  const consumer = await stage.consumer()
+  const finish = new Latch()
+  await consumer.subscribe({ topics: [topic, other], fromBeginning: true })
+  const committed = nextEvent<{ topics: { topic: string }[] }>(consumer, 'consumer.commit_offsets')
+  await consumer.run({
+    partitionsConsumedConcurrently: 2,
+    async eachMessage(payload) {
+      if (payload.topic === other) return
+      const transaction = await producer.transaction()
+      const topics = [{ topic, partitions: [{ partition: 0, offset: '1' }] }]
+      await transaction.sendOffsets({ consumerGroupId: topic, topics })
+      await transaction.commit()
+      await broker.produce(other, spread(['1']))
+      await finish.opened
+    }
+  })
+  const { topics } = await committed
+  finish.open()
+  t.strictSame(
+    topics.map(each => each.topic),
+    [other]
+  )
+})

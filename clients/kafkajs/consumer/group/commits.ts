@@ -108,11 +108,17 @@ export class Commits {
   commitPositions(): Promise<void> {
     this.#queued ??= this.inOrder(() => {
       this.#queued = undefined
-      const { topics } = this.uncommitted(this.#owner.partitions.filter(each => !each.hasManualCommit && !each.seek))
+      const { topics } = this.uncommitted(this.#owner.partitions.filter(each => this.#isAutomatic(each)))
       // A topic that is deleted in the meantime would fail every retry.
       return this.commit(topics, topic => this.#settings.cluster.partitionsOf(topic).length > 0)
     })
     return this.#queued
+  }
+
+  /** A running handler can be ahead of its position: at position 7, its transaction has committed 8. */
+  #isAutomatic(partition: AssignedPartition): boolean {
+    const { hasManualCommit, seek, buffer, position } = partition
+    return !hasManualCommit && !seek && !(buffer.isInUse && position < this.baseOf(partition))
   }
 
   /** Only within `inOrder`. */

@@ -9,6 +9,7 @@ import { ignore, Latch, pauseMsAfter } from '../../../cluster/waiting.ts'
 import type { Failure } from '../../errors.ts'
 import { errorOf, means } from '../../errors.ts'
 import type { MemberIdentity } from '../../siblings.ts'
+import { realTimers } from '../real-timers.ts'
 import type { RunSettings } from '../settings.ts'
 import type { AssignedPartition } from './assigned-partition.ts'
 import { Commits } from './commits.ts'
@@ -19,9 +20,8 @@ import type { Positions } from './positions.ts'
 
 /** The start of a generation waits for this many attempts, about a second, for partitions without a leader. */
 const START_ATTEMPTS = 9
-/** In a backlog, a commit after each batch would cost more CPU time than the batch itself. */
-const BACKLOG_COMMIT_MS = 100
-const BACKLOG_OFFSETS = 1000
+/** The shortest time between two automatic commits. A commit costs the broker as much as a small send and its fetch. */
+const AUTO_COMMIT_MS = 50
 /** A third of the shortest `offsets.retention.minutes`. */
 const RENEWAL_MS = 20_000
 
@@ -64,7 +64,7 @@ export class Generation {
   /** True if the coordinator has removed the member during its session, as it does to reset the group's offsets. */
   #wasRemoved = false
   #autoCommitMs = Number.NEGATIVE_INFINITY
-  #isCommitDeferred = false
+  #deferredCommit: NodeJS.Timeout | undefined
   #renewalDueMs = 0
 
   constructor(owner: GenerationOwner, session: Session) {
@@ -191,14 +191,15 @@ export class Generation {
 
   /** Handlers do not wait for this commit. Progress during it is merged into the next one. */
   autoCommit(): void {
-    this.#autoCommitMs = performance.now()
-    this.#isCommitDeferred = false
-    if (this.#owner.settings.autoCommit && !this.#isClosed) this.commits.commitPositions().catch(this.fail)
-  }
-
-  /** Called periodically, because the next batch may take long. */
-  commitDeferred(): void {
-    if (this.#isCommitDeferred && performance.now() >= this.#autoCommitMs + BACKLOG_COMMIT_MS) this.autoCommit()
+    if (!this.#owner.settings.autoCommit || this.#isClosed || this.#deferredCommit !== undefined) return
+    const commit = (): void => {
+      this.#deferredCommit = undefined
+      this.#autoCommitMs = performance.now()
+      this.commits.commitPositions().catch(this.fail)
+    }
+    const waitMs = this.#autoCommitMs + AUTO_COMMIT_MS - performance.now()
+    if (waitMs > 0) this.#deferredCommit = realTimers.setTimeout(commit, Math.ceil(waitMs))
+    else commit()
   }
 
   /** If this fails, the initial offsets stay, which can only repeat records. */
@@ -221,9 +222,7 @@ export class Generation {
     const { commits } = this
     partition.hasManualCommit = false
     if (partition.sought?.base !== commits.baseOf(partition)) partition.sought = undefined
-    this.#isCommitDeferred = true
-    if (partition.buffer.highWatermark - partition.position > BACKLOG_OFFSETS) this.commitDeferred()
-    else this.autoCommit()
+    this.autoCommit()
     const start = partition.uncommittedStart
     if (start === undefined || start === commits.baseOf(partition) || this.#isClosed) return
     partition.uncommittedStart = undefined
@@ -303,6 +302,7 @@ export class Generation {
     const { commits, heartbeats } = this
     const overdue = this.partitions.filter(each => heartbeats.mayHaveExpired || each.buffer.isInUse)
     this.#isClosed = true
+    realTimers.clearTimeout(this.#deferredCommit)
     await this.#commitLast(this.partitions)
     this.withdrawIfDue(isStopped)
     await commits.idle()
