@@ -60,13 +60,8 @@ export class Connection extends PeerState {
   readonly canSendFiles: boolean
   /** The monotonic time at which the connection was accepted. */
   readonly connectedMs: number
-  /** Called before each request is handled. Set by a request that must not delay the next one. */
-  onNextRequest: (() => void) | null = null
-  /** If true, this side stays open after the peer has closed its side, until the broker stops. */
-  staysHalfOpen = false
   /** True if the connection was closed to free its memory. */
   isAbandoned = false
-  requestCount = 0
   #role: Role = 'client'
   #turns: TurnLimits
   readonly #stream: ByteStream

@@ -24,6 +24,11 @@ export class PeerState {
   isOfFollower = false
   /** The client id of the latest request. */
   clientId: string | null = null
+  requestCount = 0
+  /** Called before each request is handled. Set by a request that must not delay the next one. */
+  onNextRequest: (() => void) | null = null
+  /** If true, this side stays open after the peer has closed its side, until the broker stops. */
+  staysHalfOpen = false
 
   constructor(stream: ByteStream) {
     this.remoteAddress = plainAddress(stream.remoteAddress)
