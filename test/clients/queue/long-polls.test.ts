@@ -1,5 +1,5 @@
 // A worker waits at every leader, holds only the jobs that it can start, and runs ahead of the share coordinator.
-import { after, type Test, test } from 'tap'
+import { type Test, test } from 'tap'
 import { OrderedPersister } from '../../../broker/features/shares/state/ordered-persister.ts'
 import { systemClock } from '../../../broker/runtime/clock.ts'
 import { Latch } from '../../../clients/cluster/waiting.ts'
@@ -13,8 +13,11 @@ import { startCluster } from '../../harness/brokers.ts'
 import { until } from '../../harness/waiting.ts'
 import { numbers, QUEUE_SETTINGS, Stage, titleOf } from './stage.ts'
 
-const cluster = await startCluster({ settings: QUEUE_SETTINGS })
-after(() => cluster.stop())
+async function onCluster(t: Test, name: string, work: (stage: Stage) => Promise<void>): Promise<void> {
+  const cluster = await startCluster({ settings: QUEUE_SETTINGS })
+  t.teardown(() => cluster.stop())
+  await Stage.use(cluster.bootstrap, name, work)
+}
 
 /** The number of locked records in the first partitions. */
 async function lockedIn({ remote, name }: Stage, count: number): Promise<number> {
@@ -34,7 +37,7 @@ function stallCoordinator(t: Test): Latch {
 }
 
 test('with three leaders and one free place, a worker needs no pause to get a job', t =>
-  Stage.use(cluster.bootstrap, 'idle', async stage => {
+  onCluster(t, 'idle', async stage => {
     await stage.fill(numbers(3), 3)
     await stage.take(3)
     // No pause would end on this clock.
@@ -53,7 +56,7 @@ test('with three leaders and one free place, a worker needs no pause to get a jo
 
 for (const [name, options] of Object.entries<Partial<QueueOptions>>({ unordered: {}, ordered: { order: 'key' } })) {
   test(`a worker holds only the job that it runs, and the others keep their attempts (${name})`, t =>
-    Stage.use(cluster.bootstrap, name, async stage => {
+    onCluster(t, name, async stage => {
       await stage.fill(numbers(3), 3)
       const long = new Latch()
       const handled: string[] = []
@@ -68,7 +71,7 @@ for (const [name, options] of Object.entries<Partial<QueueOptions>>({ unordered:
 }
 
 test('while nothing can be stored, a worker runs a limited number of jobs, and none counts as accepted', t =>
-  Stage.use(cluster.bootstrap, 'ahead', async stage => {
+  onCluster(t, 'ahead', async stage => {
     await stage.fill(['first'])
     const handled: Job[] = []
     void stage.queue().run(job => handled.push(job))
@@ -91,7 +94,7 @@ test('while nothing can be stored, a worker runs a limited number of jobs, and n
   }))
 
 test('a lock is renewed while an acknowledgement waits for the coordinator', t =>
-  Stage.use(cluster.bootstrap, 'renewed', async stage => {
+  onCluster(t, 'renewed', async stage => {
     await stage.fill(['long', 'short'])
     const clock = new MovingClock()
     const jobs = new Worker(['renewed'], stage.options({ concurrency: 2 }), clock).jobs()
