@@ -121,6 +121,7 @@ export class Worker {
           await pause(PAUSE_MS)
           this.#turnMs = performance.now()
         }
+        this.#fetched.shift()
         if (next.lock.isOpen) yield next
       }
     } finally {
@@ -128,21 +129,22 @@ export class Worker {
       // The loop may have called close() before it threw, so its job counts as failed during a stop too.
       if (isSequential) this.#sessions?.releaseOpen(true)
       const stopped = this.stop()
-      for (let next = await this.#next(); next !== undefined; next = await this.#next()) next.lock.giveBack()
+      while ((await this.#next()) !== undefined) this.#fetched.shift()!.lock.giveBack()
       await stopped
     }
     if (this.#failure !== null) throw this.#failure
   }
 
   /** Resolves with undefined when the worker has stopped. Jobs of a fetch that cannot be withdrawn are still returned
-   *  during a stop, because releasing them would use up one of their deliveries. */
+   *  during a stop, because releasing them would use up one of their deliveries. The job stays in `#fetched`, so that
+   *  its place is taken while it waits for its start. */
   async #next(): Promise<Delivery | undefined> {
-    if (this.#fetched.length > 0) return this.#fetched.shift()
+    if (this.#fetched.length > 0) return this.#fetched[0]
     this.#wantsJob = true
     this.#sessions?.schedule()
     await this.#until(() => this.#fetched.length > 0 || this.#closed.signal.aborted)
     this.#wantsJob = false
-    return this.#fetched.shift()
+    return this.#fetched[0]
   }
 
   #receive(delivery: Delivery): void {

@@ -8,6 +8,7 @@ import { MovingClock } from '../../../clients/launch/in-process/moving-clock.ts'
 import { leaderViews } from '../../../clients/operations/queue-status.ts'
 import { unconfirmedMax } from '../../../clients/queue/fetch-plan.ts'
 import { HeldLocks } from '../../../clients/queue/held-locks.ts'
+import { Sessions } from '../../../clients/queue/sessions.ts'
 import { Worker } from '../../../clients/queue/worker.ts'
 import { startCluster } from '../../harness/brokers.ts'
 import { until } from '../../harness/waiting.ts'
@@ -69,6 +70,32 @@ for (const [name, options] of Object.entries<Partial<QueueOptions>>({ unordered:
       long.open()
     }))
 }
+
+test('a job that waits after a blocked event loop keeps its place', t =>
+  onCluster(t, 'blocked', async stage => {
+    await stage.fill(numbers(3), 3)
+    const long = new Latch()
+    const handled: string[] = []
+    void stage.queue({ concurrency: 2 }).run(job => handled.push(job.text) > 3 && long.opened)
+    await stage.finished()
+    // Blocks between the next delivery and its job, and lengthens the pause that follows, so that other leaders deliver in it.
+    const added = t.capture(HeldLocks.prototype, 'add', HeldLocks.prototype.add)
+    const { schedule } = Sessions.prototype
+    const { setTimeout } = globalThis
+    let hasBlocked = false
+    t.capture(Sessions.prototype, 'schedule', function (this: Sessions) {
+      schedule.call(this)
+      if (hasBlocked || added.calls.length === 0) return
+      hasBlocked = true
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 210)
+      Object.assign(globalThis, { setTimeout: (end: () => void, ms: number) => setTimeout(end, Math.max(ms, 200)) })
+      setImmediate(() => Object.assign(globalThis, { setTimeout }))
+    })
+    await stage.write(['a', 'b', 'c'])
+    await until(async () => handled.length >= 5 && (await lockedIn(stage, 3)) === handled.length - 3, 'the jobs')
+    t.equal(handled.length, 5)
+    long.open()
+  }))
 
 test('while nothing can be stored, a worker runs a limited number of jobs, and none counts as accepted', t =>
   onCluster(t, 'ahead', async stage => {
