@@ -2,8 +2,7 @@
 // that no response has reported, and the latest deliveries, which the member can withdraw.
 import { WITHDRAWN_FETCHES_MAX } from '../../../protocol/messages/share-fetch.ts'
 import type { Outcome } from '../../../replication/controller/decision.ts'
-import type { PartitionId } from './sessions.ts'
-import type { Delivery, SharePartition } from './share-partition.ts'
+import type { Delivery, PartitionId, SharePartition } from './share-partition.ts'
 
 /** With more acknowledgements than this waiting for the coordinator, a response waits for those of its request. */
 const UNSTORED_MAX = 1024

@@ -6,7 +6,7 @@ import type { Uuid } from '../../../protocol/types.ts'
 import { type Outcome, refused } from '../../../replication/controller/decision.ts'
 import type { Waiting } from '../../runtime/waiters.ts'
 import { Pipeline } from './pipeline.ts'
-import type { SharePartition } from './share-partition.ts'
+import type { PartitionId, SharePartition } from './share-partition.ts'
 
 export const OPENING_EPOCH = 0
 export const CLOSING_EPOCH = -1
@@ -17,11 +17,6 @@ const TARGET_BYTES = 250
 export interface Member {
   readonly groupId: string
   readonly memberId: string
-}
-
-export interface PartitionId {
-  readonly topicId: Uuid
-  readonly partitionIndex: number
 }
 
 /** A partition of a session. */

@@ -1,7 +1,7 @@
 // One share partition on its leader, for one leader epoch. Connects the window with the log, the timers, the stored
 // state and the fetches that wait.
 import { isFailure } from '../../../protocol/failure.ts'
-import type { LeaderEpoch, Offset, TimestampMs } from '../../../protocol/types.ts'
+import type { LeaderEpoch, Offset, TimestampMs, Uuid } from '../../../protocol/types.ts'
 import { DONE, type Outcome, refused } from '../../../replication/controller/decision.ts'
 import { type DamagedRange, damageOf, type ReadOptions } from '../../../storage/log/log.ts'
 import { isRemote } from '../../fetch/store-reads.ts'
@@ -29,6 +29,11 @@ import type { Window } from './window/window.ts'
 const TIMER_MS_MIN = 5
 /** The number of ranges of offsets that one log line names. */
 const RANGES_LOGGED = 10
+
+export interface PartitionId {
+  readonly topicId: Uuid
+  readonly partitionIndex: number
+}
 
 /** The records that the share partitions of this process have given up. */
 export interface Archived {

@@ -10,8 +10,8 @@ import { Later } from '../../runtime/later.ts'
 import { type Waiting, waitersFor } from '../../runtime/waiters.ts'
 import type { ShareParts } from './parts.ts'
 import type { Delivered } from './pipeline.ts'
-import type { PartitionId, Session, Target } from './sessions.ts'
-import { type AcquireResult, type Delivery, SharePartition } from './share-partition.ts'
+import type { Session, Target } from './sessions.ts'
+import { type AcquireResult, type Delivery, type PartitionId, SharePartition } from './share-partition.ts'
 import { OUTDATED, UNAVAILABLE } from './stored-window.ts'
 
 export const AcquireMode = { BATCH_OPTIMIZED: 0, RECORD_LIMIT: 1 } as const

@@ -11,12 +11,11 @@ import {
   CLOSING_EPOCH,
   type Member,
   OPENING_EPOCH,
-  type PartitionId,
   partitionKey,
   type Session
 } from '../../features/shares/sessions.ts'
 import { shareVersion } from '../../features/shares/settings.ts'
-import { SharePartition } from '../../features/shares/share-partition.ts'
+import { type PartitionId, SharePartition } from '../../features/shares/share-partition.ts'
 import { AcquireMode, type Fetched, SharePoll } from '../../features/shares/share-poll.ts'
 import { type AcknowledgementBatch, formRefusal } from '../../features/shares/window/acknowledge.ts'
 import type { AcquiredRange } from '../../features/shares/window/acquire.ts'
