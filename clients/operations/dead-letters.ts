@@ -1,8 +1,9 @@
 // Finds the dead-letter topic of a group, and the dead letters that have not been redriven yet.
-import { REDRIVE_SUFFIX } from '../../protocol/constants.ts'
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
 import { foundDeadLetterTopics } from './dead-letter-search.ts'
+import { progressGroupOf } from './internal.ts'
 import type { Gap } from './ranges.ts'
 import { ofGroup, settingsOf } from './requests/configs.ts'
 import { unlessDenied } from './requests/denied.ts'
@@ -37,14 +38,6 @@ interface Progress {
 }
 
 export const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
-
-/** Returns the name of the share group whose start offsets store the redrive progress of `group`. A consumer group is
- *  not used for this, because a consumer group's committed offsets expire, and the next redrive would then send
- *  everything again. */
-export const progressGroupOf = (group: string): string => group + REDRIVE_SUFFIX
-
-export const isProgressGroup = ({ group, type }: { group: string; type: string }): boolean =>
-  type === 'share' && group.endsWith(REDRIVE_SUFFIX)
 
 /** `type` is that of the group. */
 export async function deadLetterTopicOf(remote: Remote, group: string, type = 'share'): Promise<string | null> {

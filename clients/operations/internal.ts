@@ -3,13 +3,20 @@
 import { INTERNAL_TOPICS, REDRIVE_SUFFIX } from '../../protocol/constants.ts'
 import { ignoreFailure, MoldauError } from '../../protocol/failure.ts'
 import { describeConfigs } from '../../protocol/messages/describe-configs.ts'
-import { isProgressGroup } from './dead-letters.ts'
 import { isAllowedOnCluster } from './requests/cluster-permissions.ts'
 import { RESOURCE_TYPES } from './requests/configs.ts'
 import type { Remote } from './requests/remote.ts'
 
 /** Other registries have the same default, so it also serves for Apache Kafka. */
 const SCHEMAS = '_schemas'
+
+/** Returns the name of the share group whose start offsets store the redrive progress of `group`. A consumer group is
+ *  not used for this, because a consumer group's committed offsets expire, and the next redrive would then send
+ *  everything again. */
+export const progressGroupOf = (group: string): string => group + REDRIVE_SUFFIX
+
+export const isProgressGroup = ({ group, type }: { group: string; type: string }): boolean =>
+  type === 'share' && group.endsWith(REDRIVE_SUFFIX)
 
 /** To Kafka's clients, the registry's topic is an ordinary one. */
 export async function schemasTopicOf(remote: Remote): Promise<string> {

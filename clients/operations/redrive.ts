@@ -14,10 +14,10 @@ import {
   offsetCount,
   type PendingSpan,
   pendingSpans,
-  progressAt,
-  progressGroupOf
+  progressAt
 } from './dead-letters.ts'
 import { partitionsOf } from './group-positions.ts'
+import { progressGroupOf } from './internal.ts'
 import { plural } from './quantities.ts'
 import { afterGap, type Gap } from './ranges.ts'
 import { type DeadLetter, deadLetterOf } from './records/dead-letter.ts'

@@ -2,7 +2,7 @@
 // count offsets.
 import { ignoreFailure } from '../../protocol/failure.ts'
 import type { Offset, TopicPartition } from '../../protocol/types.ts'
-import { isProgressGroup } from './dead-letters.ts'
+import { isProgressGroup } from './internal.ts'
 import { plural } from './quantities.ts'
 import { type LeaderView, leaderViews } from './queue-status.ts'
 import { groupNames } from './requests/groups.ts'

@@ -1,8 +1,9 @@
 // moldau group describe: the positions of a group, or the state of a queue, its troubles, and the causes of rebalances.
 import type { Command } from 'commander'
 import { andMore } from '../../../protocol/listing.ts'
-import { type DeadLetterStatus, isProgressGroup } from '../../operations/dead-letters.ts'
+import type { DeadLetterStatus } from '../../operations/dead-letters.ts'
 import { type GroupReport, groupReport, type QueueReport } from '../../operations/group-report.ts'
+import { isProgressGroup } from '../../operations/internal.ts'
 import { ageText, plural } from '../../operations/quantities.ts'
 import type { BlockedKey, QueueRange } from '../../operations/queue-status.ts'
 import type { GroupMember } from '../../operations/requests/group-types.ts'

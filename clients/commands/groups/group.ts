@@ -1,12 +1,11 @@
 // moldau group: list and delete. The other subcommands have files of their own.
 
 import { type Command, Option } from 'commander'
-import { isProgressGroup } from '../../operations/dead-letters.ts'
 import { deleteGroup } from '../../operations/group-changes.ts'
 import { endsOf } from '../../operations/group-positions.ts'
 import { examinedGroups } from '../../operations/group-troubles/verdicts.ts'
 import { kindsOf } from '../../operations/group-troubles/wording.ts'
-import { refuseInternalGroup } from '../../operations/internal.ts'
+import { isProgressGroup, refuseInternalGroup } from '../../operations/internal.ts'
 import { GROUP_TYPES, type GroupInfo, type GroupType } from '../../operations/requests/group-types.ts'
 import { knownGroup, lagOf } from '../../operations/requests/groups.ts'
 import { keyOf } from '../../operations/requests/topics.ts'

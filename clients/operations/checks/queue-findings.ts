@@ -1,7 +1,7 @@
 // Judges the state of one queue: a pause, stalls, failing keys, discarded jobs, and compaction. docs/alerts.yml has the
 // same thresholds for stalls and discards.
 import { groupedBy } from '../../../protocol/grouped.ts'
-import { isProgressGroup } from '../dead-letters.ts'
+import { isProgressGroup } from '../internal.ts'
 import { ageText, plural } from '../quantities.ts'
 import { type BrokerView, type ConfiguredQueue, ORDER, PAUSED } from '../queue-settings.ts'
 import { commandText } from '../shell-command.ts'

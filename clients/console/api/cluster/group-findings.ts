@@ -1,7 +1,7 @@
 // Finds groups that need attention because they have a trouble, or are far behind and not catching up.
 import { aboutGroup, type Finding } from '../../../operations/checks/finding.ts'
 import { troubleFindings } from '../../../operations/checks/stuck-groups.ts'
-import { isProgressGroup } from '../../../operations/dead-letters.ts'
+import { isProgressGroup } from '../../../operations/internal.ts'
 import { ageText } from '../../../operations/quantities.ts'
 import type { GroupLag, Lags } from './lags.ts'
 

@@ -1,9 +1,9 @@
 // How far the groups are behind, and whether they catch up. The positions of all groups are read only while a page is
 // open.
 import type { Offset, TimestampMs, TopicPartition } from '../../../../protocol/types.ts'
-import { isProgressGroup } from '../../../operations/dead-letters.ts'
 import { endsOf, timesAt } from '../../../operations/group-positions.ts'
 import { type ExaminedGroup, examinedGroups } from '../../../operations/group-troubles/verdicts.ts'
+import { isProgressGroup } from '../../../operations/internal.ts'
 import { type ConfiguredQueue, configuredQueue } from '../../../operations/queue-settings.ts'
 import { isOnSchedule } from '../../../operations/queue-status.ts'
 import { unlessDenied } from '../../../operations/requests/denied.ts'
