@@ -35,6 +35,8 @@ interface ExportQuery extends RecordQuery {
 const PART_LENGTH = 1024 * 1024
 /** The heap of the console's thread is small, and holds several copies of a line. */
 const RECORD_BYTES_MAX = 2 * 1024 * 1024
+/** In JSON, a control character of a text takes up to this many bytes. */
+const ESCAPE_BYTES = 6
 /** A read for one key returns only with a match, so the time is also checked after this many offsets. */
 const STEP = 100_000
 
@@ -141,7 +143,7 @@ class Lines {
         const decodings = decode(record)
         const shown = inForms(record, wanted)
         if (!wanted.filter.matches(shown, partition, decodings)) continue
-        if (bytesOf(record) > RECORD_BYTES_MAX) {
+        if (isTooLarge(record)) {
           this.tooLarge.push(`${partition}@${record.offset}`)
           continue
         }
@@ -156,14 +158,16 @@ class Lines {
   }
 }
 
-function bytesOf({ key, value, headers }: LogRecord): number {
-  const ofHeaders = headers.reduce((sum, each) => sum + each.key.length + escapedBytes(each.value), 0)
-  return escapedBytes(key) + escapedBytes(value) + ofHeaders
+/** Reads the bytes only if the lengths leave a doubt, because that takes longer than writing the line. */
+function isTooLarge({ key, value, headers }: LogRecord): boolean {
+  const exceeds = (sizeOf: (bytes: Buffer | null) => number): boolean =>
+    headers.reduce((sum, each) => sum + each.key.length + sizeOf(each.value), sizeOf(key) + sizeOf(value)) >
+    RECORD_BYTES_MAX
+  return exceeds(bytes => ESCAPE_BYTES * (bytes?.length ?? 0)) && exceeds(escapedBytes)
 }
 
-/** In JSON, a control character of a text takes up to six bytes. */
 function escapedBytes(bytes: Buffer | null): number {
   if (bytes === null) return 0
   if (bytes.length > RECORD_BYTES_MAX || !isUtf8(bytes)) return bytes.length
-  return bytes.reduce((sum, byte) => sum + (byte < 0x20 ? 6 : 1), 0)
+  return bytes.reduce((sum, byte) => sum + (byte < 0x20 ? ESCAPE_BYTES : 1), 0)
 }
