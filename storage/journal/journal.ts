@@ -22,6 +22,8 @@ import { fullBytes, QUIET_FILE_BYTES, SHRINK_AFTER_MS, switchBytes } from './siz
 const COMMIT_BYTES = 1024 * 1024
 /** The sync of a larger commit takes long enough to be worth a thread. */
 const BLOCKING_BYTES_MAX = 30 * 1024
+/** On a fast disk, writing this many times `smallBytes` twice takes less time than a sync of a growing segment. */
+const FAST_DISK_FACTOR = 2
 /** How long a commit waits for a turn of the event loop without an append. */
 const COLLECT_MS = 1
 /** The journal uses at most this share of its disk, because retention cannot reclaim the space. */
@@ -138,7 +140,8 @@ export class Journal {
 
   /** Called for each write after which a log has more than `smallBytes` that no sync or commit covers. */
   takesMedium(name: Buffer, bytes: number, unsyncedBytes: number): boolean {
-    return this.isDiskSlow && this.#medium.wrote(name, bytes, unsyncedBytes, this.#o.clock.monotonicMs())
+    if (!this.isDiskSlow) return unsyncedBytes <= FAST_DISK_FACTOR * this.smallBytes
+    return this.#medium.wrote(name, bytes, unsyncedBytes, this.#o.clock.monotonicMs())
   }
 
   /** Bounds the memory of the copies while the disk is stalled. */

@@ -7,7 +7,9 @@ import type { Log } from '../../../storage/log/log.ts'
 import { alarmsOf, Machine, put, valuesOf } from './fixture.ts'
 
 const LIVES = 5
-const SEGMENT_BYTES = WRITE_SIZES.smallBytes + 3000
+/** Too large for the journal of a fast disk. */
+const LARGE_BYTES = 2 * WRITE_SIZES.smallBytes
+const SEGMENT_BYTES = LARGE_BYTES + 3000
 const TINY_WRITES = { smallBytes: 200, mediumBytes: 1000, manyLogs: 2 }
 const ENDS = ['kill', 'drop', 'mixed', 'mixed'] as const
 
@@ -108,7 +110,7 @@ export class Story {
     if (kind < 3) void this.#truncate(expected, log)
     else if (kind < 4) void this.#remove(expected)
     else if (kind < 6) clock.advance(30_000)
-    else this.#append(expected, log, kind < 8 ? WRITE_SIZES.smallBytes : dice.below(300))
+    else this.#append(expected, log, kind < 8 ? LARGE_BYTES : dice.below(300))
   }
 
   /** The first records are the same in each new replica, as they are when a follower fetches them again. */

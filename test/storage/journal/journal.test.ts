@@ -126,10 +126,18 @@ test('a node with several directories never blocks', async t => {
 
 test('a large append syncs its segment, and the next small one uses the journal again', async t => {
   const [machine, log] = (await Machine.withLogs(1)) as [Machine, Log]
-  await machine.append([log], 'x'.repeat(WRITE_SIZES.smallBytes))
+  await machine.append([log], 'x'.repeat(2 * WRITE_SIZES.smallBytes))
   await machine.append([log], 'fourth')
   t.strictSame(machine.synced, [segmentOf(0), JOURNAL])
   t.equal((await machine.valuesAfter('drop')).at(-1), 'fourth')
+})
+
+test('on a fast disk, the journal takes an append of 50 KB', async t => {
+  const [machine, log] = (await Machine.withLogs(1)) as [Machine, Log]
+  const value = 'x'.repeat(50_000)
+  await machine.append([log], value)
+  t.notOk(machine.synced.includes(segmentOf(0)))
+  t.equal((await machine.valuesAfter('drop')).at(-1), value)
 })
 
 for (const options of [{ journalBytes: 0 }, { policy: 'page-cache' }] as const) {

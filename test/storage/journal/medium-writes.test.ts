@@ -2,7 +2,7 @@
 import { test } from 'tap'
 import { Machine } from './fixture.ts'
 
-const MEDIUM = 'x'.repeat(40_000)
+const MEDIUM = 'x'.repeat(70_000)
 
 test('medium writes share a sync only if many logs write to a slow disk', async t => {
   const syncsOfTenRounds = async (count: number, isSlow: boolean): Promise<number> => {
