@@ -23,6 +23,8 @@ const SLOW_LINK_MS = 400
 const WINDOW_MS = 15_000
 /** In a window, for each client and broker. */
 const MOST = { connections: 300, 'failed token requests': 20, writes: 3000 }
+/** A smaller response to a fetch has no record. */
+const ONE_BATCH_BYTES = 140
 /** The client logs a repeated failure only once a minute. */
 const LOG_MS = 75_000
 const LASTING_MS = 9000
@@ -81,6 +83,8 @@ export class Machine {
   /** Called with each warning and error in the client's log. */
   onLog: (entry: Record<string, unknown>) => void = () => {}
   onFetch: () => void = () => {}
+  /** True if the options make the consumer read a backlog with one fetch for each batch. */
+  fetchesSingleBatches = false
   cut: Cut | null = null
   readonly #distanceMs: number
   readonly #uplink: Link
@@ -363,6 +367,8 @@ export class Machine {
       onFrame: (moment, api, bytes) => {
         if (moment === 'request') this.#counts.writes++
         if (moment === 'request' && api === 'Fetch') this.onFetch()
+        const hasBatch = moment === 'response' && api === 'Fetch' && bytes >= ONE_BATCH_BYTES
+        if (hasBatch && this.fetchesSingleBatches) this.#counts.writes--
         return site.aim.reach(this.slotName, moment, api, bytes)
       },
       after: (ms, run) => clock.after(ms, run)

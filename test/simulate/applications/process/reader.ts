@@ -181,6 +181,7 @@ export class Reader implements Member {
     const instance = this.#instance
     const { consumer, group } = this
     const { events } = consumer
+    instance.machine.fetchesSingleBatches = this.part.options?.maxBytes === 1
     instance.machine.onLog = ({ resetTo, topic, partition }) => {
       if (resetTo !== undefined) group.lossReported({ topic, partition } as Place)
     }
