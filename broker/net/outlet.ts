@@ -259,7 +259,7 @@ function copied(buffers: readonly Buffer[], bytes: number): Buffer[] {
 /** Removes up to `bytes` bytes from the front of the parcel and returns them. Stops early at a file span. */
 function cut(parcel: Parcel, bytes: number): Buffer[] {
   const piece: Buffer[] = []
-  for (let left = bytes; left > 0; ) {
+  for (let left = bytes; left > 0;) {
     const buffer = parcel.buffers[parcel.index] as Buffer | FileSpan
     if (buffer instanceof FileSpan) break
     const count = Math.min(left, buffer.length - parcel.offset)

@@ -59,7 +59,7 @@ export class ByteLimit {
     rateNow: () => number,
     wait = (timeUp: Promise<void>): Promise<unknown> => timeUp
   ): Promise<void> {
-    for (let left = bytes; ; ) {
+    for (let left = bytes; ;) {
       this.perSecond = rateNow()
       if (left === 0 || !Number.isFinite(this.perSecond)) return
       const reserved = this.reserve(left)

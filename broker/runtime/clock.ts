@@ -114,7 +114,7 @@ function runRounds(): void {
     for (let round = 0; round < ROUNDS && due.length > 0; round++) {
       running = due
       due = []
-      for (at = 0; at < running.length; ) (running[at++] as () => void)()
+      for (at = 0; at < running.length;) (running[at++] as () => void)()
     }
   } finally {
     // If a callback has thrown, the other callbacks still run.

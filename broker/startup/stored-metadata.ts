@@ -79,7 +79,7 @@ async function applyFile(stored: StoredMetadata, files: Files, file: string, fro
   if (size === null) return
   const fd = files.open(file, 'read')
   try {
-    for (let position = 0; position < size; ) {
+    for (let position = 0; position < size;) {
       const buffer = Buffer.allocUnsafeSlow(Math.min(READ_BYTES, size - position))
       const length = wholeBytes(buffer.subarray(0, await files.read(fd, buffer, position)))
       if (length === 0) {

@@ -24,7 +24,7 @@ export class Frames {
   /** Returns the frames that the chunk completes, in memory of their own. Throws ERR_MALFORMED. */
   push(chunk: Buffer): Buffer[] {
     const frames: Buffer[] = []
-    for (let at = 0; at < chunk.length || this.#size === 0; ) {
+    for (let at = 0; at < chunk.length || this.#size === 0;) {
       const count = chunk.copy(this.#target, this.#filled, at)
       at += count
       this.#filled += count

@@ -138,7 +138,7 @@ async function describe(remote: Remote, flags: Flags): Promise<void> {
 
 async function partitionsOf(remote: Remote, name: string): Promise<{ topicId: string; partitions: Partition[] }> {
   const partitions: Partition[] = []
-  for (let cursor: Described['nextCursor'] = null; ; ) {
+  for (let cursor: Described['nextCursor'] = null; ;) {
     const response: Described = await remote.any(describeTopicPartitions, { topics: [{ name }], cursor })
     const [topic] = response.topics
     if (topic?.errorCode !== ErrorCode.NONE) {

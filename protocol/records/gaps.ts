@@ -5,7 +5,7 @@ import { BATCH_HEADER_BYTES, baseOffset, lastOffset, recordCount, sizeInBytes } 
 /** A lower bound of the first offset from `from` on that the batches skip, or Infinity. Stops at an incomplete batch. */
 export function firstGap(batches: Buffer, from: Offset): Offset {
   let next = from
-  for (let at = 0; batches.length - at >= BATCH_HEADER_BYTES; ) {
+  for (let at = 0; batches.length - at >= BATCH_HEADER_BYTES;) {
     const size = sizeInBytes(batches, at)
     if (size < BATCH_HEADER_BYTES || size > batches.length - at) break
     const base = baseOffset(batches, at)

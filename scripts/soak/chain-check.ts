@@ -94,7 +94,7 @@ async function readOn(cluster: LocalCluster, output: Output): Promise<void> {
   output.highWatermark = Number.POSITIVE_INFINITY
   if (leaderId < 0) return
   await withNode(cluster, leaderId, async connection => {
-    for (let fetchOffset = -1; fetchOffset < output.position; ) {
+    for (let fetchOffset = -1; fetchOffset < output.position;) {
       fetchOffset = output.position
       const topics = [{ topic, partitions: [{ partition, fetchOffset, partitionMaxBytes: 1 << 20 }] }]
       const request = { maxWaitMs: 0, minBytes: 0, isolationLevel: 1, sessionId: 0, sessionEpoch: -1, topics }

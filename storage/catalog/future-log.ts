@@ -83,7 +83,7 @@ export class FutureLog {
       diskSpace.note(bytes)
       if (diskSpace.isLow) throw new MoldauError('ERR_NO_SPACE', `log directory ${directory} has too little free space`)
     }
-    for (let previous = Number.POSITIVE_INFINITY; ; ) {
+    for (let previous = Number.POSITIVE_INFINITY; ;) {
       await this.#repaired(checked)
       const bytes = await this.#onTarget(() => this.copy.round(checked)).catch(error => {
         if (damageOf(error) === null) throw error

@@ -30,7 +30,7 @@ export function holdCompaction(log: Log): () => void {
 /** Whether a held log has a record at every offset of the range, and is going to keep them. */
 export async function isComplete(log: Log, from: Offset, upto: Offset): Promise<boolean> {
   if (beingCompacted.has(log)) return false
-  for (let next = from; next < upto; ) {
+  for (let next = from; next < upto;) {
     const { records, endOffset } = await log.read(next, { upto, maxBytes: READ_BYTES, minOneMessage: true })
     let count = 0
     for (const bytes of records) for (const at of batchesOf(bytes)) count += recordCount(bytes, at)

@@ -152,7 +152,7 @@ export class OpenFiles {
   /** Closes the idle files that were not used since the previous search. */
   closeUnused(nowMs: number): void {
     if (nowMs - this.#periodBeganMs < UNUSED_MS) return
-    for (let file = this.#idle.oldest; file !== null; ) {
+    for (let file = this.#idle.oldest; file !== null;) {
       const newer = file.newer ?? null
       if (file.usedIn !== this.#period) this.#evict(file)
       file = newer

@@ -72,7 +72,7 @@ function sendfileOf(call: CallC): Sendfile {
       const pages = pagesOf(fd, position, length)
       const start = position - (position % pageBytes)
       return readBytes => {
-        for (let from = pages?.indexOf(0) ?? -1; pages !== null && from >= 0; ) {
+        for (let from = pages?.indexOf(0) ?? -1; pages !== null && from >= 0;) {
           const cached = pages.findIndex((state, index) => index > from && state !== 0)
           const upto = cached < 0 ? Math.ceil((position + readBytes - start) / pageBytes) : cached
           call('I32', 'posix_fadvise', fd, start + from * pageBytes, (upto - from) * pageBytes, POSIX_FADV_DONTNEED)

@@ -195,7 +195,7 @@ export function* commitsOf(file: JournalBytes, pieceBytes = PIECE_BYTES): Genera
   }
   let previousEnd = HEADER_BYTES + (version === 1 ? 0 : OWNER_BYTES)
   let index = 0
-  for (let at = HEADER_BYTES; at + COMMIT_HEADER_BYTES < file.sizeInBytes; ) {
+  for (let at = HEADER_BYTES; at + COMMIT_HEADER_BYTES < file.sizeInBytes;) {
     const bytes = bytesAt(at, COMMIT_HEADER_BYTES)
     if (bytes.length < COMMIT_HEADER_BYTES) return
     const saltAt = bytes.indexOf(salt)
@@ -225,7 +225,7 @@ export function visitEntries(
   visit: (name: () => string, end: Offset, decode: (() => Entry) | null) => void
 ): void {
   const idBytes = version === 1 ? 0 : TOPIC_ID_BYTES
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const nameAt = at + 3
     const endAt = nameAt + bytes.readUInt16BE(at + 1)
     const placeAt = endAt + 8 + idBytes

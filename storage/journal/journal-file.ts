@@ -116,7 +116,7 @@ export class JournalFile {
   /** Writes one page at a time. A larger write would make the kernel cache the range as one large folio, all of which
    *  becomes dirty with each commit. */
   #grow(from: number, upto: number): void {
-    for (let at = from; at < upto; ) {
+    for (let at = from; at < upto;) {
       const count = roundUp(at + 1, PAGE_BYTES, upto) - at
       this.#files.writev(this.#fd, [ZEROS.subarray(0, count)], at)
       at += count

@@ -77,7 +77,7 @@ export async function mayHaveRecordsOf(
   sizeInBytes: number,
   topicIds: ReadonlySet<Uuid>
 ): Promise<boolean> {
-  for (let length = TAIL_BYTES; length < sizeInBytes; ) {
+  for (let length = TAIL_BYTES; length < sizeInBytes;) {
     const tail = await store.get(key, { position: sizeInBytes - length, length })
     if (tail?.length !== length) return tail !== null
     const needed = tail.readUInt32BE(length - LENGTH_BYTES) + LENGTH_BYTES

@@ -83,7 +83,7 @@ async function readAll(
   const { clock } = log.state.options
   let outcome: 'whole' | 'borrowed' = 'whole'
   let work = 0
-  for (let next = from; next < upto; ) {
+  for (let next = from; next < upto;) {
     const skipped = omitted.find(span => span.upto > next)
     if (skipped !== undefined && skipped.from <= next) {
       next = skipped.upto

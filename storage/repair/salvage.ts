@@ -31,7 +31,7 @@ const BATCH_BYTES_MAX = 128 * 1024 * 1024
 
 export async function* salvage(source: ByteSource, from = 0): AsyncGenerator<Piece> {
   const reader = new BatchReader(source)
-  for (let position = from; position < source.size; ) {
+  for (let position = from; position < source.size;) {
     const batch = await reader.batchAt(position)
     const length = batch?.length ?? (await reader.nextBatchAfter(position)) - position
     yield { position, length, batch }
@@ -85,7 +85,7 @@ class BatchReader {
     const upto = Math.min(position + length, this.#source.size)
     if (position < this.#start || upto > this.#start + this.#buffer.length) {
       const parts: Buffer[] = []
-      for (let end = position; end < upto; ) {
+      for (let end = position; end < upto;) {
         const part = await this.#source.read(end)
         if (part.length === 0) break
         parts.push(part)

@@ -188,7 +188,7 @@ async function writePieces(
   const handle = await fs.open(file, 'wx', FILE_MODE)
   try {
     // A write ends early when the disk becomes full, and only the next one reports that.
-    for (let rest = pieces.filter(each => each.length > 0); rest.length > 0; ) {
+    for (let rest = pieces.filter(each => each.length > 0); rest.length > 0;) {
       signal.throwIfAborted()
       rest = after(rest, (await handle.writev(rest)).bytesWritten)
     }
@@ -213,7 +213,7 @@ async function readRange(file: string, { position, length }: ByteRange = WHOLE):
     const stat = await handle.stat()
     if (stat.isDirectory()) return null
     const bytes = Buffer.allocUnsafe(Math.max(0, Math.min(length, stat.size - position)))
-    for (let filled = 0; filled < bytes.length; ) {
+    for (let filled = 0; filled < bytes.length;) {
       const { bytesRead } = await handle.read(bytes, filled, bytes.length - filled, position + filled)
       if (bytesRead === 0) throw storeFailure('the file became shorter while it was read')
       filled += bytesRead

@@ -168,7 +168,7 @@ export class MemoryStore implements ObjectStore {
 
   async *list(folder: string): AsyncGenerator<readonly StoreEntry[]> {
     const pageSize = this.#o.pageSize ?? 1000
-    for (let after = ''; ; ) {
+    for (let after = ''; ;) {
       const page = await this.#request('list', folder, () => this.#entries(folder, after).slice(0, pageSize))
       const last = page.at(-1)
       // Reversed, because callers must not rely on an order.

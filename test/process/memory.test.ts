@@ -106,7 +106,7 @@ function framesOf(socket: net.Socket, count: number, restMs: () => number = () =
     const onClose = () => reject(new Error(`closed after ${frames} of ${count} answers`))
     const onData = (chunk: Buffer) => {
       total += chunk.length
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         const taken = Math.min(missing === 0 ? 4 - head.length : missing, chunk.length - at)
         if (missing > 0) {
           missing -= taken
@@ -234,7 +234,7 @@ class Half {
 
   /** Resolves when the operating system has accepted this many more bytes. */
   async send(bytes: number): Promise<void> {
-    for (let left = Math.min(bytes, this.#left); left > 0; ) {
+    for (let left = Math.min(bytes, this.#left); left > 0;) {
       const count = Math.min(PIECE.length, left)
       left -= count
       this.#left -= count

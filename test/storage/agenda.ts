@@ -47,7 +47,7 @@ export class Agenda {
     }
     promise.then(settle, settle)
     let idle = 0
-    for (let call = 0; !isSettled; ) {
+    for (let call = 0; !isSettled;) {
       if (call >= calls) return false
       idle = this.#pending.length > 0 ? 0 : idle + 1
       assert(idle < 200, 'a promise never settles')

@@ -43,7 +43,7 @@ async function settle(o: GapOptions, range: DamagedRange): Promise<void> {
 
 /** A replica with the same gap calls it damaged while it asks the others. */
 async function ask({ log }: GapOptions, range: DamagedRange, source: Source) {
-  for (let from = Math.max(range.start.offset, log.localStartOffset); from < range.endOffset; ) {
+  for (let from = Math.max(range.start.offset, log.localStartOffset); from < range.endOffset;) {
     const copy = await copyOf(source, from, range.endOffset, 0, range.start.offset)
     if (copy.kind !== 'copy') return copy.kind
     if (!hasSameHistory(log, copy)) return 'different'

@@ -143,7 +143,7 @@ export class DeadLetters {
   ): Promise<string | null> {
     const { parts, groupId, partition, deadLetterTopics, settings, logger } = this.#o
     const source = { groupId, ...partition.topicPartition }
-    for (let at = 0; at < all.length; ) {
+    for (let at = 0; at < all.length;) {
       // The copies keep the original records from accumulating in `all`.
       let letters = all.slice(at, at + LETTERS_MAX).map(each => ({ ...each }))
       if (settings().copiesRecord) letters = await withOriginals(partition, parts.tiering.reads, letters)

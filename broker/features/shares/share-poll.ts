@@ -185,7 +185,7 @@ export class SharePoll extends Later<Fetched> implements Waiting {
 
   #readFrom(ready: readonly [Target, SharePartition][], firstIndex: number): void {
     const { request, context, session } = this.#plan
-    for (let index = firstIndex; index < ready.length && this.#recordsLeft > 0; ) {
+    for (let index = firstIndex; index < ready.length && this.#recordsLeft > 0;) {
       const [target, share] = ready[index] as [Target, SharePartition]
       const from = this.#deliveryOf(target)?.endOffset ?? 0
       if (share.isReading || !share.hasRecordsFrom(from)) {

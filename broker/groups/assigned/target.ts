@@ -78,7 +78,7 @@ export function assignIfDue<T>(
     // This assignment is obsolete if the assignment epoch has advanced meanwhile: the last member has left, or an
     // administrator has set the offsets (a seek).
     if (group.assignmentEpoch >= epoch) return true
-    for (let done = 0; done < WORK_PER_SLICE; ) {
+    for (let done = 0; done < WORK_PER_SLICE;) {
       const step = work.next()
       if (step.done) return group.targetHead.set('', { assignmentEpoch: epoch, assignmentTimestamp: now.wallMs })
       done += step.value
@@ -89,7 +89,7 @@ export function assignIfDue<T>(
   context.jobs.push({
     name: ASSIGNING,
     async work(job) {
-      for (let isDone = false; !isDone; ) {
+      for (let isDone = false; !isDone;) {
         await job.pause()
         const result = job.run(later => {
           isDone = slice(later)

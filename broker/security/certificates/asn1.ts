@@ -42,7 +42,7 @@ export class Asn1 {
   get children(): Asn1[] {
     if ((this.tag & CONSTRUCTED) === 0) throw damaged()
     const children: Asn1[] = []
-    for (let at = 0; at < this.content.length; ) {
+    for (let at = 0; at < this.content.length;) {
       const child = new Asn1(this.content.subarray(at), this.#depth + 1)
       children.push(child)
       at += child.encoded.length

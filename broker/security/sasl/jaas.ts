@@ -103,7 +103,7 @@ class Reader {
   }
 
   #read(): Token | null {
-    for (BLANK.lastIndex = this.#at; BLANK.test(this.#text); ) this.#at = BLANK.lastIndex
+    for (BLANK.lastIndex = this.#at; BLANK.test(this.#text);) this.#at = BLANK.lastIndex
     const at = this.#at
     if (at === this.#text.length) return null
     TOKEN.lastIndex = at

@@ -163,7 +163,7 @@ export class BrokerLoop {
 
   async #run(): Promise<void> {
     this.#isRunning = true
-    for (let failures = 0; this.#plan() !== undefined; ) {
+    for (let failures = 0; this.#plan() !== undefined;) {
       this.#wasAborted = false
       try {
         await whileSilent(this.#fetch(), () => this.#checkOverdue())

@@ -94,7 +94,7 @@ function* batchesIn(
       const got = readable(file, () => readSync(fd, buffer, 0, length, position))
       return buffer.subarray(0, got)
     }
-    for (let position = 0; position < size; ) {
+    for (let position = 0; position < size;) {
       const header = read(position, BATCH_HEADER_BYTES)
       const length = header.length === BATCH_HEADER_BYTES && magic(header, 0) === MAGIC ? sizeInBytes(header, 0) : 0
       if (length < BATCH_HEADER_BYTES || length > size - position) {

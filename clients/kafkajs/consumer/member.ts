@@ -297,7 +297,7 @@ export class Member implements GenerationOwner {
     let joining: Promise<Session | undefined> | undefined
     try {
       await Promise.race([this.#connect(), this.#ending.opened])
-      for (let failures = 0; !this.#isEnding; ) {
+      for (let failures = 0; !this.#isEnding;) {
         const startMs = Date.now()
         this.positions.noteTopics()
         joining = membership.join()

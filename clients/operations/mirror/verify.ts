@@ -52,7 +52,7 @@ export async function verifyMirror(remote: Remote, name: string, options: Verify
   await requireUpgraded(mirrorCluster(remote), name, 'compare a mirror with its source')
   const compared: Compared = new Map()
   let pass = await runPass(remote, name, options, compared)
-  for (let fruitless = 0; pass.gaps.length > 0 && fruitless < PAUSES_MS.length; ) {
+  for (let fruitless = 0; pass.gaps.length > 0 && fruitless < PAUSES_MS.length;) {
     const before = compared.size
     options.onProgress?.(`trying again: ${pass.gaps[0]}`)
     await pause(PAUSES_MS[fruitless]!)

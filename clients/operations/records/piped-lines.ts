@@ -94,7 +94,7 @@ export class PipedLines {
 
   /** Only the time spent waiting for the source counts. A failure of the pipe stays in `#next`. */
   async *#ready({ graceMs, bytesPerMs, bytesMax }: Limits): AsyncGenerator<Buffer> {
-    for (let bytes = 0, leftMs = graceMs; bytes < bytesMax && leftMs > 0; ) {
+    for (let bytes = 0, leftMs = graceMs; bytes < bytesMax && leftMs > 0;) {
       const startMs = performance.now()
       this.#next ??= this.#chunks.next()
       const result = await within(leftMs, this.#next).catch(() => undefined)

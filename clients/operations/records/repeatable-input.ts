@@ -24,7 +24,7 @@ interface PositionalFile {
 export function repeatableFile(file: PositionalFile, size: number): RepeatableInput {
   return {
     async *chunks() {
-      for (let position = 0; position < size; ) {
+      for (let position = 0; position < size;) {
         const memory = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, size - position))
         const { bytesRead } = await file.read(memory, 0, memory.length, position)
         if (bytesRead === 0) throw new MoldauError('ERR_INVALID_RECORD', 'the file became shorter while it was read')

@@ -60,7 +60,7 @@ export class Clients {
   async read(topic: Topic, from: Offset): Promise<TextRecord[]> {
     const courier = new Courier(this.#room, 'reader')
     const all: TextRecord[] = []
-    for (let position = from, end = await endOf(courier, topic); position < end; ) {
+    for (let position = from, end = await endOf(courier, topic); position < end;) {
       const fetched = await fetchRecords(courier, topic, position, RETRY_MS)
       all.push(...fetched.records)
       position = fetched.next
@@ -117,7 +117,7 @@ export class Clients {
     for (; ; await this.#rest()) {
       const producer = new TransactionalProducer(link.courier, 'copier', 2)
       if (!(await producer.initProducerId(TRANSACTION_MS, 'successor'))) continue
-      for (let position = await this.#position(link); ; ) {
+      for (let position = await this.#position(link); ;) {
         const { records, next } = await this.#orders(link.courier, position)
         const batchOf = (topic: Topic) =>
           producer.batchOf(topic, this.#drafts(records.map(each => outputOf(topic, each))))

@@ -18,7 +18,7 @@ export async function shrink<Fault>(
   let size = Math.ceil(kept.length / 2)
   while (size >= 1 && kept.length > 0) {
     let isShorter = false
-    for (let from = 0; from < kept.length && tries < mostTries; ) {
+    for (let from = 0; from < kept.length && tries < mostTries;) {
       const without = [...kept.slice(0, from), ...kept.slice(from + size)]
       tries++
       if (await fails(without)) {

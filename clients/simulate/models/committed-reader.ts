@@ -83,7 +83,7 @@ export class CommittedReader extends Stoppable {
   /** Reads from the beginning up to the high watermark. This includes waiting for open transactions to end. */
   async readAll(): Promise<Delivered[]> {
     const delivered: Delivered[] = []
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const fetched = await this.#fetch(position)
       position = this.#deliver(position, fetched, delivered)
       if (position >= fetched.highWatermark) return delivered

@@ -95,7 +95,7 @@ export class KafkajsWorkload {
 
   async #read(topic: string, partition: number): Promise<Map<Offset, string>> {
     const values = new Map<Offset, string>()
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const fetched = await fetchCommitted(this.#o.courier, { topic, partition }, position, POLL_MS)
       for (const { next, isDelivered, records } of committedBatchesOf(fetched)) {
         for (const { offset, value, timestamp } of isDelivered ? records : []) {

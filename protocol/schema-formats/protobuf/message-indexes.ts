@@ -25,7 +25,7 @@ export function readIndexes(bytes: Buffer): { path: number[]; length: number } |
 
 export function indexesOf(root: Container, type: MessageType): Uint8Array {
   const path: number[] = []
-  for (let inner: MessageType | undefined = type; inner !== undefined; ) {
+  for (let inner: MessageType | undefined = type; inner !== undefined;) {
     const outer: MessageType | undefined =
       inner.scope.parent === root.scope ? undefined : (inner.scope.parent?.type as MessageType)
     path.unshift(orderOf(outer ?? root).declaredFirst.indexOf(inner))

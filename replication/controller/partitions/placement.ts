@@ -120,7 +120,7 @@ export class Placement {
 
   #withFollowers(leader: Candidate, all: readonly Candidate[], replicationFactor: number): BrokerId[] {
     const chosen = [leader]
-    for (let last = leader; chosen.length < replicationFactor; ) {
+    for (let last = leader; chosen.length < replicationFactor;) {
       last.machine.replicas++
       last.rack.replicas++
       const others = all.filter(each => !chosen.includes(each))

@@ -93,7 +93,7 @@ export class Pipe {
   #received(bytes: Buffer, length: number): void {
     this.receivedBytes += length
     this.#socket.cork()
-    for (let at = 0; at < length; ) at = this.#size < 0 ? this.#readSize(bytes, at) : this.#readBody(bytes, at, length)
+    for (let at = 0; at < length;) at = this.#size < 0 ? this.#readSize(bytes, at) : this.#readBody(bytes, at, length)
     this.#socket.uncork()
   }
 

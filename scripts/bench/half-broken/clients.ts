@@ -123,7 +123,7 @@ export class PromptClient {
 
   async #read(partition: number): Promise<Set<string>> {
     const values = new Set<string>()
-    for (let fetchOffset = 0; ; ) {
+    for (let fetchOffset = 0; ;) {
       const topics = [{ topic: this.#topic, partitions: [{ partition, fetchOffset, partitionMaxBytes: 1 << 20 }] }]
       const { records, highWatermark } = await untilDone(`reading partition ${partition}`, async () => {
         const response = await this.#leaders

@@ -14,7 +14,7 @@ export function warmMemory(directory: string, bytes: number): void {
   try {
     unlinkSync(path)
     const chunk = Buffer.alloc(CHUNK_BYTES)
-    for (let written = 0; written < bytes; ) written += writeSync(fd, chunk)
+    for (let written = 0; written < bytes;) written += writeSync(fd, chunk)
   } finally {
     closeSync(fd)
   }

@@ -24,7 +24,7 @@ export async function sending(library: Library, row: SendRow): Promise<Workload>
     const stop = meter.start()
     const endMs = performance.now() + seconds * 1000
     const loop = async () => {
-      for (let nowMs = performance.now(); nowMs < endMs; ) {
+      for (let nowMs = performance.now(); nowMs < endMs;) {
         const sentMs = nowMs
         await send(Array.from({ length: row.recordsPerSend }, nextRecord))
         nowMs = performance.now()

@@ -83,7 +83,7 @@ async function compare(first: Side, second: Side, seconds: number): Promise<Outc
   const begin = (side: Side) => ({ ...side, cpuBefore: cpuSecondsOf(side.pid), slices: [] as Outcome[] })
   const measured = begin(first)
   const baseline = begin(second)
-  for (const endMs = performance.now() + seconds * 1000; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + seconds * 1000; performance.now() < endMs;) {
     for (const { stage, slices } of [measured, baseline, baseline, measured])
       slices.push(await stage.measure(SLICE_SECONDS))
   }

@@ -118,7 +118,7 @@ class TailReader {
     const now = performance.now()
     const records = decodeResponse(fetch, FETCH_VERSION, frame).body.responses[0]?.partitions[0]?.records
     if (!records) throw new Error('a fetch without records')
-    for (let at = 0; at + 12 <= records.length && at + sizeInBytes(records, at) <= records.length; ) {
+    for (let at = 0; at + 12 <= records.length && at + sizeInBytes(records, at) <= records.length;) {
       if (baseOffset(records, at) !== this.#next) {
         throw new Error(`a reader got offset ${baseOffset(records, at)} instead of ${this.#next}`)
       }

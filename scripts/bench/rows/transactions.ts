@@ -69,7 +69,7 @@ async function setUpCommits(scene: Scene, { producers, partitions, recordsPerBat
 function readerOf(pipe: Pipe, topic: string): () => Promise<Offset> {
   let fetchOffset = 0
   return async () => {
-    for (let hasRecord = false; !hasRecord; ) {
+    for (let hasRecord = false; !hasRecord;) {
       const topics = [{ topic, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1 << 20 }] }]
       const request = { maxWaitMs: 500, minBytes: 1, isolationLevel: READ_COMMITTED, topics }
       const result = (await ask(pipe, fetch, 12, request)).responses[0]?.partitions[0]

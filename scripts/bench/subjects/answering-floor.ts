@@ -96,7 +96,7 @@ export function answeringFloor({ files, syncs, truncateAt }: AnsweringOptions): 
       crc32c(chunk)
       // With a single file, one write takes all requests of the chunk.
       for (const fd of files.length === 1 ? [...files, ...journal] : journal) writeSync(fd, chunk)
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         if (left === 0) {
           left = requestBytes
           index = requests++ % files.length

@@ -26,7 +26,7 @@ let file = -1
  *  write takes all batches of the chunk. */
 function take(chunk: Buffer): void {
   crc32c(chunk)
-  for (let at = 0; at < chunk.length; ) {
+  for (let at = 0; at < chunk.length;) {
     const count = files.length === 1 ? chunk.length : Math.min(chunk.length - at, records - (written % records))
     writeSync(files[Math.floor(written / records) % files.length]!, chunk, at, count)
     at += count

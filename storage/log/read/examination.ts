@@ -64,7 +64,7 @@ export async function rangeAt(source: OpenSegment, rules: CheckRules, start: Bou
 async function firstDamaged(source: OpenSegment, rules: CheckRules, position: number): Promise<Boundary | null> {
   const { log, segment } = source
   const earlier = log.damage.of(segment).findLast(each => each.endPosition <= position)
-  for (let before = position; ; ) {
+  for (let before = position; ;) {
     const indexed = segment.offsetIndex.entryBefore(Infinity, before - 1)?.position ?? 0
     const isAfterDamage = earlier !== undefined && earlier.endPosition >= indexed
     const start = isAfterDamage ? boundaryAfter(earlier) : boundaryAt(segment, indexed)

@@ -36,7 +36,7 @@ test('tombstones stay while a replica is out of sync, and go afterwards', async 
   const valuesOfKey = async (node: SimNode): Promise<(string | null)[]> => {
     const { log, highWatermark: upto } = replicaOn(node)
     const values: (string | null)[] = []
-    for (let from = 0; from < upto; ) {
+    for (let from = 0; from < upto;) {
       const read = await world.until(
         Promise.resolve(log.read(from, { upto, maxBytes: 1e6, minOneMessage: true })),
         1000

@@ -59,7 +59,7 @@ export class Witness {
     const values: string[] = []
     await this.#courier.refresh()
     for (const partition of PARTITIONS) {
-      for (let position = 0, end = 1; position < end; ) {
+      for (let position = 0, end = 1; position < end;) {
         const fetched = await fetchCommitted(this.#courier, { topic: TOPIC, partition }, position, 1000)
         for (const { next, isDelivered, records } of committedBatchesOf(fetched)) {
           if (isDelivered) values.push(...Array.from(records, each => String(each.value)))

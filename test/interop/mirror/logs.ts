@@ -50,7 +50,7 @@ export async function logsOf(bootstrap: string, topic: string): Promise<Entry[][
   const ends = await offsetsOf(bootstrap, topic, 'end')
   const logOf = async (start: number, partition: number): Promise<Entry[]> => {
     const entries: Entry[] = []
-    for (let offset = start; offset < ends[partition]!; ) {
+    for (let offset = start; offset < ends[partition]!;) {
       const bytes = await fetchFrom(bootstrap, topic, partition, offset)
       for (const at of batch.batchesOf(bytes)) {
         entries.push(...entriesOf(bytes, at).filter(each => each.offset >= offset))

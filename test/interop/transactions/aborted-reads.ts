@@ -96,7 +96,7 @@ async function play(producers: Map<string, TransactionalProducer>, topic: string
 function storedWhen(bootstrap: string, topic: string, isReady: (values: string[]) => boolean): Promise<Stored[]> {
   return until(`the expected records of ${topic}`, 120_000, async () => {
     const stored: Stored[] = []
-    for (let fetchOffset = 0; ; ) {
+    for (let fetchOffset = 0; ;) {
       const topics = [{ topic, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1_000_000 }] }]
       // With this version of Fetch, only the leader returns records.
       const responses = await sendToEach(bootstrap, fetch, 10, { topics })

@@ -268,7 +268,7 @@ export class Site {
   /** The committed values by offset. */
   async read(place: Place): Promise<Map<number, string>> {
     const values = new Map<number, string>()
-    for (let position = 0; ; ) {
+    for (let position = 0; ;) {
       const leader = this.leaderOf(place)
       if (leader !== undefined && Math.max(position, leader.logStartOffset) >= leader.lastStableOffset) return values
       position = Math.max(position, leader?.logStartOffset ?? 0)

@@ -227,13 +227,13 @@ class Story {
   /** Reads a whole partition. Returns the bytes of each batch by its base offset. */
   async #readAll(connection: Connection, partition: number): Promise<Map<number, string>> {
     const found = new Map<number, string>()
-    for (let fetchOffset = 0; ; ) {
+    for (let fetchOffset = 0; ;) {
       const partitions = [{ partition, fetchOffset, partitionMaxBytes: 1 << 20 }]
       const request = { maxWaitMs: 0, minBytes: 0, maxBytes: 1 << 24, topics: [{ topic: TOPIC, partitions }] }
       const { responses } = await connection.send(fetch, 12, request)
       const records = responses[0]!.partitions[0]!.records as Buffer | null
       if (records === null || records.length === 0) return found
-      for (let at = 0; at < records.length; ) {
+      for (let at = 0; at < records.length;) {
         const end = at + 12 + records.readInt32BE(at + 8)
         const offset = Number(records.readBigInt64BE(at))
         if (end <= records.length) found.set(offset, records.toString('latin1', at, end))

@@ -159,7 +159,7 @@ export function put(log: Log, value: string): void {
 
 export async function valuesOf(log: Log): Promise<string[]> {
   const values: string[] = []
-  for (let from = 0; from < log.logEndOffset; ) {
+  for (let from = 0; from < log.logEndOffset;) {
     const read = await log.read(from, { maxBytes: 1 << 20, upto: log.logEndOffset, minOneMessage: true })
     for (const buffer of read.records) {
       for (const at of batchesOf(buffer)) values.push(...[...decodeRecords(buffer, at)].map(each => String(each.value)))

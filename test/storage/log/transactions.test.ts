@@ -62,7 +62,7 @@ function expectedOf(history: readonly Entry[]): { stable: number; offsets: numbe
 async function readCommitted(log: Log, start = 0, maxBytes = 700): Promise<number[]> {
   const upto = lastStableOffset(log.state, log.logEndOffset)
   const offsets: number[] = []
-  for (let from = start; from < upto; ) {
+  for (let from = start; from < upto;) {
     const read = await readForConsumer(log, from, { upto, maxBytes, minOneMessage: true })
     const records = committedRecords(Buffer.concat(read.records), abortedIn(log.state, from, read))
     offsets.push(...records.map(({ offset }) => offset))

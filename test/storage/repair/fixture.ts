@@ -56,7 +56,7 @@ export function storedIn({ log, files }: Pick<Replica, 'log' | 'files'>): Stored
 export async function readAround(log: Log, from = 0, maxBytes = 100_000) {
   const batches: Buffer[] = []
   const damaged: [number, number][] = []
-  for (let next = from; next < log.logEndOffset; ) {
+  for (let next = from; next < log.logEndOffset;) {
     try {
       const read = await log.read(next, { upto: log.logEndOffset, maxBytes, minOneMessage: true })
       if (read.endOffset <= next) throw new Error(`no progress at ${next}`)

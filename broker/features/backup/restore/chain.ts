@@ -47,7 +47,7 @@ export function chainOf(whole: readonly RemoteSegment[], [sequence, start, end]:
   const byEnd = new Map<Offset, RemoteSegment[]>()
   for (const each of usable) byEnd.set(each.endOffset, [...(byEnd.get(each.endOffset) ?? []), each])
   const segments: RemoteSegment[] = []
-  for (let next = usable[0]; next !== undefined; ) {
+  for (let next = usable[0]; next !== undefined;) {
     const { baseOffset, sequence: before } = next
     segments.push(next)
     next = baseOffset > start ? byEnd.get(baseOffset)?.find(each => each.sequence < before) : undefined

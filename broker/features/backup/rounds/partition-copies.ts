@@ -199,7 +199,7 @@ export class PartitionCopies {
     const { writer } = led
     const { partition } = writer
     const wantedEnd = partition.lastStableOffset
-    for (let isBehind = true; isBehind; ) {
+    for (let isBehind = true; isBehind;) {
       writer.checkLed()
       const wasUntidy = led.isUntidy
       led.isUntidy = true

@@ -118,7 +118,7 @@ export class PartitionEnd {
   async #write(packs: PackWriter, { from, level }: TailPlan, upto: Offset, check: () => void): Promise<KeptPiece[]> {
     const { partition } = this
     const written: KeptPiece[] = []
-    for (let baseOffset = from; baseOffset < upto; ) {
+    for (let baseOffset = from; baseOffset < upto;) {
       this.#checkLed()
       const { records, endOffset } = await partition.log.read(baseOffset, {
         upto,

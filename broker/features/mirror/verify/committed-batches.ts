@@ -24,7 +24,7 @@ export async function* committedBatches(
   from: Offset,
   upto: Offset
 ): AsyncGenerator<Buffer, void> {
-  for (let offset = from; offset < upto; ) {
+  for (let offset = from; offset < upto;) {
     const found = await read(offset)
     if (typeof found === 'number') {
       offset = found

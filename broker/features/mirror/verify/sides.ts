@@ -154,7 +154,7 @@ function sourceSide(running: RunningMirror, link: SourceLink, of: TopicPartition
     const topics = [
       { topic: of.topic, partitions: [{ partition: of.partition, fetchOffset, partitionMaxBytes: READ_BYTES }] }
     ]
-    for (let count = 0; count < EMPTY_ANSWERS_MAX; ) {
+    for (let count = 0; count < EMPTY_ANSWERS_MAX;) {
       job.check()
       // If compaction has removed all batches up to an open transaction, only read_uncommitted shows where the gap ends.
       const seeksGapEnd = count === 1

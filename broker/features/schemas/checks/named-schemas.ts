@@ -158,7 +158,7 @@ const places = { keyAt: 0, keyLength: -1, valueAt: 0, valueLength: -1 }
 
 function idHeaders(bytes: Buffer, from: number, end: number): typeof places {
   places.keyLength = places.valueLength = -1
-  for (let at = afterVarint(bytes, from); at < end && at < bytes.length; ) {
+  for (let at = afterVarint(bytes, from); at < end && at < bytes.length;) {
     const nameLength = lengthAt(bytes, at)
     const nameAt = afterVarint(bytes, at)
     const length = lengthAt(bytes, nameAt + Math.max(0, nameLength))

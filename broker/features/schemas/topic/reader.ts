@@ -108,7 +108,7 @@ export class TopicReader {
 
   async #follow(): Promise<void> {
     this.#isFollowing = true
-    for (let failures = 0; !this.#isClosed && this.leader !== null; ) {
+    for (let failures = 0; !this.#isClosed && this.leader !== null;) {
       const { leader } = this
       try {
         await this.#fetch(leader)
@@ -168,7 +168,7 @@ export class TopicReader {
       const start = await this.#offsetAt(EARLIEST, { nodeId, epoch: -1 }, DEBUGGING_CONSUMER)
       reading.offset ||= start
     }
-    for (let fetchOffset = -1; fetchOffset < reading.offset; ) {
+    for (let fetchOffset = -1; fetchOffset < reading.offset;) {
       fetchOffset = reading.offset
       const partitions = [
         { partition: 0, fetchOffset, lastFetchedEpoch: reading.epoch, partitionMaxBytes: FETCH_BYTES }

@@ -71,7 +71,7 @@ export class TopicWriter {
   async append(reading: Reading, entries: readonly Entry[], deadlineMs: number): Promise<boolean> {
     const { clock, random } = this.#o
     let offset = reading.offset
-    for (let first = 0; first < entries.length; ) {
+    for (let first = 0; first < entries.length;) {
       const writer = random.uuid()
       const records = firstBatch(entries, first).map(each => recordOf(each, writer, clock.nowMs()))
       if (reading.offset !== offset) return false

@@ -67,7 +67,7 @@ export function acknowledge(
         errorMessage: `offset ${lastOffset} has not been delivered by this leader`
       }
     }
-    for (let first = Math.max(firstOffset, window.startOffset); first <= lastOffset; ) {
+    for (let first = Math.max(firstOffset, window.startOffset); first <= lastOffset;) {
       const range = window.ranges.from(first)
       const { status } = range
       if (range.first > first || status.kind !== 'acquired' || status.memberId !== memberId) {

@@ -91,7 +91,7 @@ function readRanges(cursor: Cursor): Range<StoredStatus>[] {
     timeMs += cursor.varlong()
     return { kind: 'delayed', deliveryCount, deliverySize, cause, notBeforeMs: timeMs, bytes: 0 }
   }
-  for (let offset = 0; cursor.remaining > 0; ) {
+  for (let offset = 0; cursor.remaining > 0;) {
     const first = offset + cursor.varlong()
     const distance = cursor.varlong()
     const last = distance < 0 ? NEVER : first + distance

@@ -104,7 +104,7 @@ export class Window {
 
   /** Calls `visit` for each unfinished part of the offsets from `first` to `last`. `visit` may change that part. */
   forEachPart(first: Offset, last: Offset, visit: (first: Offset, last: Offset, status: Status) => void): void {
-    for (let offset = first; offset <= last; ) {
+    for (let offset = first; offset <= last;) {
       const range = this.#ranges.from(offset)
       if (range.first > last) return
       const partLast = Math.min(last, range.last)

@@ -127,7 +127,7 @@ export class RemoteReads implements StoreReads {
     o: ReadOptions,
     deadlineMs = this.#parts.clock.monotonicMs() + WAIT_MS_MAX
   ): Promise<ReadResult & Partial<Pick<RemoteRecords, 'aborted'>>> {
-    for (let from = offset; ; ) {
+    for (let from = offset; ;) {
       if (!isRemote(partition, from)) {
         const local = await readLocal(partition, from, o)
         if (local !== null) return local

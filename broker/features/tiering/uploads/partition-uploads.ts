@@ -101,7 +101,7 @@ export class PartitionUploads {
         this.remote.suspectGarbage()
         return false
       })
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       if (failures.length === 0) await succeeds(deletions.run(() => this.#expire()))
       isBusy = await succeeds(uploads.run(() => this.#upload()))
     }
@@ -128,7 +128,7 @@ export class PartitionUploads {
     if (!this.remote.isLed) return false
     await this.#local.measure(this.#pendingOffset(this.remote.current))
     this.#retain([])
-    for (let read = null; ; ) {
+    for (let read = null; ;) {
       const start = this.#partition.logStartOffset
       const list = this.remote.current.lists.find(each => each.endOffset > start)
       const isKnown = this.#oldest?.baseOffset === list?.baseOffset && (this.#oldest?.endOffset ?? 0) > start

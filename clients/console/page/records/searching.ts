@@ -79,7 +79,7 @@ export function useSearch({ topic, question }: RecordsProps, keeping: Keeping) {
     setError(null)
     const asked = direction === 'older' ? olderQuery(question) : apiQuery(question)
     try {
-      for (let limit = PAGE; limit > 0 && latest.current[direction]?.cursor !== null; ) {
+      for (let limit = PAGE; limit > 0 && latest.current[direction]?.cursor !== null;) {
         const query = queryText({ ...asked, limit, cursor: latest.current[direction]?.cursor ?? undefined })
         const page = await get<RecordPage>(`topics/${encodeURIComponent(topic)}/records${query}`, signal)
         signal.throwIfAborted()

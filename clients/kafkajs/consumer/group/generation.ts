@@ -176,7 +176,7 @@ export class Generation {
   async #locateAll(onDelay: () => void): Promise<void> {
     const { positions, settings } = this.#owner
     const missing = () => this.partitions.filter(each => each.needsPosition && !each.isRevoked && !each.buffer.isInUse)
-    for (let failures = 0; !this.isEnding && missing().length > 0; ) {
+    for (let failures = 0; !this.isEnding && missing().length > 0;) {
       const partitions = missing()
       await this.commits.inOrder(() => positions.locate(partitions, this.commits))
       const found = partitions.filter(each => !each.needsPosition)

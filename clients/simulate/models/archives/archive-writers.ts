@@ -39,7 +39,7 @@ export async function writeTransactions(o: WriterOptions, protocol: Protocol): P
   const idle = (ms: number): Promise<void> => pause(clock, Math.min(random.below(ms) * rest, 5000))
   while (!isStopping()) {
     const producer = new TransactionalProducer(courier, archive.topic, protocol)
-    for (let isWell = await producer.init(TRANSACTION_TIMEOUT_MS); isWell && !isStopping(); ) {
+    for (let isWell = await producer.init(TRANSACTION_TIMEOUT_MS); isWell && !isStopping();) {
       isWell = await producer.addPartition(archive.topic)
       for (let left = 1 + random.below(4); isWell && left > 0; left--) {
         isWell = await producer.send(archive.topic, producer.batchOf(archive.topic, recordsOf(courier)))

@@ -30,7 +30,7 @@ export class Replayer {
 
   async run(rest: number, isStopping: () => boolean): Promise<void> {
     const { clock, random } = this.#courier.room
-    for (let position = 0; !isStopping() && !this.#archive.watched.isDeleted; ) {
+    for (let position = 0; !isStopping() && !this.#archive.watched.isDeleted;) {
       const { next, isAtEnd } = await this.#read(position, random.below(2))
       position = !isAtEnd ? next : random.below(2) * random.below(next + 1)
       await pause(clock, Math.min(random.below(isAtEnd ? 3000 : 600) * rest, 20_000))
@@ -41,7 +41,7 @@ export class Replayer {
   /** Reads everything with both isolation levels. */
   async readAll(): Promise<void> {
     for (const isolationLevel of [0, READ_COMMITTED]) {
-      for (let read = { next: 0, isAtEnd: false }; !read.isAtEnd; ) read = await this.#read(read.next, isolationLevel)
+      for (let read = { next: 0, isAtEnd: false }; !read.isAtEnd;) read = await this.#read(read.next, isolationLevel)
     }
     this.#courier.close()
   }

@@ -177,7 +177,7 @@ export class Application extends Stoppable {
 
   async #pause(ms: number): Promise<void> {
     const { clock } = this.#o.room
-    for (let leftMs = ms; leftMs > 0 && !this.isStopping; ) {
+    for (let leftMs = ms; leftMs > 0 && !this.isStopping;) {
       const speed = clock.monotonicMs() < this.#hurry.untilMs ? this.#hurry.speed : 1
       const napMs = Math.min(NAP_MS, Math.ceil(leftMs / speed))
       await pause(clock, napMs)

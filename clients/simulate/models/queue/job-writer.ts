@@ -52,7 +52,7 @@ export class JobWriter {
     const { clock } = courier.room
     while (!isStopping()) {
       const producer = new TransactionalProducer(courier, JOBS_TOPIC, 0)
-      for (let isWell = await producer.init(TRANSACTION_TIMEOUT_MS); isWell && !isStopping(); ) {
+      for (let isWell = await producer.init(TRANSACTION_TIMEOUT_MS); isWell && !isStopping();) {
         const commits = !dice.isOneIn(3)
         const jobs = this.#drawJobs(false).map(job => (commits ? job : { ...job, value: Buffer.from('aborted') }))
         isWell = await producer.addPartition(JOBS_TOPIC)

@@ -325,7 +325,7 @@ test('a restore goes on after its broker was killed, at each of its steps', long
   const bucket = await copyOfLost(t)
   const site = await Site.start(t, bucket)
   const kinds: string[] = []
-  for (let isDone = false; !isDone; ) {
+  for (let isDone = false; !isDone;) {
     const { channel } = site.services
     const send = channel.alterPartition.bind(channel)
     const killed = new Promise<false>(resolve => {

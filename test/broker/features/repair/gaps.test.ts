@@ -47,7 +47,7 @@ for (const [how, offsets] of [
 
   test(`the scrub finds a ${how} segment`, async t => {
     const { log } = await withGap(how)
-    for (const pass = new LogScrub(log, 0); !pass.isDone; ) await pass.step(Buffer.alloc(300))
+    for (const pass = new LogScrub(log, 0); !pass.isDone;) await pass.step(Buffer.alloc(300))
     t.equal(String(log.gaps.map(({ start, endOffset }) => [start.offset, endOffset - 1])), offsets)
   })
 }

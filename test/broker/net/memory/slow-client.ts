@@ -55,7 +55,7 @@ export class SlowClient {
   #read(chunk: Buffer): void {
     this.#mayRead -= chunk.length
     if (this.#mayRead <= 0) this.#stream.pause()
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const count = Math.min(this.#missingBytes || SIZE_BYTES - this.#size.length, chunk.length - at)
       if (this.#missingBytes > 0) {
         this.#missingBytes -= count

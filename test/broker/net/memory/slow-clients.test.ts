@@ -37,7 +37,7 @@ async function quiet(world: TestBroker): Promise<void> {
       (sum, each) => sum + each.sender.movedBytes() + each.buffer.movedBytes(),
       0
     )
-  for (let still = 0, before = -1; still < 100; ) {
+  for (let still = 0, before = -1; still < 100;) {
     await new Promise(setImmediate)
     checkMemory(world.broker.memory)
     const now = moved()

@@ -92,7 +92,7 @@ export class Command {
 
   #read(bytes: Buffer): void {
     if (this.#instance.machine.isDead) return
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const end = bytes.indexOf(NEWLINE, at)
       const [partition, offset, value] = nameOf(bytes.subarray(at, end)).split(' ')
       this.printed.add(Number(partition), Number(offset), value!)

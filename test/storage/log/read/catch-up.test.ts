@@ -72,7 +72,7 @@ test('consumers that read old segments get every batch complete, whatever maximu
   const { log, batches } = await coldLog(MIXED)
   t.ok([...log.state.segments].length > 2)
   const readers = [1, 65_000, 600_000, 1_000_000, 9_000_000].map(maxBytes => new CatchingUp(log, maxBytes))
-  for (let read = 1; read > 0; ) {
+  for (let read = 1; read > 0;) {
     const sizes = await Promise.all(readers.map(each => each.next()))
     for (const each of readers) each.letGo()
     read = Math.max(...sizes)

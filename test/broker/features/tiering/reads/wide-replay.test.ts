@@ -41,7 +41,7 @@ const checksumOf = (pieces: readonly Buffer[], before = 0): number =>
 /** Returns the checksum of each partition's bytes. As in Kafka's consumer, a partition with records goes to the end. */
 async function consume({ reads, clock }: Reader, partitions: TieredPartition[], o: Fetches): Promise<number[]> {
   const places = partitions.map(partition => ({ partition, next: 0, checksum: 0 }))
-  for (const order = new Set(places); order.size > 0; ) {
+  for (const order = new Set(places); order.size > 0;) {
     const waits = new StoreWaits(reads)
     let leftBytes = o.responseBytes
     for (const place of [...order]) {

@@ -34,7 +34,7 @@ async function createPlain(cluster: TieredCluster, node: SimNode): Promise<void>
 
 async function readCommitted(cluster: TieredCluster): Promise<string[]> {
   const values: string[] = []
-  for (let from = 0; from < cluster.leader.lastStableOffset; ) {
+  for (let from = 0; from < cluster.leader.lastStableOffset;) {
     const { records, abortedTransactions } = await cluster.fetch(from, READ_COMMITTED)
     values.push(...committedRecords(records!, abortedTransactions ?? []).map(each => String(each.value).trim()))
     for (const at of batchesOf(records!)) from = lastOffset(records!, at) + 1

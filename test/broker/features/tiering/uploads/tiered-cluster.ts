@@ -159,7 +159,7 @@ export class TieredCluster {
   /** The values from the log start to the high watermark, as a consumer gets them. */
   async consume(): Promise<string[]> {
     const values: string[] = []
-    for (let fetchOffset = this.leader.logStartOffset, tries = 0; fetchOffset < this.leader.highWatermark; ) {
+    for (let fetchOffset = this.leader.logStartOffset, tries = 0; fetchOffset < this.leader.highWatermark;) {
       const { errorCode, records } = await this.fetch(fetchOffset)
       assert(errorCode === 0 && ++tries < 1000, `error ${errorCode} at offset ${fetchOffset}`)
       for (const at of batchesOf(records!)) {
