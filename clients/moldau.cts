@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 // The command `moldau`. It enlarges libuv's thread pool, because the default of four threads is too few to sync many
-// logs. The size is fixed when the pool is first used, and in Node 20 loading an ES module already uses it. Therefore
-// this file is CommonJS.
+// logs. The size is fixed when the pool is first used, and loading an ES module may already use it. Therefore this
+// file is CommonJS.
 process.env.UV_THREADPOOL_SIZE ??= '16'
 
 type Run = (load: NodeJS.Require, file: string) => void
@@ -28,22 +28,16 @@ function compiled(): Run | null {
   }
 }
 
-/** Node 22 and later cache compiled code in the temporary directory. */
-interface WithCompileCache {
-  enableCompileCache?(): unknown
-  flushCompileCache?(): void
-}
-
 const whole = `${__dirname}/whole.cjs`
 
 /** Loads the script alone, which is all that the packed package has. Returns null if the build could not make it. */
 function uncompiled(): Run | null {
   if (!require('node:fs').existsSync(whole)) return null
-  const modules: WithCompileCache = require('node:module')
-  modules.enableCompileCache?.()
+  const modules = process.getBuiltinModule('node:module')
+  modules.enableCompileCache()
   const loaded = require(whole)
   // A broker changes flags of V8, and the next process would reject code that is stored after that.
-  modules.flushCompileCache?.()
+  modules.flushCompileCache()
   return loaded
 }
 

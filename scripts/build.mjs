@@ -12,7 +12,6 @@ import { createRequire, isBuiltin } from 'node:module'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import { deflateSync } from 'node:zlib'
 
 const root = resolve(dirname(fileURLToPath(import.meta.url)), '..')
 const target = join(root, 'build')
@@ -48,7 +47,7 @@ function filesUnder(directory) {
   return fs
     .readdirSync(directory, { recursive: true, withFileTypes: true })
     .filter(each => each.isFile())
-    .map(each => relative(directory, join(each.parentPath ?? each.path, each.name)))
+    .map(each => relative(directory, join(each.parentPath, each.name)))
     .sort()
 }
 
@@ -178,15 +177,14 @@ async function removeUnusedDeclarations() {
 
 /** What applications import, and its types. The code is CommonJS, which every test runner and bundler takes. */
 async function buildEntries(build) {
-  const zstd = replacing(/zstd-package\.js$/, containedZstd)
   const lazyQueue = replacing(/queue[\\/]queue\.js$/, () => ({
     contents: "export const queue = (topics, options) => require('./queue.cjs').queue(topics, options)"
   }))
-  await buildEntry(build, 'clients/kafkajs/index.js', 'kafkajs', [zstd, onlyUsedApis])
+  await buildEntry(build, 'clients/kafkajs/index.js', 'kafkajs', [onlyUsedApis])
   writeKafkajsTypes()
   for (const file of ['register.cjs', 'register.d.cts'])
     fs.copyFileSync(join(aside, 'clients/kafkajs/hooks', file), join(aside, 'bin', file))
-  await buildEntry(build, 'clients/queue/index.js', 'queue', [zstd, builtInsWithoutRequire])
+  await buildEntry(build, 'clients/queue/index.js', 'queue', [builtInsWithoutRequire])
   writeExports('queue', 'clients/queue/index.js', ['queue'])
   await buildEntry(build, 'clients/entry.js', 'entry', [lazyQueue, builtInsWithoutRequire])
   writeExports('entry', 'clients/index.js', ['queue', 'startBroker', 'startCluster'])
@@ -238,21 +236,6 @@ const builtInsWithoutRequire = {
     onLoad({ filter: /./, namespace: 'built-in' }, ({ path }) => ({
       contents: `module.exports = process.getBuiltinModule('${path}')`
     }))
-  }
-}
-
-/** In place of protocol/records/zstd-package.ts. Before Node 22.15, a bundled application has no other zstd. */
-function containedZstd() {
-  const resolveDir = dirname(createRequire(join(root, 'package.json')).resolve('@bokuweb/zstd-wasm'))
-  const deflated = deflateSync(fs.readFileSync(join(resolveDir, 'zstd.wasm'))).toString('base64')
-  return {
-    resolveDir,
-    contents: `/*! Contains @bokuweb/zstd-wasm (MIT licence), a build of Meta's Zstandard (BSD licence). */
-      export const zstdPackage = () => ({
-        wasm: require('./module.js').Module,
-        code: require('node:zlib').inflateSync(Buffer.from('${deflated}', 'base64')),
-        compress: require('./simple/compress.js').compress
-      })`
   }
 }
 

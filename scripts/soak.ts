@@ -79,7 +79,7 @@ async function child(stride: number): Promise<void> {
     break
   }
   await sent
-  process.disconnect()
+  process.disconnect?.()
 }
 
 /** Returns the commit, with a mark if there are uncommitted changes. Without a repository, returns the version. */

@@ -39,7 +39,6 @@ const ROOMS: Record<string, readonly string[]> = {
     'storage/files/private-directory.ts',
     'storage/files/spare-descriptors.ts',
     'storage/store/directory-store.ts',
-    'protocol/records/zstd-package.ts',
     'broker/net/plain-socket.ts',
     'clients/cli.ts',
     'clients/'

@@ -5,8 +5,7 @@ import { isFailure } from '../../protocol/failure.ts'
 
 /** A response, or the error code if there is no response. */
 export type Outcome<T> =
-  | { readonly errorCode: 0; readonly response: T }
-  | { readonly errorCode: number; readonly response: null }
+  { readonly errorCode: 0; readonly response: T } | { readonly errorCode: number; readonly response: null }
 
 export function refuse(errorCode: number): Promise<{ readonly errorCode: number; readonly response: null }> {
   return Promise.resolve({ errorCode, response: null })

@@ -192,7 +192,7 @@ export function opened<S extends net.Socket>(socket: S): S {
 }
 
 export function connectPlain(host: string, port: number, find?: FindAddresses): ByteStream {
-  return opened(plainSocket({ noDelay: true })).connect({ host, port, noDelay: true, lookup: lookupOption(find) })
+  return opened(plainSocket({ noDelay: true })).connect({ host, port, lookup: lookupOption(find) })
 }
 
 export const nodeNetwork: Network & Required<Pick<Network, 'isFree'>> = {

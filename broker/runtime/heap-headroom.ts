@@ -2,8 +2,7 @@
 // buffers allocated since the last one together reach a limit, which is a multiple of the live objects. A broker has
 // only about 20 MB of live objects, so a few megabytes of short-lived buffers reach that limit. With compressed batches,
 // those collections would take a third of the CPU. This room costs tens of megabytes, so a broker with little traffic
-// does without it, and also keeps its young generation small. A broker that needs the room also gets its code optimized
-// sooner.
+// does without it, and also keeps its young generation small.
 import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks'
 
 const MIB = 1024 * 1024
@@ -30,10 +29,6 @@ const PRESSURE_MAX = 20
 const QUIET_MS = 60_000
 /** A small young generation would save little beside more live objects than this. */
 const SMALL_HEAP_BYTES = 48 * MIB
-/** The bytes of bytecode that a function runs between two of V8's decisions about optimizing it. A request passes through
- *  hundreds of short functions. With V8's default of 67,584, most of them would stay slow for minutes at a thousand
- *  requests a second. Only Node 20 has this flag; later versions have a quicker compiler for such functions. */
-const INTERRUPT_BUDGET = 4000
 
 interface Live {
   readonly bytes: number
@@ -72,7 +67,6 @@ let pressure: HeapPressure | null = null
 let live: Live = { bytes: 0, isLittle: true }
 let currentPercent = 0
 let isSmall = false
-let optimizesEarly = false
 /** The flags hold for all threads, but only this thread's collections are counted. So the heap has room while others run. */
 let otherThreads = 0
 
@@ -123,10 +117,6 @@ function setFlags(): void {
   const percent = wantsSmall ? PERCENT_SMALL : growthPercent(live.bytes)
   if (percent !== currentPercent) setFlagsFromString(`--heap-growing-percent=${percent}`)
   currentPercent = percent
-  if (pressure?.needsRoom && !optimizesEarly) {
-    optimizesEarly = true
-    if (process.versions.v8.startsWith('11.3.')) setFlagsFromString(`--interrupt-budget=${INTERRUPT_BUDGET}`)
-  }
   if (wantsSmall === isSmall) return
   isSmall = wantsSmall
   // With this flag, the next full collection shrinks the young generation. The factor 1 keeps it from growing again.

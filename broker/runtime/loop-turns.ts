@@ -2,15 +2,13 @@
 // handled. Measuring costs about 0.3 us per turn and does not wake an idle loop. The wall clock is not exact enough,
 // because it also advances while other processes use the processor.
 import { performance } from 'node:perf_hooks'
-import { NodeFiles } from '../../storage/files/files-node.ts'
 
 /** Where the measurements come from: `systemLoop`, or another source in tests. All values are in milliseconds. */
 export interface LoopSource {
   monotonicMs(): number
   /** Total time in which the loop has waited for events. */
   idleMs(): number
-  /** Processor time that the thread of the event loop has used. If the system reports it only for the whole process,
-   *  that value is returned. */
+  /** Processor time that the thread of the event loop has used. */
   cpuMs(): number
   /** Calls `fn` once in every turn until it is cancelled. Does not wake an idle event loop. */
   everyTurn(fn: () => void): { cancel(): void }
@@ -123,14 +121,12 @@ export class LoopTurns {
   }
 }
 
-let readCpuMs: (() => number) | null = null
-
 export const systemLoop: LoopSource = {
   monotonicMs: () => performance.now(),
   idleMs: () => performance.nodeTiming.idleTime,
   cpuMs: () => {
-    readCpuMs ??= cpuSource()
-    return readCpuMs()
+    const { user, system } = process.threadCpuUsage()
+    return (user + system) / 1000
   },
   everyTurn(fn) {
     let isCancelled = false
@@ -146,24 +142,5 @@ export const systemLoop: LoopSource = {
         isCancelled = true
       }
     }
-  }
-}
-
-/** Linux reports three numbers for each thread: nanoseconds run, nanoseconds waited for a processor, time slices. On
- *  other systems, Node 20 reports processor time only for the whole process. */
-function cpuSource(): () => number {
-  const wholeProcess = (): number => {
-    const { user, system } = process.cpuUsage()
-    return (user + system) / 1000
-  }
-  const files = new NodeFiles()
-  try {
-    const fd = files.open('/proc/thread-self/schedstat', 'read')
-    // Room for the first number only. A buffer that is not filled costs a second read.
-    const account = Buffer.alloc(19)
-    const ranMs = (): number => Number.parseInt(account.toString('latin1', 0, files.readSync(fd, account, 0)), 10) / 1e6
-    return ranMs() > 0 ? ranMs : wholeProcess
-  } catch {
-    return wholeProcess
   }
 }

@@ -25,8 +25,7 @@ export interface ApiResponse {
 }
 
 export type ToThread =
-  | (ApiRequest & { readonly id: number })
-  | { readonly ends: RunningReplay; readonly reason: string }
+  (ApiRequest & { readonly id: number }) | { readonly ends: RunningReplay; readonly reason: string }
 export type FromThread = ApiResponse & { readonly id: number; readonly replays: readonly RunningReplay[] }
 
 /** Returns why the sender of a request may not go on with a replay, or null. */

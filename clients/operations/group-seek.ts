@@ -27,8 +27,7 @@ import { discardedEndOf, discardText, jobsText, unfinishedJobs } from './unfinis
 
 /** A distance from the committed offset. */
 export type Shift =
-  | { readonly kind: 'records'; readonly count: number }
-  | { readonly kind: 'time'; readonly ms: number }
+  { readonly kind: 'records'; readonly count: number } | { readonly kind: 'time'; readonly ms: number }
 
 /** Where to move the group: either `to` or `by` is set. Without `topic`, all partitions of the group's topics
  *  are moved. */

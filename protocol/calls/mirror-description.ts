@@ -74,14 +74,7 @@ export interface PromotedTopic {
  * - old-format: the next records are in a format from before Kafka 0.11
  */
 export type StopReason =
-  | 'truncated'
-  | 'recreated'
-  | 'dropped'
-  | 'compacted'
-  | 'lost-marker'
-  | 'reversing'
-  | 'diverged'
-  | 'old-format'
+  'truncated' | 'recreated' | 'dropped' | 'compacted' | 'lost-marker' | 'reversing' | 'diverged' | 'old-format'
 
 export interface Stop {
   readonly reason: StopReason

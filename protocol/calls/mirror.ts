@@ -173,8 +173,7 @@ export interface Verified {
 }
 
 export type VerifyState =
-  | { readonly isDone: false; readonly progress: string }
-  | { readonly isDone: true; readonly result: Verified }
+  { readonly isDone: false; readonly progress: string } | { readonly isDone: true; readonly result: Verified }
 
 /** `what` completes "cannot". */
 export function oldNodeRefusal(node: string, what: string): string {

@@ -223,7 +223,7 @@ export function sealBatch(draft: Omit<BatchDraft, 'records'>, header: BatchFrame
 
 /** Returns a copy of the batch in another codec. Throws ERR_TOO_LARGE if it decompresses to more than `maxBytes`. */
 export function withCodec(batch: Buffer, codec: Codec, maxBytes = MAX_DECOMPRESSED_BYTES): Buffer {
-  const { payload } = new RecordCursor(batch, 0, { maxBytes, isBorrowed: codec === 'none' })
+  const { payload } = new RecordCursor(batch, 0, { maxBytes })
   const copy = Buffer.concat([batch.subarray(0, BATCH_HEADER_BYTES), compress(codec, payload)])
   setCodec(copy, codec)
   return copy

@@ -27,8 +27,7 @@ export function compress(codec: Codec, bytes: Buffer, level?: number): Buffer {
   }
 }
 
-/** With `isBorrowed`, the result is valid only until the next compression or decompression. */
-export function decompress(codec: Codec, bytes: Buffer, maxBytes: number, isBorrowed = false): Buffer {
+export function decompress(codec: Codec, bytes: Buffer, maxBytes: number): Buffer {
   switch (codec) {
     case 'none':
       return bytes
@@ -39,7 +38,7 @@ export function decompress(codec: Codec, bytes: Buffer, maxBytes: number, isBorr
     case 'lz4':
       return decompressLz4(bytes, maxBytes)
     case 'zstd':
-      return decompressZstd(bytes, maxBytes, isBorrowed)
+      return decompressZstd(bytes, maxBytes)
   }
 }
 

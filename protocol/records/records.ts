@@ -40,8 +40,6 @@ export interface DecodeLimits {
   readonly fromOffset?: Offset
   /** Records with another key are skipped likewise. */
   readonly key?: Uint8Array | undefined
-  /** True if the caller uses the records only until the next compression or decompression, which saves a copy. */
-  readonly isBorrowed?: boolean
   /** The records of the batch, if the caller has decompressed them. */
   readonly payload?: Buffer | undefined
 }
@@ -89,7 +87,7 @@ export class RecordCursor {
     const isPlain = codec === 'none' || (this.#count === 0 && body.length === 0)
     this.payload = isPlain
       ? body
-      : (limits.payload ?? decompress(codec, body, limits.maxBytes ?? MAX_DECOMPRESSED_BYTES, limits.isBorrowed))
+      : (limits.payload ?? decompress(codec, body, limits.maxBytes ?? MAX_DECOMPRESSED_BYTES))
   }
 
   /** Moves to the next record. Returns false after the last record. Throws if extra bytes follow the last record. */

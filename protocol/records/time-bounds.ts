@@ -55,7 +55,7 @@ export class BoundsReader {
     if (isControl(buffer, at) || recordCount(buffer, at) === 0) return EMPTY_BOUNDS
     if (timestampTypeOf(buffer, at) === 'LogAppendTime') return [maxTimestamp(buffer, at), maxTimestamp(buffer, at)]
     try {
-      const cursor = new RecordCursor(buffer, at, { maxBytes: DECOMPRESSED_BYTES_MAX, isBorrowed: true })
+      const cursor = new RecordCursor(buffer, at, { maxBytes: DECOMPRESSED_BYTES_MAX })
       this.#bytes += cursor.payload.length
       const [min, max] = deltasOf(cursor, recordCount(buffer, at))
       const base = baseTimestamp(buffer, at)

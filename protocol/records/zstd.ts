@@ -1,7 +1,7 @@
-// Zstandard frames. The size of a frame's content is checked against the limit before an engine (zstd-engines.ts)
-// allocates memory for it.
+// Zstandard frames. The size of a frame's content is checked against the limit before node:zlib allocates memory
+// for it.
+import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib'
 import { MoldauError } from '../failure.ts'
-import { type Decompress, decompressOfSystem, type Engine, engineInWasm, engineOfNode } from './zstd-engines.ts'
 
 const MAGIC = 0xfd2fb528
 const SKIPPABLE = 0x184d2a50
@@ -22,33 +22,20 @@ function tooLarge(): MoldauError {
   return new MoldauError('ERR_TOO_LARGE', 'zstd: more bytes than the limit allows')
 }
 
-let engine = engineOfNode()
-let fastest = engine?.decompress
-
-function loaded(): Engine {
-  engine ??= engineInWasm()
-  return engine
-}
-
 export function compressZstd(bytes: Buffer, level = DEFAULT_LEVEL): Buffer {
-  return loaded().compress(bytes, level)
-}
-
-export function decompressZstd(bytes: Buffer, maxBytes: number, isBorrowed: boolean): Buffer {
-  fastest ??= decompressOfSystem() ?? loaded().decompress
-  return decompressFrames(fastest, bytes, maxBytes, isBorrowed)
+  return zstdCompressSync(bytes, { params: { [constants.ZSTD_c_compressionLevel]: level } })
 }
 
 /** For new batches, so that every consumer can read them. */
 export function checkZstdWindows(bytes: Buffer): void {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const frame = frameAt(bytes, at, Number.POSITIVE_INFINITY)
     if (frame.hasLargeWindow) throw damaged('the window is larger than 128 MiB')
     at = frame.end
   }
 }
 
-/** Lets every engine read a stored frame with a large window. The content needs no window beyond its own size. */
+/** Lets node:zlib read a stored frame with a large window. The content needs no window beyond its own size. */
 function withSmallerWindow(frame: Buffer): Buffer {
   const copy = Buffer.from(frame)
   copy[WINDOW_AT] = WINDOW_DESCRIPTOR_MAX
@@ -57,7 +44,7 @@ function withSmallerWindow(frame: Buffer): Buffer {
 
 /** Decompresses consecutive frames as one stream, as Kafka does. Each frame after the first also counts as FRAME_BYTES
  *  toward `maxBytes`, so that many tiny frames cannot take a long time. */
-export function decompressFrames(decompress: Decompress, bytes: Buffer, maxBytes: number, isBorrowed: boolean): Buffer {
+export function decompressZstd(bytes: Buffer, maxBytes: number): Buffer {
   const parts: Buffer[] = []
   let left = maxBytes
   let at = 0
@@ -66,13 +53,7 @@ export function decompressFrames(decompress: Decompress, bytes: Buffer, maxBytes
     if (left < 0) throw tooLarge()
     const frame = frameAt(bytes, at, left)
     if (!frame.isSkippable) {
-      const part = decompressFrame(
-        decompress,
-        bytes.subarray(at, frame.end),
-        frame,
-        left,
-        isBorrowed && frame.end === bytes.length
-      )
+      const part = decompressFrame(bytes.subarray(at, frame.end), frame, left)
       left -= part.length
       parts.push(part)
     }
@@ -81,15 +62,10 @@ export function decompressFrames(decompress: Decompress, bytes: Buffer, maxBytes
   return parts.length === 1 ? parts[0]! : Buffer.concat(parts)
 }
 
-function decompressFrame(
-  decompress: Decompress,
-  bytes: Buffer,
-  { largestBytes, hasLargeWindow }: Frame,
-  maxBytes: number,
-  isBorrowed: boolean
-): Buffer {
+function decompressFrame(bytes: Buffer, { largestBytes, hasLargeWindow }: Frame, maxBytes: number): Buffer {
+  const maxOutputLength = Math.max(1, Math.min(largestBytes, maxBytes))
   try {
-    return decompress(hasLargeWindow ? withSmallerWindow(bytes) : bytes, Math.min(largestBytes, maxBytes), isBorrowed)
+    return zstdDecompressSync(hasLargeWindow ? withSmallerWindow(bytes) : bytes, { maxOutputLength })
   } catch (error) {
     // A frame without a declared size also fails when its output exceeds the limit. So if the frame could exceed the
     // limit, report it as too large rather than as damaged.
@@ -157,7 +133,7 @@ function frameAt(bytes: Buffer, start: number, maxBytes: number): Frame {
   const header = frameHeader(bytes, start)
   let size = 0
   let at = header.end
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     if (bytes.length - at < 3) throw damaged('the frame ends too early')
     const word = bytes.readUIntLE(at, 3)
     isLast = (word & 1) === 1

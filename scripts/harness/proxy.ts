@@ -75,7 +75,7 @@ class Connection {
       requests: { from: client, to: target, waiting: [] },
       responses: { from: target, to: client, waiting: [] }
     }
-    client.once('data', bytes => {
+    client.once('data', (bytes: Buffer) => {
       this.#firstBytes = bytes
     })
     if (options.handshakeMs !== undefined) {

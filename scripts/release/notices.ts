@@ -10,10 +10,6 @@ export type Contents = Readonly<Record<string, readonly string[]>>
 const root = resolve(import.meta.dirname, '../../..')
 const RECORD = 'contents.json'
 const LICENCE_FILE = /^(licen[cs]e|copying|notice)\b/i
-/** A package's own licence file does not cover this code of others. */
-const COMPILED_IN: Readonly<Record<string, readonly [name: string, licence: string]>> = {
-  '@bokuweb/zstd-wasm': ['Zstandard', 'zstandard.txt']
-}
 
 const read = (...path: string[]): string => readFileSync(resolve(root, ...path), 'utf8').trim()
 const storedLicence = (file: string): string => read('scripts/release/licences', file)
@@ -43,12 +39,10 @@ function licenceOf(directory: string): string {
 /** The text of the file NOTICE. */
 export function noticeOf(artifact: string, contents: Contents): string {
   const directories = [...new Set(Object.values(contents).flat())].sort()
-  const sections = directories.flatMap(directory => {
+  const sections = directories.map(directory => {
     const { name, version } = JSON.parse(read(directory, 'package.json'))
     const files = Object.keys(contents).filter(file => contents[file]!.includes(directory))
-    const own = `== ${name} ${version}, in ${files.join(' and ')} ==\n\n${licenceOf(directory)}`
-    const inner = COMPILED_IN[name]
-    return inner === undefined ? [own] : [own, `== ${inner[0]}, in ${name} ==\n\n${storedLicence(inner[1])}`]
+    return `== ${name} ${version}, in ${files.join(' and ')} ==\n\n${licenceOf(directory)}`
   })
   const opening = `${artifact} is under the Apache License 2.0 (see LICENSE). It contains the following software of others.`
   return `${[opening, ...sections].join('\n\n')}\n`

@@ -14,7 +14,7 @@ async function serve(onFrame: (frame: Buffer, socket: net.Socket) => void) {
   const server = net.createServer(socket => {
     const reader = new FrameReader({ maxBytes: 1 << 20 })
     socket.on('error', () => {})
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       reader.push(chunk)
       for (let frame = reader.next(); frame; frame = reader.next()) onFrame(frame, socket)
     })

@@ -1,7 +1,7 @@
 // Generates drafts of any message at any version, to compare codecs: extreme numbers, long and non-ASCII texts, nulls,
 // omitted fields.
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Field, type Fields, isNullable, isPresent, type Message } from '../../protocol/schema.ts'
 
 const integer = (bits: number, signed: boolean): fc.Arbitrary<number> => {

@@ -2,7 +2,7 @@
 // the interpreter, on generated values. Also tests output buffers and limits.
 
 import { spawnSync } from 'node:child_process'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { APIS } from '../../protocol/apis.ts'
 import { codecOf, compile } from '../../protocol/compile.ts'
@@ -91,7 +91,7 @@ test('varints, doubles and UUIDs are encoded as by Kafka', async t => {
 })
 
 test('a varlong can hold every safe integer, and larger values are refused', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.maxSafeInteger(), value => {
       const hex = written(sink => sink.varlong(value))
       return new Cursor(Buffer.from(hex, 'hex')).varlong() === value
@@ -258,8 +258,8 @@ test('the compiled codec and the interpreter agree on generated values', async t
           const expected = slow.read(new Cursor(encoded))
           return deepEqual(read, expected) && encodeBody(fast, read).equals(encoded)
         }
-        t.doesNotThrow(
-          () => fc.assert(fc.property(draftsOf(of, version), agree), { numRuns: byForm({ short: 4, long: 20 }) }),
+        await t.resolves(
+          fc.assert(fc.property(draftsOf(of, version), agree), { numRuns: byForm({ short: 4, long: 20 }) }),
           `${of.name} ${version}`
         )
       }

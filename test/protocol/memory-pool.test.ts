@@ -1,6 +1,6 @@
 // The pool reuses memory only after it was released. Memory that is marked as lent is not reused even after its
 // release.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { Holds, MemoryPool, type Slab } from '../../protocol/memory-pool.ts'
 
@@ -15,7 +15,7 @@ function slabOf(pool: MemoryPool, bytes: Buffer): Slab {
 test('bytes taken from the memory pool do not change until they are released', async t => {
   const sizes = fc.oneof(fc.integer({ min: 1, max: 5000 }), fc.integer({ min: 1, max: 3 * MIB }))
   const steps = fc.array(fc.record({ size: sizes, letGo: fc.nat(10) }), { minLength: 1, maxLength: 60 })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, list => {
       const pool = new MemoryPool()
       pool.isPoisonous = true

@@ -1,6 +1,6 @@
 // The assertions of replication/. Each one fails for a state that only a bug can produce, and none fails for any
 // sequence of inputs, however wrong the other nodes or the disk are.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ZERO_UUID } from '../../protocol/types.ts'
@@ -218,7 +218,7 @@ test('no input makes an assertion of the leader fail', async t => {
     const leader = leaderOf([1, 2, 3], options)
     for (const each of inputs) leaders.step(leader, each)
   })
-  t.doesNotThrow(() => fc.assert(property, RUNS))
+  await t.resolves(fc.assert(property, RUNS))
 })
 
 test('no input makes an assertion of the follower fail', async t => {
@@ -242,7 +242,7 @@ test('no input makes an assertion of the follower fail', async t => {
       else if (position !== null) followers.step(follower, { ...each, position: position })
     }
   })
-  t.doesNotThrow(() => fc.assert(property, RUNS))
+  await t.resolves(fc.assert(property, RUNS))
 })
 
 test('no input and no stored vote makes an assertion of the quorum fail', async t => {
@@ -294,7 +294,7 @@ test('no input and no stored vote makes an assertion of the quorum fail', async 
       node.take({ kind: 'failed' })
     }
   )
-  t.doesNotThrow(() => fc.assert(property, RUNS))
+  await t.resolves(fc.assert(property, RUNS))
 })
 
 test('no partition and no desired change makes an assertion of a partition change fail', async t => {
@@ -315,5 +315,5 @@ test('no partition and no desired change makes an assertion of a partition chang
       directoryOf: null
     })
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 10 * RUNS.numRuns }))
+  await t.resolves(fc.assert(property, { numRuns: 10 * RUNS.numRuns }))
 })

@@ -2,7 +2,7 @@
 // at random, and after every step the test checks: every broker that may become the leader has all committed records;
 // the high watermark never decreases; nothing is committed below min.insync.replicas.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import {
   effectiveMinIsr,
@@ -405,7 +405,7 @@ function simulate(moves: readonly Move[]): void {
 
 test('the leader keeps its invariants for any order of fetches, metadata changes and time', async t => {
   const move = fc.record({ what: fc.nat(8), who: fc.nat(1), by: fc.nat(4) })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(move, { maxLength: 150, size: 'max' }), moves => simulate(moves)),
     { numRuns: 2000 }
   )

@@ -1,7 +1,7 @@
 // Simulates a partition with three replicas and random faults. No committed record is ever lost. After the last fault,
 // all logs become equal.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { perform, SimulatedReplicas } from './replicas.ts'
 
@@ -21,7 +21,7 @@ function heal(cluster: SimulatedReplicas): void {
 test('replicas lose no committed record in any order of crashes, elections and late requests', async t => {
   const move = fc.record({ what: fc.nat(13), who: fc.nat(2), by: fc.nat(4) })
   let commits = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(move, { maxLength: 200, size: 'max' }), moves => {
       const cluster = new SimulatedReplicas()
       for (const each of moves) {

@@ -56,6 +56,9 @@ function giveUp(): void {
   setTimeout(() => process.exit(1), EXIT_MS).unref()
 }
 
+// tap adds this option for a loader that is not used here. It would hide the warnings of every program that a test starts.
+process.env.NODE_OPTIONS = process.env.NODE_OPTIONS?.replace('--no-warnings', '') ?? ''
+
 tap.on('subtestStart', ({ name }: { name: string }) => writeSync(2, `${logHeading(name)}\n`))
 process.on('exit', () => report(false))
 await run(process.argv.splice(2))

@@ -1,6 +1,5 @@
 // Loaded before each test file, to save processor time.
 import asyncHooks from 'node:async_hooks'
-import { promises, readFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { setFlagsFromString } from 'node:v8'
 
@@ -12,12 +11,5 @@ setFlagsFromString('--max-inlined-bytecode-size-cumulative=100')
 // the time of a test that makes many promises. Without the hook, such an error fails the file.
 const { createHook } = asyncHooks
 asyncHooks.createHook = () => createHook({})
-
-// Node 20 reads each module with this function, in four steps on the thread pool. A broker has hundreds of modules.
-const { readFile } = promises
-promises.readFile = (async (path, options) => {
-  const isModule = path instanceof URL && path.pathname.endsWith('.js') && options === undefined
-  return isModule ? readFileSync(path) : readFile(path, options)
-}) as typeof readFile
 
 syncBuiltinESMExports()

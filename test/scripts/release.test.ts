@@ -90,11 +90,10 @@ test('a package without a licence file stops the build, unless the text of its l
   t.throws(() => noticeFor('other'), /x has no licence file/)
 })
 
-test('the build has the notices of the console, of WebAssembly and of the program', async t => {
+test('the build has the notices of the console and of the program', async t => {
   const notice = readFileSync('NOTICE', 'utf8')
   t.equal(notice, noticeOfPackage('build/bin'))
-  for (const name of ['preact', 'uplot', 'Zstandard,', 'commander', 'kafkajs', 'abstract-logging'])
-    t.match(notice, `\n== ${name} `)
+  for (const name of ['preact', 'uplot', 'commander', 'kafkajs', 'abstract-logging']) t.match(notice, `\n== ${name} `)
 })
 
 test('declarations are followed through each form of import', async t => {

@@ -15,8 +15,7 @@ export interface Job {
 }
 
 export type JobState =
-  | { readonly isDone: false; readonly progress: string }
-  | { readonly isDone: true; readonly result: unknown }
+  { readonly isDone: false; readonly progress: string } | { readonly isDone: true; readonly result: unknown }
 
 class Running implements Job {
   progress = ''

@@ -1,6 +1,6 @@
 // Reads the keys of a JSON Web Key Set. Providers write many forms that Kafka accepts and jose does not: fields that are
 // null or empty, operations beside `verify`, padded Base64, private parts.
-import { createPublicKey, type JsonWebKey } from 'node:crypto'
+import { createPublicKey, type webcrypto } from 'node:crypto'
 import type { JWK } from 'jose'
 
 /** The names of RFC 7518 and its successors, for signatures and for encryption. Any other text limits no key. */
@@ -24,7 +24,7 @@ export function signingKeysIn(entries: readonly unknown[]): JWK[] {
 
 function publicPart(material: Record<string, unknown>): JWK | null {
   try {
-    return createPublicKey({ key: material as JsonWebKey, format: 'jwk' }).export({ format: 'jwk' }) as JWK
+    return createPublicKey({ key: material as webcrypto.JsonWebKey, format: 'jwk' }).export({ format: 'jwk' }) as JWK
   } catch {
     return null
   }

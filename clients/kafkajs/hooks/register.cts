@@ -9,7 +9,7 @@ const Module = process.getBuiltinModule('node:module')
 type Codecs = Record<string, () => unknown>
 type Compile = (this: NodeJS.Module, source: string, file: string, ...rest: unknown[]) => unknown
 
-/** Node.js 20 has no public hook for `require`. An `import` of CommonJS also ends in this method. */
+/** The public hooks do not run after a module, when its exports exist. An `import` of CommonJS also ends in this method. */
 const loader = Module.prototype as unknown as { _compile: Compile }
 const compile = loader._compile
 const cache: NodeJS.Dict<NodeJS.Module> = Reflect.get(Module, '_cache')

@@ -1,15 +1,6 @@
-// Reads the facts about this machine that layout.ts needs: the number of cores, and where data directories can be
-// created. It writes nothing.
-import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from 'node:fs'
-import { availableParallelism } from 'node:os'
+// Finds out where the data directories of layout.ts can be created. It writes nothing.
+import { accessSync, constants, existsSync, realpathSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-
-/** Returns the number of cores, capped by the container's CPU limit, which Node 20 itself ignores. */
-export function usableCores(): number {
-  const file = '/sys/fs/cgroup/cpu.max'
-  const [quota, period] = existsSync(file) ? readFileSync(file, 'utf8').split(' ') : []
-  return Math.min(availableParallelism(), Math.ceil(Number(quota) / Number(period)) || Infinity)
-}
 
 /** Returns the directory of an additional broker. Normally this is a sibling of `first`, the first broker's directory.
  *  It is a subdirectory of `first` if `first` is a mount point, such as a container volume, or if no sibling can be

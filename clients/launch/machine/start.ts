@@ -1,12 +1,13 @@
 // Decides whether the process of `moldau start` runs a single broker, the parent of several brokers, or a child broker.
 import { existsSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import type { Arguments } from '../../../broker/config/sources/sources.ts'
 import { ANSWER_MS, type ParentLink } from '../../../broker/http/parent.ts'
 import { ProcessLink } from '../../../broker/runtime/process-link.ts'
 import { type Starting, type StartOptions, start } from '../../../broker/start.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { prepareDirectory } from './first-start.ts'
-import { directoryOf, usableCores } from './host.ts'
+import { directoryOf } from './host.ts'
 import { BROKERS_MAX, brokerIdOf } from './layout.ts'
 
 export function startMachine(sources: Arguments, options: StartOptions): Promise<void> {
@@ -33,7 +34,7 @@ function brokerCount({ config, logger }: Starting): number {
   const wanted = config.get('moldau.brokers')
   if (wanted === 'auto') {
     if (!config.isBroker) return 1
-    const cores = usableCores()
+    const cores = availableParallelism()
     let count = BROKERS_MAX
     while (count > cores && !existsSync(directory(count - 1))) count--
     return count

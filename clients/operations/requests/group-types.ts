@@ -43,10 +43,7 @@ export interface Described {
 }
 
 type DescribeApi =
-  | typeof describeGroups
-  | typeof consumerGroupDescribe
-  | typeof shareGroupDescribe
-  | typeof streamsGroupDescribe
+  typeof describeGroups | typeof consumerGroupDescribe | typeof shareGroupDescribe | typeof streamsGroupDescribe
 type Entry<A extends DescribeApi> = ResponseOf<A>['groups'][number]
 export type SendDescribe = <A extends DescribeApi>(api: A, request: RequestDraft<A>) => Promise<ResponseOf<A>>
 

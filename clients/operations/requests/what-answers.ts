@@ -7,16 +7,7 @@ import { encodeRequest } from '../../../protocol/frame.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 
 export type Listener =
-  | 'kafka'
-  | 'tls'
-  | 'http'
-  | 'unknown'
-  | 'closes'
-  | 'silent'
-  | 'refused'
-  | 'unresolved'
-  | 'slow look-up'
-  | 'unreachable'
+  'kafka' | 'tls' | 'http' | 'unknown' | 'closes' | 'silent' | 'refused' | 'unresolved' | 'slow look-up' | 'unreachable'
 
 const LIMIT_MS = 2000
 const CORRELATION_ID = 0x6d6f6c64

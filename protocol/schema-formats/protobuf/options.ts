@@ -7,15 +7,7 @@ import { type Literal, type Option, word } from './model.ts'
 
 /** `Field` stands for google.protobuf.FieldOptions, and so on. */
 export type OptionsKind =
-  | 'File'
-  | 'Message'
-  | 'Field'
-  | 'Oneof'
-  | 'ExtensionRange'
-  | 'Enum'
-  | 'EnumValue'
-  | 'Service'
-  | 'Method'
+  'File' | 'Message' | 'Field' | 'Oneof' | 'ExtensionRange' | 'Enum' | 'EnumValue' | 'Service' | 'Method'
 
 const BOOLEANS = new Map([
   ...['true', 'True', 't', '1'].map(text => [text, true] as const),

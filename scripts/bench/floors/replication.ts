@@ -103,7 +103,7 @@ async function runNode(directory: string): Promise<void> {
   for (const { follower } of leaders) {
     const leader = connect(follower).on('error', () => {})
     const received = recordCounter()
-    leader.on('data', bytes => {
+    leader.on('data', (bytes: Buffer) => {
       const count = received(bytes.length)
       store(bytes, () => count > 0 && leader.write(ZEROS.subarray(0, count)))
     })

@@ -1,7 +1,8 @@
 // Benchmark rows that compare a single broker with one broker per core (moldau.brokers). The load generator runs on the
 // same cores, which limits the speedup.
+
+import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
-import { usableCores } from '../../../clients/launch/machine/host.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { Pipe } from '../client/pipe.ts'
 import { ask, untilDone } from '../client/preparation.ts'
@@ -64,7 +65,7 @@ async function medianPair(one: () => Promise<Slice>, all: () => Promise<Slice>) 
 }
 
 async function compare(scene: LifeScene, shape: ProduceShape): Promise<Outcome> {
-  const cores = usableCores()
+  const cores = availableParallelism()
   const spread = { ...shape, partitions: 2 * cores }
   // The brokers with ports in a row start first, so that the single broker cannot take one of those ports.
   const { one, all } = await withBrokers(scene, cores, spread, sliceOfAll =>

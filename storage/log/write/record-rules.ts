@@ -83,7 +83,7 @@ export function checkRecords(
     const quickLimit = target !== codec && target !== 'none' ? quickBytes / COMPRESSION_COST : quickBytes
     if (quickLimit < quickBytes && batch.length > quickLimit) return 'long-work'
     const maxBytes = Math.min(quickBytes, limitBytes)
-    const cursor = codec === 'none' ? null : new RecordCursor(batch, 0, { maxBytes, isBorrowed: true })
+    const cursor = codec === 'none' ? null : new RecordCursor(batch, 0, { maxBytes })
     if (codec === 'zstd') checkZstdWindows(batch.subarray(BATCH_HEADER_BYTES))
     const summary = cursor
       ? summarizeRecords(cursor.payload, 0, count)

@@ -52,8 +52,7 @@ export interface ValidBatch {
   readonly batch: Buffer
   /** -1 if the records keep their creation time. */
   readonly logAppendTimeMs: TimestampMs
-  /** For a topic that checks schemas, `validateQuickly` may give the records that it has decompressed. They are valid
-   *  until the next compression or decompression. */
+  /** For a topic that checks schemas, `validateQuickly` may give the records that it has decompressed. */
   readonly decompressed?: Buffer
 }
 

@@ -30,7 +30,7 @@ async function controllerPeer() {
   const server = net.createServer(socket => {
     const reader = new FrameReader({ maxBytes: 1 << 20 })
     socket.on('error', () => {})
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       reader.push(chunk)
       for (let frame = reader.next(); frame; frame = reader.next()) {
         const { apiKey, correlationId } = parseRequestHeader(frame)

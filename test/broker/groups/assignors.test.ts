@@ -1,6 +1,6 @@
 // Properties of the assignors of consumer groups and streams groups.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import type { Work } from '../../../broker/groups/assigned/target.ts'
 import type { Cohort } from '../../../broker/groups/consumer/assignor.ts'
@@ -55,7 +55,7 @@ test('uniform assignor: each partition goes to one subscriber, and no single mov
     }
     assert.deepEqual(finish(assignUniformly(cohorts(members, sizes, targets))), targets)
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 500 }))
+  await t.resolves(fc.assert(property, { numRuns: 500 }))
 })
 
 test('uniform assignor: with equal subscriptions, only partitions of joining or leaving members move', async t => {
@@ -67,7 +67,7 @@ test('uniform assignor: with equal subscriptions, only partitions of joining or 
     for (const [id, target] of few)
       assert(partitionsOf(many.get(id)).every(each => partitionsOf(target).includes(each)))
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 300 }))
+  await t.resolves(fc.assert(property, { numRuns: 300 }))
 })
 
 test('range assignor: static members come first, and topics of equal size are divided identically', async t => {
@@ -131,7 +131,7 @@ test("sticky assignor: each task runs once, loads are even, and a task's copies 
     assert.deepEqual([copies.length, new Set(copies).size], [expected, expected])
     assert.deepEqual(activeOf(sticky(processes, sizes, standbys, targets)), active)
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 300 }))
+  await t.resolves(fc.assert(property, { numRuns: 300 }))
 })
 
 test('sticky assignor: a task goes to the member that has its standby task or its newest state on disk', async t => {

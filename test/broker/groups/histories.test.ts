@@ -3,7 +3,7 @@
 // offset whose commit was refused. No member commits after a seek (broker/groups/classic/seek.ts) has removed it. All
 // members of a generation get their assignments from the same SyncGroup request of the leader. The number of a stored
 // generation is never used again. Every waiting request is answered. Once the faults end, the clients make progress.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import type { JoinResponse, SyncResponse } from '../../../broker/groups/classic/step-context.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
@@ -402,7 +402,7 @@ const expiredUnstored: readonly Partial<Action>[] = [
 test('a coordinator keeps its guarantees in random histories of clients, failures and restarts', async t => {
   const example = expiredUnstored.map(each => ({ kind: 'go', client: 0, partition: 0, ms: 10, ...each }) as Action)
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(action, { minLength: 10, maxLength: 80, size: 'max' }),
       fc.boolean(),
       async (actions, heals) => {

@@ -3,7 +3,7 @@
 // reverts what was not committed. The first tests are about single cases. The last test makes random changes. It checks
 // that every later coordinator returns all acknowledged offsets, and none that was reverted.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { errorName } from '../../../protocol/errors.ts'
 import { lastOffset } from '../../../protocol/records/batch.ts'
@@ -373,7 +373,7 @@ function bytesOf(value: number): Buffer {
 test('in random runs, every coordinator returns all acknowledged offsets and no reverted offset', async t => {
   const move = fc.record({ what: fc.nat(11), who: fc.nat(2), key: fc.nat(3) })
   await fc.assert(
-    fc.asyncProperty(fc.array(move, { minLength: 10, maxLength: 60, size: 'max' }), moves => simulate(moves)),
+    fc.property(fc.array(move, { minLength: 10, maxLength: 60, size: 'max' }), moves => simulate(moves)),
     { numRuns: 120 }
   )
   t.pass('120 random runs')

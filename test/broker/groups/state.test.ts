@@ -1,7 +1,7 @@
 // The state of the groups can be reverted to any committed offset. The committed state can also be read without
 // reverting the uncommitted changes.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import type { GroupRecord } from '../../../broker/groups/state/records.ts'
 import { GroupsState, type OffsetsByTopic } from '../../../broker/groups/state/state.ts'
@@ -37,7 +37,7 @@ test("the groups' state can be reverted to any log offset that is not below the 
   t.equal(seen(), 't:0=2')
 })
 
-test('reading only committed offsets gives the same result as first reverting all uncommitted changes', t => {
+test('reading only committed offsets gives the same result as first reverting all uncommitted changes', async t => {
   const show = (offsets: OffsetsByTopic | undefined): string[] =>
     [...(offsets ?? [])]
       .flatMap(([topic, partitions]) => [...partitions].map(([index, { offset: at }]) => `${topic}:${index}=${at}`))
@@ -48,7 +48,7 @@ test('reading only committed offsets gives the same result as first reverting al
     partition: fc.nat(1),
     at: fc.option(fc.nat(9))
   })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(put, { minLength: 1, maxLength: 12 }), fc.nat(12), (puts, upto) => {
       const state = new GroupsState()
       for (const [i, { group, topic, partition, at }] of puts.entries()) {
@@ -64,5 +64,4 @@ test('reading only committed offsets gives the same result as first reverting al
     { numRuns: 300 }
   )
   t.pass('300 random histories')
-  t.end()
 })

@@ -1,6 +1,6 @@
 // Gives random inputs to the step function of a classic group. After each input the group is consistent, every request
 // is answered exactly once, and generations only increase. Further tests cover cases that random inputs rarely reach.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { partitionFor } from '../../../broker/coordination/placement.ts'
 import { type ClassicGroup, createGroup, earliestDeadline, groupFrom } from '../../../broker/groups/classic/group.ts'
@@ -194,7 +194,7 @@ class Walk {
 }
 
 test('after random inputs a group is consistent, and every request has been answered exactly once', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(action, { minLength: 5, maxLength: 80, size: 'max' }), fc.boolean(), (actions, resigns) => {
       const walk = new Walk()
       for (const each of actions) walk.take(each)
@@ -274,7 +274,7 @@ test('group ids map to the same partitions as in Java', async t => {
 })
 
 test('group deadlines expire in order, and a rescheduled deadline expires only once', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.nat(9), fc.oneof(fc.nat(100), fc.constant(Infinity))), { maxLength: 300, size: 'max' }),
       moves => {

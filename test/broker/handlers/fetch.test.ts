@@ -255,7 +255,7 @@ test('if appends are frequent, many waiting fetches are answered at short interv
   // The broker answers these fetches in periodic rounds. The clock does not advance, so the next round does not begin.
   let answered = 0
   waiting = waitAt(1)
-  for (const each of waiting) each.then(() => answered++)
+  for (const each of waiting) void each.then(() => answered++)
   await fill(client, 't', [3])
   t.strictSame(
     summary(await get(client, [at(0, 0)], { maxWaitMs: 60_000 })),

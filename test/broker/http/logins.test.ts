@@ -1,5 +1,5 @@
 // Tests the checks of passwords and tokens, the sessions, and the filter of /metrics, without a broker.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { SESSION_MS, SESSIONS_MAX, SESSIONS_OF_USER_MAX, Sessions } from '../../../broker/http/sessions.ts'
 import { visiblePieces } from '../../../broker/http/visible-metrics.ts'
@@ -49,7 +49,7 @@ function fixture() {
 }
 
 test('the Authorization header is parsed for any Basic password, and a malformed header is ignored', async t => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: 'grapheme' }), password => {
       const parsed = parseAuthorization(`bAsIc ${Buffer.from(`zoë:${password}:`).toString('base64')}`)
       return JSON.stringify(parsed) === JSON.stringify({ name: 'zoë', password: `${password}:` })
@@ -145,7 +145,7 @@ test('HTTP sessions expire, and their number is limited per user and in total', 
 test('/metrics shows only the groups and topics that the caller may see, even with unusual group ids', async t => {
   const groups = fc.string({ unit: fc.constantFrom('"', '\\', '\n', '\r', 'n', ',topic=', '}', 'ü') })
   await fc.assert(
-    fc.asyncProperty(groups, async group => {
+    fc.property(groups, async group => {
       const line = (id: string, topic: string): string => `lag{consumergroup="${escaped(id)}",topic="${topic}"} 1\n`
       const kept = `total 3\n${line(group, 'open')}`
       const text = kept + line(group, 'hidden') + line(`${group}x`, 'open')

@@ -1,6 +1,6 @@
 // Tests how a stream of bytes is divided into frames. The result does not depend on how the bytes arrive. A frame that
 // exceeds the size limit is refused before any memory is allocated for it.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { FrameReader } from '../../../broker/net/frames.ts'
 import { isFailure } from '../../../protocol/failure.ts'
@@ -21,7 +21,7 @@ function drain(reader: FrameReader): Buffer[] {
 test('the same frames are decoded no matter how the received bytes are split into chunks', async t => {
   const bodies = fc.array(fc.uint8Array({ maxLength: 300, size: 'max' }), { maxLength: 20, size: 'max' })
   const cuts = fc.array(fc.integer({ min: 1, max: 90 }), { minLength: 1, maxLength: 40, size: 'max' })
-  fc.assert(
+  await fc.assert(
     fc.property(bodies, cuts, (arrays, sizes) => {
       const expected = arrays.map(each => Buffer.from(each))
       const stream = Buffer.concat(expected.map(framed))

@@ -28,7 +28,7 @@ async function world(t: Test, { closesWhenDown = false } = {}) {
     const number = sockets.push(socket)
     const reader = new FrameReader({ maxBytes: 1 << 20 })
     socket.on('error', () => {})
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       reader.push(chunk)
       for (let frame = reader.next(); frame; frame = reader.next()) {
         const { apiKey, apiVersion, correlationId } = parseRequestHeader(frame)

@@ -44,7 +44,7 @@ async function olderPeer(t: Test) {
   const server = net.createServer(socket => {
     peer.sockets.push(socket.on('error', () => {}))
     const reader = new FrameReader({ maxBytes: 1 << 20 })
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       reader.push(chunk)
       for (let frame = reader.next(); frame; frame = reader.next()) {
         const { apiKey, apiVersion, correlationId, position } = parseRequestHeader(frame)

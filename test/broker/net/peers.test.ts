@@ -22,7 +22,7 @@ async function peer(onOdd: (generation: number, socket: Socket) => void = () => 
     sockets.add(socket)
     const reader = new FrameReader({ maxBytes: 1 << 20 })
     socket.on('error', () => {})
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       reader.push(chunk)
       for (let frame = reader.next(); frame; frame = reader.next()) {
         const { apiVersion, correlationId, position } = parseRequestHeader(frame)

@@ -1,6 +1,6 @@
 // Compares the linked list of waiting requests with a sorted array.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { OffsetWaiters } from '../../../broker/partitions/partition/offset-waiters.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
@@ -25,7 +25,7 @@ test('each request is called back once, in the order of the offsets and then of 
       assert.equal(waiters.isEmpty, waiting.length === 0)
     }
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 300 }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 300 }))
 })
 
 test('a request that a callback adds waits for the next release', async t => {

@@ -1,7 +1,7 @@
 // The authorizer, with its index and its cache, compared with a model that examines every ACL for every question.
 
 import { BlockList } from 'node:net'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { systemRandom } from '../../../broker/runtime/clock.ts'
@@ -112,7 +112,7 @@ function agrees(authorizer: Authorizer, acls: readonly Acl[], isOpen: boolean): 
 }
 
 test('the authorizer agrees with a simple model, whether ACL changes arrive as records or as a snapshot', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.boolean(), fc.array(anyChange, { maxLength: 6 }), (isOpen, changes) => {
       const { authorizer, cache } = authorizerOf(isOpen)
       return changes.every(({ added, removed, isSnapshot }) => {
@@ -160,7 +160,7 @@ test("IP address ranges in ACLs match the same addresses as Node's BlockList", a
         return [network, other].every(each => isInside(addressOf(each)) === list.check(each, family))
       }
     )
-    fc.assert(property, { numRuns: 500 })
+    await fc.assert(property, { numRuns: 500 })
   }
 })
 

@@ -1,6 +1,6 @@
 // The parts of quotas that need no broker: precedence, sharing, throttle times, bounded memory, connection rates.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { ConnectionRates, WAITING_MAX } from '../../../broker/quotas/connection-rates.ts'
 import { Limits } from '../../../broker/quotas/limits.ts'
@@ -52,7 +52,7 @@ test("two clients share a quota if and only if they have the same names for the 
     const types = Object.keys(entities[0]!) as ('user' | 'client-id')[]
     return (keyOf(first) === keyOf(second)) === types.every(type => first[type] === second[type])
   })
-  fc.assert(property, { numRuns: 3000 })
+  await fc.assert(property, { numRuns: 3000 })
 })
 
 test('the quota of an IP address applies to every notation of that address, and overrides the default', async t => {
@@ -86,7 +86,7 @@ test('a client that stays within its rate is never throttled', async () => {
       return rate.throttleMs(1000, nowMs) === 0
     })
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 test('a client that sends as soon as each throttle time is over gets about its quota', async () => {
@@ -101,7 +101,7 @@ test('a client that sends as soon as each throttle time is over gets about its q
     }
     assert(sent > 240_000 && sent < 360_000, `${sent} bytes in 300 s`)
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 test('a token bucket allows at most its burst size plus its refill rate, and recovers after the throttle', async () => {
@@ -121,7 +121,7 @@ test('a token bucket allows at most its burst size plus its refill rate, and rec
       assert(taken <= perSecond * (11 + nowMs / 1000))
     }
   })
-  fc.assert(property)
+  await fc.assert(property)
 })
 
 test('with very many client ids, only the rate meters of inactive clients are evicted', async t => {

@@ -1,5 +1,5 @@
 // The parsers of SASL messages, JAAS configurations and first users: examples, properties, and damaged input.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { parseFirstUsers } from '../../../broker/security/first-users.ts'
 import { jaasText, parseJaasFile, parseJaasModules } from '../../../broker/security/sasl/jaas.ts'
@@ -73,7 +73,7 @@ test('SCRAM keys equal the keys that Kafka computes', async t => {
 test('any user name passes through a SCRAM login unchanged', async t => {
   const names = anyText.filter(each => each !== '')
   await t.resolves(
-    fc.assert(fc.asyncProperty(names, async name => (await logIn(clientOf(name), serverOfAnyUser())) === name))
+    fc.assert(fc.property(names, async name => (await logIn(clientOf(name), serverOfAnyUser())) === name))
   )
 })
 
@@ -108,7 +108,7 @@ test('a damaged SASL message never logs in another user, and causes at most a re
   ]
   for (const [client, server] of pairs) {
     t.equal(await logIn(client, server()), 'User:alice')
-    const property = fc.asyncProperty(damage, fc.nat(3), async (alter, at) =>
+    const property = fc.property(damage, fc.nat(3), async (alter, at) =>
       [null, 'User:alice'].includes(await logIn(client, server(), (text, step) => (step === at ? alter(text) : text)))
     )
     await t.resolves(fc.assert(property, { numRuns: 1500 }))
@@ -146,7 +146,7 @@ test('any JAAS options can be formatted and parsed back', async t => {
       JSON.stringify([...options])
     )
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 1000 }))
+  await t.resolves(fc.assert(property, { numRuns: 1000 }))
 })
 
 test('the error for a malformed JAAS entry or list of initial users does not contain the password', async t => {
@@ -160,7 +160,7 @@ test('the error for a malformed JAAS entry or list of initial users does not con
   ]
   for (const [valid, parse] of parsers) {
     await parse(valid)
-    const property = fc.asyncProperty(damage, async alter => {
+    const property = fc.property(damage, async alter => {
       try {
         return (await parse(alter(valid))) !== undefined
       } catch (error) {

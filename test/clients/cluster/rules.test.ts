@@ -1,5 +1,5 @@
 // The pure parts of clients/cluster.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { withBigint } from '../../../clients/cluster/bigints.ts'
 import { decisiveCode, isTransient } from '../../../clients/cluster/errors.ts'
@@ -57,7 +57,7 @@ test('only an election among replicas replaces a leader', async t => {
 })
 
 test('frames are whole however the bytes arrive', async t => {
-  const samples = fc.sample(fc.tuple(fc.array(fc.uint8Array()), fc.integer({ min: 1, max: 20 })), { seed: 1 })
+  const samples = await fc.sample(fc.tuple(fc.array(fc.uint8Array()), fc.integer({ min: 1, max: 20 })), { seed: 1 })
   const sent = samples.map(([list]) => list.map(each => Buffer.from(each)))
   const received = samples.map(([, chunkBytes], index) => {
     const frames = new Frames()

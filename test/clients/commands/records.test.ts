@@ -3,7 +3,7 @@
 // leave their group.
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { jsonLineOf, parseJsonLine } from '../../../clients/operations/records/json-line.ts'
 import { readSpans } from '../../../clients/operations/requests/reader.ts'
@@ -28,8 +28,8 @@ const header = fc.record(
 const headers = fc.array(header, { maxLength: 5 })
 const anyRecord = fc.record({ key: bytes, value: bytes, headers, timestamp: fc.nat({ max: 1_700_000_000_000 }) })
 
-test('a record written as a JSON line can be read back with all its bytes', t => {
-  fc.assert(
+test('a record written as a JSON line can be read back with all its bytes', async t => {
+  await fc.assert(
     fc.property(anyRecord, fc.nat(), (record, offset) => {
       const line = jsonLineOf('orders', 3, { offset, ...record })
       t.notMatch(line, /[\n\r]/)
@@ -37,7 +37,6 @@ test('a record written as a JSON line can be read back with all its bytes', t =>
       t.strictSame(read, { topic: 'orders', partition: 3, ...record })
     })
   )
-  t.end()
 })
 
 interface Kind {
@@ -58,7 +57,7 @@ async function readAll(remote: Remote, topic: string, ends: readonly number[]): 
 
 test('consume -o json piped to produce --json copies all records; --same-partitions keeps the partitions', async t => {
   const { broker, remote } = await brokerWith(t, { source: 3, copy: 3 })
-  const sent = fc.sample(anyRecord, { numRuns: 3000, seed: 1 }) as Kind[]
+  const sent = (await fc.sample(anyRecord, { numRuns: 3000, seed: 1 })) as Kind[]
   const writer = await RecordWriter.open(remote, { compression: 'zstd' })
   for (const [index, record] of sent.entries()) await writer.write({ topic: 'source', partition: index % 3, ...record })
   await writer.flush()

@@ -1,7 +1,7 @@
 // Output that fails, input as Windows saves it, and names that a terminal would act on.
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { escaped, unescaped } from '../../../broker/metrics/exposition.ts'
 import { createLogger, readableLine } from '../../../broker/runtime/logger.ts'
@@ -45,7 +45,7 @@ test('both forms of the log, and a record on a terminal, have no control charact
 
 test('the label of a metric has no control characters, and identifies one name', async t => {
   const unit = fc.constantFrom('\\', 'u001b', 'u005c', 'u000a', 'n', '"', '\n', '\u001b', '\u202e')
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit }), name => !ACTED_ON.test(escaped(name)) && unescaped(escaped(name)) === name),
     { numRuns: 2000 }
   )

@@ -1,5 +1,5 @@
 // Searches all partitions of a topic. With any page size, the result must equal a sorted list of the matching records.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { cursorText, parseCursor } from '../../../clients/console/api/records/cursor.ts'
 import { type Found, type Order, type Range, type Read, search } from '../../../clients/console/api/records/search.ts'
@@ -42,11 +42,11 @@ function reader(stored: readonly (readonly Stored[])[], isStopped: () => boolean
 
 test('a paginated search returns every match once, in timestamp order', async t => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(partition, { minLength: 1, maxLength: 4 }),
       fc.constantFrom<Order>('newest', 'oldest'),
       fc.integer({ min: 1, max: 20 }),
-      fc.infiniteStream(fc.boolean()),
+      fc.iterator(fc.boolean()),
       async (parts, order, limit, stops) => {
         const stored = storedIn(parts)
         const isOver = (): boolean => stops.next().value ?? false

@@ -1,6 +1,6 @@
 // The assignment of a classic group, for random members and topics.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import plain from 'kafkajs'
 import { test } from 'tap'
 import {
@@ -35,11 +35,11 @@ test('each partition gets a subscriber, and each topic is spread evenly', async 
       assert.ok(spreadOf(shares) <= 1)
     }
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 500 }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 500 }))
 })
 
 test('with equal subscriptions, the round robin is that of kafkajs', async t => {
-  const property = fc.asyncProperty(fc.integer({ min: 1, max: 9 }), partitionCounts, async (count, counts) => {
+  const property = fc.property(fc.integer({ min: 1, max: 9 }), partitionCounts, async (count, counts) => {
     const sizes = sizesOf(counts)
     const findTopicPartitionMetadata = (topic: string) =>
       Array.from({ length: sizes.get(topic)! }, (_, partitionId) => ({ partitionId }))

@@ -271,7 +271,7 @@ test('a batch that is damaged in transit is reported, and fetched again after th
   await consumer.subscribe({ topic: stage.topic, fromBeginning: true })
   await broker.produce(stage.topic, ['123456789'])
   stage.atNext('Fetch', socket =>
-    socket.prependOnceListener('data', data => data.write('0', data.indexOf('123456789')))
+    socket.prependOnceListener('data', (data: Buffer) => data.write('0', data.indexOf('123456789')))
   )
   const crash = nextEvent<{ error: Error }>(consumer, 'consumer.crash')
   await consumer.run(stage)

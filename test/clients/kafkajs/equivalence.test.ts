@@ -1,7 +1,7 @@
 // An application observes the same with `moldau/kafkajs` as with stock kafkajs: messages, partitions, results and events.
 // Runs alone: its broker stops when the last test of the process has ended.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import kafkajs, { type KafkaMessage, type Message } from 'kafkajs'
 import tap, { test } from 'tap'
 import * as moldau from '../../../clients/kafkajs/index.ts'
@@ -97,7 +97,7 @@ async function outcomesOf(client: Client, sends: readonly object[]): Promise<unk
 }
 
 test('both producers return the same results and store the same records', async () => {
-  const property = fc.asyncProperty(writingTo(3), fc.boolean(), (writing, readUncommitted) =>
+  const property = fc.property(writingTo(3), fc.boolean(), (writing, readUncommitted) =>
     assertSame(async client => {
       const { log, observed } = await write(client, writing)
       return { observed, stored: await storedIn(log, readUncommitted) }
@@ -107,7 +107,7 @@ test('both producers return the same results and store the same records', async 
 })
 
 test('concurrent sends give the results and records of consecutive ones, except for their batches', async () => {
-  const property = fc.asyncProperty(writingTo(2), writing =>
+  const property = fc.property(writingTo(2), writing =>
     assertSame(async client => {
       const steps = [{ sends: writing.steps.flatMap(each => each.sends), end: 'commit' as const }]
       const { log, observed } = await write(client, { ...writing, steps, isConcurrent: client === ours })
@@ -119,7 +119,8 @@ test('concurrent sends give the results and records of consecutive ones, except 
 })
 
 test('the default and the legacy partitioner give a key the same partition', async () => {
-  const messages = fc.sample(content, byForm({ short: 40, long: 300 })).map(key => ({ key, value: null }))
+  const keys = await fc.sample(content, { numRuns: byForm({ short: 40, long: 300 }) })
+  const messages = keys.map(key => ({ key, value: null }))
   for (const partitioner of ['unset', 'legacy'] as const) {
     await assertSame(async client => {
       const { log } = await write(client, { ...oneSendOf(messages), partitions: 5, partitioner })
@@ -156,7 +157,7 @@ test('empty and incomplete sends have the same outcome', async () => {
 })
 
 test('both consumers get the same messages, batches and events from each producer', async () => {
-  const property = fc.asyncProperty(writingTo(3), readingWith(0), async (writing, reading) => {
+  const property = fc.property(writingTo(3), readingWith(0), async (writing, reading) => {
     for (const producer of [stock, ours]) {
       const { log } = await write(producer, writing)
       await assertSame(client => read(client, log, reading))
@@ -166,7 +167,7 @@ test('both consumers get the same messages, batches and events from each produce
 })
 
 test('both consumers continue at the same record after a seek, a pause and an error of the handler', async () => {
-  const property = fc.asyncProperty(writingTo(1), readingWith(6), async (writing, reading) => {
+  const property = fc.property(writingTo(1), readingWith(6), async (writing, reading) => {
     const { log } = await write(stock, writing)
     await assertSame(client => read(client, log, reading))
   })

@@ -1,7 +1,7 @@
 // The parts of the fetch path that need no broker: buffers, decoding, sessions and the memory limit.
 
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { flatten, keyOf } from '../../../clients/cluster/by-topic.ts'
 import { PartitionBuffer } from '../../../clients/cluster/fetch/partition-buffer.ts'
@@ -43,7 +43,7 @@ test('after any fetches and moves, a read returns exactly the records from the p
   const steps = fc.array(
     fc.record({ bytes: fc.nat(300), seek: fc.option(fc.nat(31), { freq: 2 }), maxMessages: fc.nat(6) })
   )
-  const property = fc.asyncProperty(logs, steps, async (log, moves) => {
+  const property = fc.property(logs, steps, async (log, moves) => {
     const batches = log.map((deltas, index) => batchAt(4 * index, deltas))
     const offsets = log.flatMap((deltas, index) => deltas.map(delta => 4 * index + delta))
     const buffer = bufferOf(0)
@@ -101,7 +101,7 @@ test("a broker that applies a session's requests has exactly the wanted partitio
       epoch = outcome === 'kept' ? epoch + 1 : 0
     }
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1 }))
+  await t.resolves(fc.assert(property, { seed: 1 }))
 })
 
 test('a request stays within the free memory, which a partition in its handler does not reduce', async t => {

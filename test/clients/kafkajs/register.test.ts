@@ -102,11 +102,14 @@ test('it warns about an unsupported version', async t => {
 
 test('it warns about a loader that bypasses its hook', async t => {
   t.match(
-    await output([...REQUIRE, '--import', './with-loader.mjs', 'app.mjs']),
+    await output([...REQUIRE, '--no-deprecation', '--import', './with-loader.mjs', 'app.mjs']),
     /^stock\nno effect .* custom loader.*$/
   )
   const exiting = ['--input-type=module', '-e', "await import('./app.mjs'); process.exit()"]
-  t.match(await output([...REQUIRE, '--import', './with-loader.mjs', ...exiting]), /no effect .* custom loader/)
+  t.match(
+    await output([...REQUIRE, '--no-deprecation', '--import', './with-loader.mjs', ...exiting]),
+    /no effect .* custom loader/
+  )
 })
 
 test('it warns about a bundle that contains kafkajs, or the module itself', async t => {

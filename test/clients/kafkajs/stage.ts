@@ -105,7 +105,7 @@ export class Stage {
   loseResponse(api: keyof typeof KEYS, bytes = 0, then = (): void => {}): void {
     this.atNext(api, socket => {
       const [receive] = socket.listeners('data')
-      socket.removeAllListeners('data').once('data', data => {
+      socket.removeAllListeners('data').once('data', (data: Buffer<ArrayBuffer>) => {
         receive!(data.subarray(0, bytes))
         then()
         socket.destroy(new Error('lost'))

@@ -1,5 +1,5 @@
 // The parts of queue() that perform no I/O.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { acquiredIn } from '../../../clients/queue/acquired.ts'
 import { recordsOf } from '../../../clients/queue/adding/new-job.ts'
@@ -70,7 +70,7 @@ test('whichever leader responds first, its records can start beside those that c
     const fits = leaders.every(each => firmOf(leaders) + (each.pipelines ? each.requested : 0) <= wanted)
     return fits && !delaysAcknowledgement
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 1000 }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 1000 }))
 })
 
 test('one free place is enough for a long poll at each leader that pipelines', async t => {

@@ -1,5 +1,5 @@
 // Keys and values as int64, UUID, UTF-16 and MessagePack.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { Packr, pack } from 'msgpackr'
 import { test } from 'tap'
 import { decoded, FORMS, type Form } from '../../../clients/operations/records/forms.ts'
@@ -52,13 +52,13 @@ test('bytes that do not fit their form, or exceed its limits, are said not to fi
   t.end()
 })
 
-test('no bytes make a form throw, and MessagePack always becomes valid JSON', t => {
+test('no bytes make a form throw, and MessagePack always becomes valid JSON', async t => {
   const packed = fc.tuple(fc.jsonValue(), fc.nat(), fc.nat(255)).map(([value, at, byte]) => {
     const bytes = Buffer.from(pack(value))
     return bytes.fill(byte, at % bytes.length, (at % bytes.length) + 1)
   })
   let valid = 0
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(
         packed,
@@ -72,5 +72,4 @@ test('no bytes make a form throw, and MessagePack always becomes valid JSON', t 
     { seed: 1, numRuns: 3000 }
   )
   t.ok(valid > 100)
-  t.end()
 })

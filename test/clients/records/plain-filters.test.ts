@@ -1,5 +1,5 @@
 // Operands without quotes: whatever they contain, they never swallow the next condition.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { anywhere } from '../../../clients/console/page/text/conditions.ts'
 import { Filter } from '../../../clients/operations/records/filter/filter.ts'
@@ -13,7 +13,7 @@ function recordWith(content: string): LogRecord {
   return { offset: 0, timestamp: 0, key: Buffer.from(content), value: Buffer.from(content), headers: [] }
 }
 
-test('a filter is refused, or its last condition holds for every match', t => {
+test('a filter is refused, or its last condition holds for every match', async t => {
   const start = fc.constantFrom('key=', 'key!=', 'key~', 'key!~', 'value~', 'any~a|', 'key contains ')
   let accepted = 0
   const property = fc.property(start, text, text, (start, operand, content) => {
@@ -25,13 +25,11 @@ test('a filter is refused, or its last condition holds for every match', t => {
       return error instanceof FilterRefusal
     }
   })
-  fc.assert(property, { numRuns: 20_000 })
+  await fc.assert(property, { numRuns: 20_000 })
   t.ok(accepted > 5000, `${accepted} filters were accepted`)
-  t.end()
 })
 
-test('the search field finds any text', t => {
+test('the search field finds any text', async t => {
   const property = fc.property(text, each => new Filter([anywhere(each)]).matches(recordWith(`x${each}y`), 0))
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 2000 }))
-  t.end()
+  await t.resolves(fc.assert(property, { numRuns: 2000 }))
 })

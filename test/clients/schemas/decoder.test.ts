@@ -1,6 +1,6 @@
 // Decoding and encoding of records, the limits on look-ups, and filters on decoded fields.
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import type { CallRegistry } from '../../../broker/features/schemas/registry/calls.ts'
 import { Filter } from '../../../clients/operations/records/filter/filter.ts'
@@ -98,7 +98,7 @@ test('what cannot be decoded has a reason, and what names no schema is not looke
 
 test('binary records cause few look-ups, and do not keep the others from being decoded', async t => {
   const { decoder, state } = fakeRegistry()
-  const noise = fc.sample(fc.uint8Array({ minLength: 20, maxLength: 20 }), { numRuns: 2000, seed: 1 })
+  const noise = await fc.sample(fc.uint8Array({ minLength: 20, maxLength: 20 }), { numRuns: 2000, seed: 1 })
   const records = noise.map((each, index) => recordOf(Buffer.from([index % 2, 64, ...each])))
   const decode = await decoder.prepare('orders', [...records, withText(1)])
   t.equal(decode(withText(1))('value')?.json, '"a"')

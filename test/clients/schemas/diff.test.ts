@@ -1,5 +1,5 @@
 // The readable text of a schema, and the lines in which two versions differ.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import type { SchemaBody } from '../../../clients/operations/schemas/client.ts'
 import { diffOf } from '../../../clients/operations/schemas/diff.ts'
@@ -9,7 +9,7 @@ const avro = (schema: string): SchemaBody => ({ schemaType: 'AVRO', schema, refe
 
 test('a readable text is the same JSON', async t => {
   const isSame = (json: string): boolean => JSON.stringify(JSON.parse(readableText(avro(json)))) === json
-  t.equal(fc.check(fc.property(fc.json(), isSame)).counterexample, null)
+  await t.resolves(fc.assert(fc.property(fc.json(), isSame)))
 })
 
 test('a diff has a line for each changed field and reference, with all digits', async t => {

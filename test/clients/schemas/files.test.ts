@@ -1,7 +1,7 @@
 // Schema files: their types, the files that they import, and their check against older schemas.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { checkAgainstFiles, checkAgainstSubject } from '../../../clients/operations/schemas/check.ts'
 import { declaredNames, typeOf } from '../../../clients/operations/schemas/declarations.ts'
@@ -35,7 +35,7 @@ test('the type comes from the name of the file, or else from the text', async t 
   const nested = record('a.b.C', { d: ['null', { type: 'array', items: { type: 'enum', name: 'E', symbols: [] } }] })
   t.strictSame(declaredNames(nested, 'AVRO'), ['a.b.C', 'a.b.E'])
   const survives = (text: string): boolean => declaredNames(text, typeOf(text)) !== undefined
-  t.equal(fc.check(fc.property(fc.oneof(fc.json(), fc.string()), survives)).counterexample, null)
+  await t.resolves(fc.assert(fc.property(fc.oneof(fc.json(), fc.string()), survives)))
 })
 
 test('imports are found around the file, and get their subjects', async t => {

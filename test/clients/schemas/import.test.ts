@@ -1,5 +1,5 @@
 // Export and import: ids, versions, contexts, soft deletions, configs and modes arrive, and nothing else changes.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { RegistryClient } from '../../../clients/operations/schemas/client.ts'
 import {
@@ -134,7 +134,7 @@ test('a version is imported after those that it refers to, and after the earlier
       (one.subject === other.subject && one.version > other.version)
     return added.length === all.length && added.every((one, at) => !added.slice(at).some(other => needs(one, other)))
   })
-  t.equal(fc.check(isOrdered).counterexample, null)
+  await t.resolves(fc.assert(isOrdered))
 })
 
 test('a file that is no export is refused', async t => {

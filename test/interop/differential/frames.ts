@@ -60,7 +60,7 @@ function reaction(bootstrap: string, bytes: Buffer): Promise<string> {
       resolve(`${how}, answer ${received.subarray(4, 10).toString('hex') || 'none'}`)
     }
     socket.setTimeout(1500, () => finish('left open'))
-    socket.on('data', chunk => {
+    socket.on('data', (chunk: Buffer) => {
       received = Buffer.concat([received, chunk])
     })
     socket.on('close', () => finish('closed'))

@@ -124,6 +124,6 @@ function checkNotice(folder: string): void {
   const named: string[] = code.join().match(/(?<="\.\.\/node_modules\/)(@[\w-]+\/)?[\w-]+(?=\/[\w./-]+"\()/g) ?? []
   assert.ok(named.includes('pino'))
   const notice = readFileSync(join(folder, 'NOTICE'), 'utf8')
-  const missing = [...named, 'preact', 'uplot', 'Zstandard,'].filter(name => !notice.includes(`== ${name} `))
+  const missing = [...named, 'preact', 'uplot'].filter(name => !notice.includes(`== ${name} `))
   assert.deepEqual(missing, [])
 }

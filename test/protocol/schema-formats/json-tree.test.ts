@@ -1,5 +1,5 @@
 // The parser and the printer that keep the digits of numbers, compared with those of JavaScript.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { parseJson, printJson, quoted } from '../../../protocol/schema-formats/base/json-tree.ts'
 
@@ -16,7 +16,7 @@ function outcomeOf(read: () => unknown): string {
 }
 
 test('a string is printed as by JSON.stringify', async t => {
-  const texts = fc.sample(textOf(CHARACTERS), 2000)
+  const texts = await fc.sample(textOf(CHARACTERS), { numRuns: 2000 })
   t.strictSame(
     texts.filter(each => quoted(each) !== JSON.stringify(each)),
     []
@@ -25,7 +25,7 @@ test('a string is printed as by JSON.stringify', async t => {
 
 test('a text is read or refused as by JSON.parse', async t => {
   const strings = textOf(CHARACTERS).map(each => `"${each}"`)
-  const texts = fc.sample(fc.oneof(strings, textOf(TOKENS), fc.json({ maxDepth: 3 })), 6000)
+  const texts = await fc.sample(fc.oneof(strings, textOf(TOKENS), fc.json({ maxDepth: 3 })), { numRuns: 6000 })
   const own = (text: string): string => outcomeOf(() => JSON.parse(printJson(parseJson(text))))
   t.strictSame(
     texts.filter(each => own(each) !== outcomeOf(() => JSON.parse(each))),

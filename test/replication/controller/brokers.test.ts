@@ -2,7 +2,7 @@
 // sequences of events and counts the committed records of each replica. A leader must have all of them, unless it is
 // marked as recovering.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { errorName } from '../../../protocol/errors.ts'
 import {
@@ -363,7 +363,7 @@ function check(
 
 test('a replica that lacks committed records leads only if it is marked as recovering', async t => {
   const move = fc.record({ what: fc.nat(6), who: fc.nat(2) })
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(move, { maxLength: 60, size: 'max' }), moves => simulate(moves)),
     { numRuns: 400 }
   )

@@ -3,7 +3,7 @@
 // reassigned. The test simulates the records of every replica. So it can check after each decision that the leader has
 // all committed records.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { ErrorCode, errorName } from '../../../protocol/errors.ts'
 import { decideFence, decideUnregisterBroker } from '../../../replication/controller/brokers/brokers.ts'
@@ -294,7 +294,7 @@ function settle(w: RandomCluster): void {
 test('the controller loses no acknowledged record under random events, and only valid replicas lead', async t => {
   const move = fc.record({ what: fc.nat(24), who: fc.nat(4), topic: fc.nat(6) })
   let steps = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(1 << 20), fc.array(move, { minLength: 20, maxLength: 160, size: 'max' }), (seed, moves) => {
       const w = world(seed)
       for (const one of moves) {

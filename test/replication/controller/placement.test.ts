@@ -1,7 +1,7 @@
 // The placement of new partitions over brokers, machines and racks.
 
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { machineOf, Placement, type UsableBroker } from '../../../replication/controller/partitions/placement.ts'
@@ -56,7 +56,7 @@ test('replicas span as many machines and racks as possible, and live brokers get
     const leaders = partitions.map(([leader]) => leader)
     assert(spread(live, leaders) <= 1)
   })
-  fc.assert(property, { numRuns: 300 })
+  await fc.assert(property, { numRuns: 300 })
 })
 
 test('many small topics are spread evenly over three machines with 32 brokers each', async t => {

@@ -1,6 +1,6 @@
 // Compares the linked list of idle files with an array.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { IdleFiles, type Linked } from '../../../storage/files/idle-files.ts'
 
@@ -23,5 +23,5 @@ test('after any additions and deletions, the files are in the order of their las
       assert.deepEqual({ found, size: idle.size }, { found: expected, size: expected.length })
     }
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 300 }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: 300 }))
 })

@@ -1,6 +1,6 @@
 // The rules of Windows on the in-memory disk, and WindowsFiles, which hides them.
 import path from 'node:path'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import type { Files } from '../../../storage/files/files.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
@@ -134,7 +134,7 @@ function contentOf(files: Files, fd: number): string {
 }
 
 test('random operations on WindowsFiles have the results that they have on Linux', async t => {
-  const property = fc.asyncProperty(operations, async list => {
+  const property = fc.property(operations, async list => {
     const { disk, files, step, done, pending } = await slowWindows()
     const linux = new MemoryFiles()
     await linux.mkdir('/d/a')

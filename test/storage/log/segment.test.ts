@@ -2,7 +2,7 @@
 // limits of the tail cache and of the open files.
 import assert from 'node:assert/strict'
 import fs from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { type OpenFile, OpenFiles } from '../../../storage/files/open-files.ts'
@@ -110,12 +110,12 @@ test('an index that is not in use takes no memory, and loses no entry', async t 
   t.ok(index.canHold(2 ** 31 - 1))
 })
 
-test('lookups in the offset and time indexes agree with a linear search', t => {
+test('lookups in the offset and time indexes agree with a linear search', async t => {
   const steps = fc.array(fc.tuple(fc.integer({ min: 1, max: 9 }), fc.integer({ min: 1, max: 9 })), {
     maxLength: 80,
     size: 'max'
   })
-  fc.assert(
+  await fc.assert(
     fc.property(steps, fc.integer({ min: 0, max: 500 }), fc.integer({ min: 0, max: 500 }), (deltas, asked, cut) => {
       const files = new MemoryFiles()
       const offsets = new OffsetIndex(files, '/i', 100)
@@ -148,7 +148,6 @@ test('lookups in the offset and time indexes agree with a linear search', t => {
     { numRuns: 60 }
   )
   t.pass()
-  t.end()
 })
 
 test('names of segment files are parsed and formatted as by Kafka', t => {

@@ -1,6 +1,6 @@
 // What a log says about a time range, compared with a list of all records that it has ever had.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { buildMarker } from '../../../protocol/cluster/marker.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
@@ -46,7 +46,7 @@ const step = fc.record({
 })
 
 test('no skipped offset is in the range, and the newest deleted timestamp is exact', async () => {
-  const property = fc.asyncProperty(fc.array(step, { maxLength: 20, size: 'max' }), async steps => {
+  const property = fc.property(fc.array(step, { maxLength: 20, size: 'max' }), async steps => {
     let { log, options } = await open()
     const all: number[] = []
     for (const { times, action, count, since, ...format } of steps) {

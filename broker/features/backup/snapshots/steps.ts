@@ -25,8 +25,7 @@ export type SnapshotStep =
 
 /** `take` goes to the first broker, and asks it for a whole snapshot. */
 export type SnapshotRequest =
-  | (SnapshotStep & { readonly cutId: string })
-  | { readonly kind: 'take'; readonly mode: SnapshotMode }
+  (SnapshotStep & { readonly cutId: string }) | { readonly kind: 'take'; readonly mode: SnapshotMode }
 
 /** What each request waits for, in messages. */
 export const WAITS_FOR: Readonly<Record<SnapshotRequest['kind'], string>> = {

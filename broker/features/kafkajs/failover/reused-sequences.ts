@@ -90,7 +90,7 @@ async function findOriginal(
 /** Decompresses a large batch in another thread, and returns any other as it is. */
 function quickToRead(batch: Buffer, clock: Clock): Buffer | Promise<Buffer> {
   try {
-    new RecordCursor(batch, 0, { maxBytes: QUICK_BYTES, isBorrowed: true })
+    new RecordCursor(batch, 0, { maxBytes: QUICK_BYTES })
     return batch
   } catch (error) {
     if (!isFailure(error, 'ERR_TOO_LARGE')) throw error

@@ -142,7 +142,7 @@ function namedQuickly({ checks }: CheckedTopic, batch: Buffer, decompressed?: Bu
   const ofValues = checks.value !== null
   if (compressionOf(batch, 0) === 'none') return namedSchemas(batch, BATCH_HEADER_BYTES, count, ofKeys, ofValues)
   try {
-    const records = decompressed ?? new RecordCursor(batch, 0, { maxBytes: QUICK_BYTES, isBorrowed: true }).payload
+    const records = decompressed ?? new RecordCursor(batch, 0, { maxBytes: QUICK_BYTES }).payload
     return namedSchemas(records, 0, count, ofKeys, ofValues)
   } catch (error) {
     if (isFailure(error, 'ERR_TOO_LARGE')) return null

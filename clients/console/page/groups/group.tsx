@@ -29,11 +29,7 @@ const REFRESH_MS = 3000
 const TOPICS_ASKED = 20
 
 type Action =
-  | 'seek'
-  | 'delete'
-  | 'retries'
-  | 'pause'
-  | { readonly action: 'redrive' | 'dismiss'; readonly selection: Selection }
+  'seek' | 'delete' | 'retries' | 'pause' | { readonly action: 'redrive' | 'dismiss'; readonly selection: Selection }
 
 interface PartProps {
   readonly data: Group

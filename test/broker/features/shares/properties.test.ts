@@ -1,6 +1,6 @@
 // Random fetches, acknowledgements, failed writes and leader changes, compared with what the members have observed.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { AcknowledgeType } from '../../../../broker/features/shares/window/acknowledge.ts'
 import { withdraw } from '../../../../broker/features/shares/window/acquire.ts'
@@ -227,6 +227,6 @@ test('an unfinished record is redelivered, but never early, while it is locked, 
     for (const step of chosenSteps) observer[step.kind](step)
     observer.drain()
   })
-  fc.assert(property, { numRuns: 400 })
+  await fc.assert(property, { numRuns: 400 })
   t.pass()
 })

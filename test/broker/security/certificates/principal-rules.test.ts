@@ -1,7 +1,7 @@
 // Subjects of certificates, and the rules that map them to users. The expected texts are those of Java and Kafka.
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { subjectOf } from '../../../../broker/security/certificates/distinguished-name.ts'
 import { parsePrincipalRules } from '../../../../broker/security/certificates/principal-rules.ts'
@@ -24,7 +24,7 @@ test('an issued certificate has the requested subject, even if the subject conta
     minLength: 1
   })
   await fc.assert(
-    fc.asyncProperty(values, values, async (name, unit) => {
+    fc.property(values, values, async (name, unit) => {
       const subject = `CN=${name},OU=${unit}`
       const { certificate } = await issue(authority, { subject, hosts: [] })
       assert.equal(subjectOf(new X509Certificate(certificate)), subject)
@@ -77,5 +77,5 @@ test('a random mapping rule is either refused with a one-line error, or can be a
     }
     return typeof apply('CN=a') === 'string'
   })
-  fc.assert(property, { seed: 1, numRuns: 3000 })
+  await fc.assert(property, { seed: 1, numRuns: 3000 })
 })

@@ -1,7 +1,7 @@
 // Key stores and trust stores in every format, the messages about unusable ones, and damaged bytes.
 import assert from 'node:assert/strict'
 import { createPrivateKey } from 'node:crypto'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { Asn1 } from '../../../../broker/security/certificates/asn1.ts'
 import { readKeyStore, readTrustStore, type Store } from '../../../../broker/security/certificates/stores.ts'
@@ -73,7 +73,7 @@ test('PEM files are read with any key format, block order, line ending, encoding
     encoding: fc.constantFrom('utf8', 'utf16le')
   })
   await fc.assert(
-    fc.asyncProperty(layouts, async ({ sample, certificates, keyAt, lineEnd, between, encoding }) => {
+    fc.property(layouts, async ({ sample, certificates, keyAt, lineEnd, between, encoding }) => {
       const pem = between + certificates.toSpliced(keyAt, 0, sample.key).join(between).replaceAll('\n', lineEnd)
       assert.deepEqual(await readKeyStore(store(Buffer.from(pem, encoding), null, 'secret')), sample.expected)
     }),

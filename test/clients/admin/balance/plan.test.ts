@@ -1,6 +1,6 @@
 // The planner and the schedule of moldau cluster balance, drain and replace.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import {
   type BrokerFacts,
@@ -158,14 +158,14 @@ test('after balancing, replicas span as many machines and racks as possible', as
       }
     }
   })
-  fc.assert(property, RUNS)
+  await fc.assert(property, RUNS)
 })
 
 // The planner tries only a few leaders for each partition, and which ones depends on the current replicas. In one of
 // several thousand layouts, a second plan therefore finds a further gain. The fixed seed includes such a layout.
 test('a second plan is nearly always empty, and a third plan is empty', async t => {
   for (const seed of [{}, { seed: 798829108 }]) {
-    const secondPlans = fc.sample(layouts, { ...RUNS, ...seed }).map(layout => planned(planned(layout)))
+    const secondPlans = (await fc.sample(layouts, { ...RUNS, ...seed })).map(layout => planned(planned(layout)))
     const withMoves = secondPlans.filter(each => each.moves.length > 0)
     t.ok(withMoves.length <= 1, `${withMoves.length} second plans have moves`)
     for (const each of withMoves) t.strictSame(planned(each).moves, [])
@@ -179,7 +179,7 @@ test('a drain replaces exactly the replicas of the drained brokers', async () =>
     assert.equal(after.copies, layout.partitions.flatMap(each => each.replicas).filter(id => id < 2).length)
     for (const { from, to } of after.moves) assert(new Set(to).size === from.length && to.every(id => id >= 2))
   })
-  fc.assert(property, RUNS)
+  await fc.assert(property, RUNS)
 })
 
 test('a replacement broker gets the replicas and the leaderships of the dead broker', async t => {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { lstatSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { type Test, test } from 'tap'
 import { readProperties } from '../../../../broker/config/sources/properties.ts'
 import { editProperties } from '../../../../clients/operations/secure/properties-edit.ts'
@@ -53,7 +53,7 @@ test('editing a properties file changes only the given settings, and keeps comme
     assert.deepEqual(edited.match(comments), text.match(comments))
     assert.doesNotMatch(edited.replaceAll(lineEnd, ''), /[\r\n]/)
   })
-  fc.assert(property, { seed: 1, numRuns: 1000 })
+  await fc.assert(property, { seed: 1, numRuns: 1000 })
 })
 
 test('without a settings file, moldau secure sets up one broker, with owner-only permissions on secrets', async t => {

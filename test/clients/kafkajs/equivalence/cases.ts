@@ -1,5 +1,5 @@
 // Random descriptions of what an application writes, and of how it reads.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Message } from 'kafkajs'
 
 export type PartitionerName = 'unset' | 'default' | 'legacy' | 'custom'

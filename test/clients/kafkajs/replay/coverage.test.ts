@@ -1,6 +1,6 @@
 // The position of a partition, over any sequence of interrupted replays with different time limits.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { KafkaMessage } from 'kafkajs'
 import { test } from 'tap'
 import { type Coverage, startFor } from '../../../../clients/kafkajs/replay/coverage.ts'
@@ -42,5 +42,5 @@ test('each continuation delivers exactly the remaining records before its limit'
       coverage = reader.coverage
     }
   })
-  fc.assert(property, { numRuns: 500 })
+  await fc.assert(property, { numRuns: 500 })
 })

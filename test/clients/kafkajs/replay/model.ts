@@ -1,6 +1,6 @@
 // Random logs and replays of them. The expected records follow from the writes alone, so the model also runs on Apache Kafka.
 import assert from 'node:assert/strict'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import type { Admin, Producer } from 'kafkajs'
 import { CompressionTypes, ConfigResourceTypes, type Kafka } from '../../../../clients/kafkajs/index.ts'
 import type { ReplayOptions } from '../../../../clients/kafkajs/types.ts'
@@ -202,7 +202,7 @@ async function check(world: World, topic: string, log: Stored[], { stops, fault,
 /** Every other log is compacted. Shrinking would take minutes, because each attempt writes a topic. */
 export async function checkAgainstModel(world: World, logs: number, readingsPerLog: number): Promise<void> {
   let count = 0
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(step, { minLength: 3, maxLength: 10 }),
     fc.array(reading, { minLength: readingsPerLog, maxLength: readingsPerLog }),
     async (steps, readings) => {
@@ -219,5 +219,5 @@ export async function checkAgainstModel(world: World, logs: number, readingsPerL
       for (const each of readings) await check(world, topic, log, each)
     }
   )
-  await fc.assert(property, { numRuns: logs, endOnFailure: true, includeErrorInReport: true })
+  await fc.assert(property, { numRuns: logs, endOnFailure: true })
 }

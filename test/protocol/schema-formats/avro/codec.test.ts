@@ -1,6 +1,6 @@
 // Avro's binary encoding to JSON and back. The library avsc is the second opinion on the bytes.
 import avsc from 'avsc'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { avro } from '../../../../protocol/schema-formats/avro/avro.ts'
 import { byForm } from '../../../form.ts'
@@ -219,7 +219,7 @@ test('values have the same bytes and the same JSON as with avsc', async t => {
       ours.encode(theirs.toString(value)).equals(bytes)
     )
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns }))
+  await t.resolves(fc.assert(property, { numRuns }))
 })
 
 test('any long survives each logical type', async t => {
@@ -233,7 +233,7 @@ test('any long survives each logical type', async t => {
       codecs.every(each => each.encode(each.decode(bytes)).equals(bytes))
     )
   })
-  t.doesNotThrow(() => fc.assert(property, { numRuns }))
+  await t.resolves(fc.assert(property, { numRuns }))
 })
 
 test('for any bytes, a check agrees with decoding, and the JSON is valid', async t => {
@@ -250,7 +250,7 @@ test('for any bytes, a check agrees with decoding, and the JSON is valid', async
     if (refusal === null) values++
     return (refusal === null) === (refusalOf(() => codec.check(payload)) === null)
   })
-  fc.assert(property, { numRuns })
+  await fc.assert(property, { numRuns })
   t.ok(values > numRuns / 20)
 })
 

@@ -1,5 +1,5 @@
 // Parsing and printing Avro schemas. The suite `avro-java` compares the same code with Avro's Java library.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { avro } from '../../../../protocol/schema-formats/avro/avro.ts'
 import { byForm } from '../../../form.ts'
@@ -171,7 +171,7 @@ test('schemas that multiply their size or depth are refused', async t => {
 
 test('printing and normalising a printed schema changes nothing', async t => {
   let valid = 0
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(SEED_MAX), seed => {
       const { imports, newer } = pairOf(seed)
       const parse = (text: string) => avro.parse({ text, imports }, true)
@@ -194,7 +194,7 @@ test('printing and normalising a printed schema changes nothing', async t => {
 
 test('a damaged schema is accepted or refused in one line', async t => {
   let refused = 0
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.nat(SEED_MAX),
       fc.nat(),

@@ -1,5 +1,5 @@
 // Reading JSON Schemas: the stored text, the drafts and the references.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { jsonSchema } from '../../../../protocol/schema-formats/json/json-schema.ts'
 import { byForm } from '../../../form.ts'
@@ -141,5 +141,5 @@ test('keywords with any values cause no error but a SchemaError', async t => {
     refusal(() => a!.codec().encode(JSON.stringify(value)))
     return parsed(a!.text, {}, false).normalized() === a!.normalized()
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 32, numRuns: byForm({ short: 100, long: 1500 }) }))
+  await t.resolves(fc.assert(property, { seed: 32, numRuns: byForm({ short: 100, long: 1500 }) }))
 })

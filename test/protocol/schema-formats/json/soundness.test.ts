@@ -8,7 +8,7 @@
 // - compatibilityPolicy=LENIENT.
 // `format` is no exception, because it refuses no value.
 import { Ajv2020 } from 'ajv/dist/2020.js'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { byForm } from '../../../form.ts'
 import { DRAFT_2020, parsed, refusal } from './fixture.ts'
@@ -119,7 +119,9 @@ const { value } = fc.letrec(tie => ({
 }))
 
 test('values of the writer pass a reader that is called compatible', async t => {
-  const values: unknown[] = JSON.parse(JSON.stringify([...SCALARS, ...fc.sample(value, { seed: SEED, numRuns: 400 })]))
+  const values: unknown[] = JSON.parse(
+    JSON.stringify([...SCALARS, ...(await fc.sample(value, { seed: SEED, numRuns: 400 }))])
+  )
   const change = fc.tuple(fc.nat(1000), fc.nat(2), keywordsOf(1))
   const family = fc.tuple(
     fc.array(keywordsOf(2), { minLength: 1, maxLength: 3 }),
@@ -129,7 +131,7 @@ test('values of the writer pass a reader that is called compatible', async t => 
   ajv.opts.unevaluated = false
   const faults: string[] = []
   const counts = { compatible: 0, refused: 0 }
-  for (const [parts, changes] of fc.sample(family, { seed: SEED, numRuns: SCHEMAS })) {
+  for (const [parts, changes] of await fc.sample(family, { seed: SEED, numRuns: SCHEMAS })) {
     const first: Keywords = Object.assign({}, ...parts)
     const members = [JSON.parse(JSON.stringify(first)), ...changes.map(each => changed(first, each))].map(each => {
       const validate = ajv.compile({ ...withoutAjvBugs(withRequiredDeclared(each)), $id: 'https://example.com/root' })

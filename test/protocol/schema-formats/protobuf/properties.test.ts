@@ -10,7 +10,7 @@ import {
   toJsonString
 } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema, FileDescriptorSetSchema } from '@bufbuild/protobuf/wkt'
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import type { Schema } from '../../../../protocol/schema-formats/base/format.ts'
 import { floatOf, floatText, inQuotes, unescaped } from '../../../../protocol/schema-formats/protobuf/literals.ts'
@@ -24,9 +24,11 @@ const serialized = (schema: Schema): Buffer => Buffer.from(schema.formatted('ser
 
 test('strings and numbers are read as they were printed', async () => {
   const bytes = fc.oneof(fc.uint8Array(), fc.string({ unit: 'binary' })).map(each => Buffer.from(each))
-  fc.assert(fc.property(bytes, each => assert.deepEqual(unescaped(inQuotes(each).slice(1, -1)), each)))
-  fc.assert(fc.property(fc.double(), each => assert.equal(floatOf(floatText(each, 'double')), each)))
-  fc.assert(fc.property(fc.float(), each => assert.equal(Math.fround(floatOf(floatText(each, 'float')) ?? 1), each)))
+  await fc.assert(fc.property(bytes, each => assert.deepEqual(unescaped(inQuotes(each).slice(1, -1)), each)))
+  await fc.assert(fc.property(fc.double(), each => assert.equal(floatOf(floatText(each, 'double')), each)))
+  await fc.assert(
+    fc.property(fc.float(), each => assert.equal(Math.fround(floatOf(floatText(each, 'float')) ?? 1), each))
+  )
 })
 
 test('the stored text, the normal form and the descriptor are one schema', async () => {
@@ -40,7 +42,7 @@ test('the stored text, the normal form and the descriptor are one schema', async
       assert.deepEqual(other.incompatibilities(schema, { newIs: 'reader', isLenient: false }), [])
     }
   })
-  fc.assert(property, { numRuns: runs(15) })
+  await fc.assert(property, { numRuns: runs(15) })
 })
 
 test('the messages of @bufbuild/protobuf have the same bytes and the same JSON', async () => {
@@ -58,7 +60,7 @@ test('the messages of @bufbuild/protobuf have the same bytes and the same JSON',
     const again = codec.encode(toJsonString(type, theirs, { useProtoFieldName: true }))
     assert(equals(type, fromBinary(type, again.subarray(1)), theirs))
   })
-  fc.assert(property, { numRuns: runs(30) })
+  await fc.assert(property, { numRuns: runs(30) })
 })
 
 const { below } = seededRandom(Number(process.env.TEST_SEED ?? 1))

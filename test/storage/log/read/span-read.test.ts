@@ -1,6 +1,6 @@
 // Tests reads from the page cache: spans, which are byte ranges of a segment file, and synchronous reads. Both find the
 // same batches as ordinary reads, and notice changes of the file.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { Holds } from '../../../../protocol/memory-pool.ts'
 import { MemoryFiles } from '../../../../storage/files/files-memory.ts'
@@ -35,7 +35,7 @@ test('a read that returns a file range has the same bytes and end offset as an o
   let spans = 0
   const offsets = fc.nat(899)
   const sizes = fc.integer({ min: MIB / 2, max: 4 * MIB })
-  const property = fc.asyncProperty(offsets, offsets, sizes, async (from, count, maxBytes) => {
+  const property = fc.property(offsets, offsets, sizes, async (from, count, maxBytes) => {
     holds.letGo()
     const upto = Math.min(900, from + count + 1)
     const found = spanAt(from, maxBytes, upto)

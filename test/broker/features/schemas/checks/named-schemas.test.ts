@@ -1,5 +1,5 @@
 // The fast search for the schemas of a batch finds what `framed` finds in each record.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { type Named, namedSchemas } from '../../../../../broker/features/schemas/checks/named-schemas.ts'
 import { BATCH_HEADER_BYTES } from '../../../../../protocol/records/batch.ts'
@@ -45,12 +45,12 @@ test('each schema is reported with its first record, and so is each record witho
       return JSON.stringify(found) === JSON.stringify(expected)
     }
   )
-  t.doesNotThrow(() => fc.assert(property, SETTINGS))
+  await t.resolves(fc.assert(property, SETTINGS))
 })
 
 test('the search ends on any bytes', async t => {
   const property = fc.property(fc.uint8Array({ maxLength: 200 }), given =>
     Array.isArray(namedSchemas(Buffer.from(given), 0, 1000, true, true))
   )
-  t.doesNotThrow(() => fc.assert(property, SETTINGS))
+  await t.resolves(fc.assert(property, SETTINGS))
 })

@@ -1,5 +1,5 @@
 // The registry's topic: its format, the records of other registries, and compaction.
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { test } from 'tap'
 import { byForm } from '../../../../form.ts'
 import { shows } from '../../../../harness/shows.ts'
@@ -197,7 +197,7 @@ test('compaction and restarts change no answer, and no id is given to a second s
     }
     return true
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: byForm({ short: 60, long: 300 }) }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: byForm({ short: 60, long: 300 }) }))
 })
 
 test('any request and any record gives an answer', async t => {
@@ -216,9 +216,9 @@ test('any request and any record gives an answer', async t => {
   const line = fc.constantFrom('POST /subjects/one/versions', 'POST /subjects/one', 'PUT /config/one', 'PUT /mode/one')
   const keytype = fc.constantFrom('SCHEMA', 'CONFIG', 'MODE', 'DELETE_SUBJECT', 'CONTEXT', 'NOOP')
   const property = fc.property(line, keytype, body, (request, type, parts) => {
-    const all = { ...parts[0], ...parts[1] }
+    const all: Record<string, unknown> = { ...parts[0], ...parts[1] }
     registry.add({ keytype: type, subject: 'fuzzed', version: all.version }, all)
     return registry.code(request, all) < 50000 && registry.code('GET /schemas') === 200
   })
-  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: byForm({ short: 150, long: 600 }) }))
+  await t.resolves(fc.assert(property, { seed: 1, numRuns: byForm({ short: 150, long: 600 }) }))
 })
