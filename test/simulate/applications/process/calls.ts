@@ -218,7 +218,9 @@ export const CALLS: Readonly<Record<CallName, CallKind>> = {
     make: instance => {
       const { reader, machine } = instance
       const { nowMs } = instance.site
-      const mayFail = () => !reader!.isRunning || reader!.endedMs >= nowMs
+      // A crash closes the connections before its event is emitted.
+      const isEnding = () => ['stopping', 'restarting', 'crashed'].includes(reader!.status().state)
+      const mayFail = () => !reader!.isRunning || reader!.endedMs >= nowMs || isEnding()
       const expectation = { mayFail, retriesMs: instance.times.consumerRetriesMs }
       if (reader!.isRunning)
         instance.inBackground(machine.call('describeGroup', expectation, () => reader!.consumer.describeGroup()))
