@@ -20,12 +20,12 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 10
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # For the tag of the last release.
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
-          node-version: 24
+          node-version: 26
       # The console's script contains two development dependencies, so these count too, if the severity is high.
       - name: This commit
         run: npm audit --package-lock-only --omit=dev && npm audit --package-lock-only --audit-level=high

@@ -1,4 +1,4 @@
-# For each change: .ci/run on Linux, the short set and the main job on other systems and versions of Node.js, and the image.
+# For each change: .ci/run on Linux, the short set and the main job on other systems, and the image.
 name: test
 
 on:
@@ -25,19 +25,14 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - { os: macos-latest, node: 24 }
-          - { os: windows-latest, node: 24 }
-          - { os: ubuntu-latest, node: 20 }
-          - { os: ubuntu-latest, node: 26 }
-          - { os: ubuntu-24.04-arm, node: 24 }
+        os: [ubuntu-latest, ubuntu-24.04-arm, macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
           cache: npm
       - run: npm ci
       - run: npm run build
@@ -50,10 +45,10 @@ jobs:
     runs-on: windows-11-arm
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-node@v4
+      - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
         with:
-          node-version: 24
+          node-version: 26
       - run: npm ci --ignore-scripts
       - run: npm run build
       - run: node build/test/interop/systems/main-job-here.js
@@ -66,7 +61,7 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - name: Both compose files become healthy, and serve the console
         run: |
           for file in compose.yaml compose.three.yaml; do
@@ -76,5 +71,5 @@ jobs:
           done
       - name: Alpine
         run: >-
-          docker run --rm --init -v "$PWD:/source" -w /source node:24-alpine
+          docker run --rm --init -v "$PWD:/source" -w /source node:26-alpine
           sh -c 'npm ci && npm run build && node build/test/interop/systems/main-job-here.js'
