@@ -1,6 +1,6 @@
 # A broker on port 9092 with its data in /data:
 #   docker build -t moldau . && docker run -p 9092:9092 moldau
-FROM node:24-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 WORKDIR /source
 COPY . .
 RUN npm ci && npm pack --pack-destination /tmp
@@ -10,6 +10,9 @@ RUN npm install --omit=dev --no-audit --no-fund /tmp/moldau-*.tgz \
   && cp /source/build/bin/*.cache node_modules/moldau/build/bin/
 
 FROM debian:bookworm-slim
+# Node.js needs libatomic. Debian keeps only the current version of a package, so none is pinned.
+# hadolint ignore=DL3008
+RUN apt-get update && apt-get install -y --no-install-recommends libatomic1 && rm -rf /var/lib/apt/lists/*
 COPY --from=build /usr/local/bin/node /usr/local/bin/node
 COPY --from=build /usr/local/LICENSE /usr/local/share/doc/node/LICENSE
 COPY --from=build /moldau /opt/moldau

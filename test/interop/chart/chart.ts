@@ -3,7 +3,7 @@ import { realpathSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { run, which } from '../../../scripts/kafka/process.ts'
 import { missingTool } from '../../missing-tools.ts'
-import { baseOfImage, NAMESPACES } from '../container/container.ts'
+import { BASE_OF_IMAGE, NAMESPACES, nodeOfImage } from '../container/container.ts'
 import { FOR_DOWNLOADS, folderOf, NEWEST_RELEASE, RELEASES } from '../frame/cache.ts'
 import type { Checks, Suite } from '../frame/suite.ts'
 import { unpacked } from '../systems/unpacked.ts'
@@ -36,8 +36,10 @@ export const chart: Suite = {
       `${HERE}/images.sh`,
       CLONE,
       scratch,
-      ...(await baseOfImage()),
+      BASE_OF_IMAGE,
+      await nodeOfImage(CLONE),
       CLONE,
+      await nodeOfImage(PREVIOUS),
       PREVIOUS
     ]
     const output = await succeeds(run('unshare', words, { env: FOR_DOWNLOADS, limitMs: 1_200_000 }))

@@ -1,15 +1,17 @@
 #!/bin/bash
 # Builds SCRATCH/images.tar: an image for each built checkout, and one that holds the namespaces of a pod. Each has the
 # last stage of its own Dockerfile. The first stage, which compiles, is replaced by the checkout's packed files.
-#   images.sh CLONE SCRATCH BASE NODE CHECKOUT...
+#   images.sh CLONE SCRATCH BASE [NODE CHECKOUT]...
 . "$(dirname "$0")/../container/engine.sh"
 import_debian "$3"
 set -e
-node=$4
 tags=(docker.io/library/pause:test)
 podman import --quiet --change 'ENTRYPOINT ["/bin/sleep", "1d"]' "$3" "${tags[0]}"
 
-for checkout in "${@:5}"; do
+shift 3
+while (($# > 0)); do
+  node=$1 checkout=$2
+  shift 2
   stage=$(mktemp -d -p /var/lib/containers)
   install -D "$node" "$stage/usr/local/bin/node"
   cp "$(dirname "$node")/../LICENSE" "$stage/usr/local"

@@ -1,6 +1,6 @@
 // Builds the image with podman, and runs it alone and from the compose files. The checks are in the scripts beside this
 // file, which need root. No image is pulled, and the containers have no way out of their network namespace.
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { run, which } from '../../../scripts/kafka/process.ts'
 import { missingTool } from '../../missing-tools.ts'
@@ -11,6 +11,8 @@ import { checkDeploymentFiles } from './deployment-files.ts'
 
 const TOOLS = ['podman', 'podman-compose', 'runc', 'debootstrap', 'iptables', 'ip', 'unshare', 'curl']
 export const NAMESPACES = ['--mount', '--pid', '--fork', '--mount-proc', '--kill-child']
+/** The file that keeps Debian between runs. */
+export const BASE_OF_IMAGE = join(cache, 'debian-bookworm.tar')
 
 export const container: Suite = {
   name: 'container',
@@ -23,7 +25,7 @@ export const container: Suite = {
     if (process.getuid?.() !== 0) return checks.skip('the image', missingTool('root'))
     const { code, stderr } = await run('unshare', [...NAMESPACES, '--net', 'true'])
     if (code !== 0) return checks.skip('the image', missingTool('namespaces', stderr.trim()))
-    await runScript('image.sh', NAMESPACES, [scratch, ...(await baseOfImage())], checks)
+    await runScript('image.sh', NAMESPACES, [scratch, BASE_OF_IMAGE, await nodeOfImage(repository)], checks)
     for (const name of ['entry.sh', 'compose.sh'].filter(each => checks.wants(each))) {
       if (existsSync(join(scratch, 'moldau.tar'))) await runScript(name, [...NAMESPACES, '--net'], [scratch], checks)
       else checks.skip(name, missingTool('containers', 'there is no image'))
@@ -31,11 +33,11 @@ export const container: Suite = {
   }
 }
 
-/** The file that keeps Debian, and the program Node.js. */
-export async function baseOfImage(): Promise<string[]> {
+/** The program Node.js, in the major version that the checkout's Dockerfile names. */
+export async function nodeOfImage(checkout: string): Promise<string> {
+  const [, major] = /^FROM node:(\d+)/m.exec(readFileSync(join(checkout, 'Dockerfile'), 'utf8'))!
   const nodePackage = `node-linux-${process.arch}`
-  const node = join(await installed('node', `${nodePackage}@24`), nodePackage, 'bin/node')
-  return [join(cache, 'debian-bookworm.tar'), node]
+  return join(await installed('node', `${nodePackage}@${major}`), nodePackage, 'bin/node')
 }
 
 async function runScript(name: string, namespaces: string[], args: string[], checks: Checks): Promise<void> {
