@@ -10,17 +10,18 @@ export const cache = process.env.MOLDAU_INTEROP_CACHE ?? join(homedir(), '.cache
 /** Each program gets a folder with these artifacts and all that they need. */
 const JAVA_PROGRAMS = {
   connect: [
-    ...['runtime', 'json', 'file', 'mirror'].map(name => `org.apache.kafka:connect-${name}:4.3.1`),
-    ...['core', 'slf4j-impl'].map(name => `org.apache.logging.log4j:log4j-${name}:2.25.4`)
+    ...['runtime', 'json', 'file', 'mirror'].map(name => `org.apache.kafka:connect-${name}:4.4.0`),
+    ...['core', 'slf4j-impl'].map(name => `org.apache.logging.log4j:log4j-${name}:2.26.1`)
   ],
   'kafka-2.8': ['org.apache.kafka:kafka_2.13:2.8.2', 'org.slf4j:slf4j-simple:1.7.30'],
   'kafka-3.6': ['org.apache.kafka:kafka_2.13:3.6.2', 'org.slf4j:slf4j-simple:1.7.36'],
+  // RocksDB has the version against which Kafka Streams is compiled.
   streams: ['org.apache.kafka:kafka-streams:4.4.0', 'org.rocksdb:rocksdbjni:10.1.3'],
   avro: [
     'org.apache.avro:avro:1.12.2',
-    'com.fasterxml.jackson.core:jackson-annotations:2.22',
-    ...['core', 'databind'].map(name => `com.fasterxml.jackson.core:jackson-${name}:2.22.0`),
-    'org.slf4j:slf4j-api:1.7.36'
+    'com.fasterxml.jackson.core:jackson-annotations:2.23',
+    ...['core', 'databind'].map(name => `com.fasterxml.jackson.core:jackson-${name}:2.23.1`),
+    'org.slf4j:slf4j-api:2.0.20'
   ]
 }
 /** These get only the named artifacts. Kafka Streams runs with the libraries of Kafka's tools, and Avro only parses. */

@@ -42,7 +42,7 @@ has_version() {
 
 # Sets $libraries. Suites that need a version other than that of the distribution get a download.
 install() {
-  command -v java >/dev/null || fail 'Apache Kafka needs Java 17 or later'
+  command -v java >/dev/null || fail 'Java 25 is needed to run Apache Kafka'
   if [[ -n ${MOLDAU_KAFKA:-} && ! -f $MOLDAU_KAFKA ]]; then
     has_version '*' || fail "MOLDAU_KAFKA: $MOLDAU_KAFKA is not a Kafka distribution"
     libraries=$MOLDAU_KAFKA/libs

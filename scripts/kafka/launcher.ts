@@ -9,7 +9,7 @@ const OWN_LAUNCHER = resolve(import.meta.dirname, '../../../scripts/kafka/kafka.
 const REFERENCE_VERSION = '4.4.0'
 
 export const KAFKA_PREREQUISITES =
-  'Apache Kafka needs bash, a JDK 17 or later, and either Maven or a distribution in the directory MOLDAU_KAFKA'
+  'running Apache Kafka needs bash, JDK 25, and either Maven or a distribution in the directory MOLDAU_KAFKA'
 
 /** Returns undefined if this machine cannot run Kafka. MOLDAU_KAFKA is an unpacked distribution, or a replacement for the
  *  launcher. Sets KAFKA_VERSION, which the launcher reads. */
