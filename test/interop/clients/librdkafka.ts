@@ -106,16 +106,12 @@ export const librdkafkaDelayed: Suite = {
   run: (target, checks) => runAll(target, checks, 'delayed')
 }
 
-/** librdkafka 2.15.0 can stop a partition twice if assign() follows assign() at once, and then aborts in this function
- *  (confluentinc/librdkafka#5573). Such a run says nothing about the broker. */
-const ABORT_IN_LIBRARY = 'rd_kafka_assignment_partition_stopped: Assertion'
-
 /** With the consumer protocol, test 0118 assumes that its first consumer joins first. If the second one gets all
  *  partitions, it has to give up two, and rightly commits them. */
 const JOINED_IN_REVERSE =
   /#consumer-3: _ASSIGN_PARTITIONS: 4 .*#consumer-3: _REVOKE_PARTITIONS: 2 .*commit to fail, but got NO_ERROR/s
 
-/** With the consumer protocol, librdkafka 2.15.0 never joins again if unsubscribe() and subscribe() are called during a
+/** With the consumer protocol, librdkafka never joins again if unsubscribe() and subscribe() are called during a
  *  revocation, also with its own mock broker. Test 0045 does that if a heartbeat returns between two of its calls. The
  *  last callbacks are then two revocations and an empty assignment. */
 function hasUnsubscribedInRevocation(output: string): boolean {
@@ -257,9 +253,6 @@ async function runOne(
   })
   const output = outcome.stdout + outcome.stderr
   writeFileSync(`${file}.out`, output)
-  if (outcome.stderr.includes(ABORT_IN_LIBRARY)) {
-    return checks.notApplicable(entry.title, 'librdkafka has aborted after a race between its own threads')
-  }
   const isConsumerProtocol = environment.TEST_CONSUMER_GROUP_PROTOCOL === 'consumer'
   if (entry.number === '0118' && isConsumerProtocol && JOINED_IN_REVERSE.test(output)) {
     return checks.notApplicable(entry.title, 'its consumers have joined in the reverse order')

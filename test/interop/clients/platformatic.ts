@@ -7,7 +7,7 @@ import { Kafka, logLevel } from '../../../clients/kafkajs/index.ts'
 import { end, launch, onLines } from '../../../scripts/kafka/process.ts'
 import { LIMIT_MS, until } from '../../harness/waiting.ts'
 import { notBuilt } from '../../missing-tools.ts'
-import { platformaticFolder, platformaticNode, repository } from '../frame/cache.ts'
+import { platformaticFolder, repository } from '../frame/cache.ts'
 import type { Suite, Target } from '../frame/suite.ts'
 
 const PROGRAM = join(repository, 'test/interop/programs/platformatic.cjs')
@@ -51,7 +51,7 @@ export const platformatic: Suite = {
   unhealthy: 'its consumers are killed without leaving their groups',
   async run(target, checks) {
     if (target.kind !== 'moldau') return checks.notApplicable('all', "Kafka's failover outlasts the client's retries")
-    if (!existsSync(platformaticNode)) return checks.skip('all', notBuilt('platformatic'))
+    if (!existsSync(join(platformaticFolder, 'installed'))) return checks.skip('all', notBuilt('platformatic'))
     await createTopic(target, '__consumer_offsets', [[COORDINATOR, 3, 2]])
     for (const each of SCENARIOS) await checks.check(each.name, () => checkKill(target, each), { limitMs: LIMIT_MS })
   }
@@ -74,7 +74,7 @@ async function createTopic({ bootstrap }: Target, topic: string, assignment: rea
 }
 
 function start(role: 'produce' | 'consume', { bootstrap }: Target, topic: string, values: Set<string>): ChildProcess {
-  const child = launch(platformaticNode, [PROGRAM, role, bootstrap, topic], { cwd: platformaticFolder })
+  const child = launch(process.execPath, [PROGRAM, role, bootstrap, topic], { cwd: platformaticFolder })
   onLines(child, line => values.add(line))
   child.stderr?.on('data', text => process.stdout.write(`        ${role}: ${text}`))
   return child

@@ -6,7 +6,7 @@ import { existsSync, lstatSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
 import { notBuilt } from '../../missing-tools.ts'
-import { FOR_DOWNLOADS, repository, testRunners } from '../frame/cache.ts'
+import { FOR_DOWNLOADS, NEST, RESOLUTIONS, repository, testRunners, tscOf } from '../frame/cache.ts'
 import { packedFile } from '../frame/packed.ts'
 import type { Checks, Suite, Target } from '../frame/suite.ts'
 import { NPM_12, PNPM_10, PNPM_12, programOf, variablesOf, type Way, YARN_1, YARN_4 } from '../installers/installers.ts'
@@ -20,15 +20,6 @@ import { summaryOfStock, tracing } from './tracing.ts'
 
 const INSTALLED_BYTES_MAX = 5_000_000
 const CODECS = 'None,GZIP,Snappy,LZ4,ZSTD\n'
-const TSC = join(testRunners, 'node_modules/typescript/bin/tsc')
-const RESOLUTIONS = { node10: 'commonjs', node16: 'node16', bundler: 'esnext' }
-export const NEST = [
-  '@nestjs/common@12.7.2',
-  '@nestjs/core@12.7.0',
-  '@nestjs/microservices@12.6.3',
-  'reflect-metadata@0.2.2',
-  'rxjs@7.8.2'
-]
 /** npm refuses an installation that violates this range. */
 const PLUGIN = { name: 'plugin', version: '1.0.0', peerDependencies: { kafkajs: '~2.2.4' } }
 const LIBRARY = { name: 'library', version: '1.0.0', dependencies: { kafkajs: '2.0.0' } }
@@ -47,7 +38,7 @@ const MANAGERS: Readonly<Record<string, Way>> = {
   'npm 12': { tool: NPM_12 },
   'pnpm 10': { tool: PNPM_10 },
   'pnpm 12': { tool: PNPM_12 },
-  'yarn 1': { tool: YARN_1, env: { YARN_IGNORE_ENGINES: 'true' } },
+  'yarn 1': { tool: YARN_1 },
   'yarn 4 with node_modules': { tool: YARN_4, env: { ...MUTABLE, YARN_NODE_LINKER: 'node-modules' } },
   "yarn 4 with Plug'n'Play": { tool: YARN_4, env: MUTABLE }
 }
@@ -127,7 +118,7 @@ async function checkAlias(setting: Setting): Promise<void> {
 async function checkOverride(way: Way, setting: Setting): Promise<void> {
   const guide = manifestOfGuide()
   const others = Object.fromEntries([...NEST, ...TRACERS.OpenTelemetry.packages].map(each => each.split(/\b@/)))
-  const dependencies = { ...guide.dependencies, ...others, snappy: '7.4.3', moldau: `file:${await packedFile()}` }
+  const dependencies = { ...guide.dependencies, ...others, snappy: '7.4.4', moldau: `file:${await packedFile()}` }
   const project = await install(way, { ...guide, dependencies }, setting)
   await checkClient(project, setting)
   for (const file of ['with-moldau.cjs', 'with-snappy.cjs']) await project.node([file])
@@ -159,13 +150,13 @@ async function checkTools(target: Target, checks: Checks): Promise<void> {
     })
     await prints(project, outfile, target, CODECS)
   })
-  if (!existsSync(TSC)) return checks.skip('types', notBuilt('test-runners'))
+  if (!existsSync(tscOf(7))) return checks.skip('types', notBuilt('test-runners'))
   project.link('@types/node', join(testRunners, 'node_modules/@types/node'))
-  for (const [resolution, module] of Object.entries(RESOLUTIONS)) {
+  for (const { resolution, module, tsc } of RESOLUTIONS) {
     const flags = ['--strict', '--noEmit', '--lib', 'es2020', '--module', module, '--moduleResolution', resolution]
     await checks.check(
       `types with moduleResolution ${resolution}`,
-      () => project.node([TSC, ...flags, 'typed.ts', 'typed.mts']),
+      () => project.node([tsc, ...flags, '--types', 'node', 'typed.ts', 'typed.mts']),
       LIMIT
     )
   }

@@ -10,15 +10,23 @@ export interface Tracer {
 }
 
 const openTelemetry: Tracer = {
-  packages: ['api@1.9.1', 'instrumentation@0.223.3', 'instrumentation-kafkajs@0.32.0', 'sdk-trace-node@2.12.2'].map(
-    each => `@opentelemetry/${each}`
-  ),
+  packages: [
+    'api@1.10.0',
+    'context-async-hooks@3.2.0',
+    'core@3.2.0',
+    'instrumentation@0.303.0',
+    'instrumentation-kafkajs@0.36.0',
+    'sdk-trace@3.2.0'
+  ].map(each => `@opentelemetry/${each}`),
   loader: '@opentelemetry/instrumentation/hook.mjs',
   header: 'traceparent',
-  setUp: `const sdk = require('@opentelemetry/sdk-trace-node')
+  setUp: `const { context, propagation, trace } = require('@opentelemetry/api')
+const sdk = require('@opentelemetry/sdk-trace')
 const exporter = new sdk.InMemorySpanExporter()
-const provider = new sdk.NodeTracerProvider({ spanProcessors: [new sdk.SimpleSpanProcessor(exporter)] })
-provider.register()
+const provider = new sdk.TracerProvider({ spanProcessors: [new sdk.SimpleSpanProcessor({ exporter })] })
+context.setGlobalContextManager(new (require('@opentelemetry/context-async-hooks').AsyncLocalStorageContextManager)())
+propagation.setGlobalPropagator(new (require('@opentelemetry/core').W3CTraceContextPropagator)())
+trace.setGlobalTracerProvider(provider)
 new (require('@opentelemetry/instrumentation-kafkajs').KafkaJsInstrumentation)()
 exports.inSpan = (name, work) => provider.getTracer('shop').startActiveSpan(name, span => work().finally(() => span.end()))
 exports.flush = async () => {
@@ -36,8 +44,7 @@ exports.flush = async () => {
 }
 
 const datadog: Tracer = {
-  // Version 6 needs Node.js 22.
-  packages: [process.version.startsWith('v20.') ? 'dd-trace@5.138.0' : 'dd-trace@6.24.0'],
+  packages: ['dd-trace@6.24.0'],
   loader: 'dd-trace/loader-hook.mjs',
   header: 'x-datadog-parent-id',
   setUp: `for (const name of Object.keys(process.env)) if (/^(DD|OTEL)_/.test(name)) delete process.env[name]
@@ -52,7 +59,7 @@ exports.flush = async () => {}`
 }
 
 const sentry: Tracer = {
-  packages: ['@sentry/node@11.27.0'],
+  packages: ['@sentry/node@11.31.0'],
   header: 'sentry-trace',
   setUp: `const Sentry = require('@sentry/node')
 Sentry.init({

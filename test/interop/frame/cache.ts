@@ -13,24 +13,47 @@ const { NODE_EXTRA_CA_CERTS } = process.env
 /** The environment of npm, whose registry may need the certificates that suite-process.ts takes from all other processes. */
 export const FOR_DOWNLOADS: Record<string, string> = NODE_EXTRA_CA_CERTS === undefined ? {} : { NODE_EXTRA_CA_CERTS }
 
-/** The tests of librdkafka. The npm package of its JavaScript client contains them. */
-export const librdkafkaTests = join(cache, 'rdk/node_modules/@confluentinc/kafka-javascript/deps/librdkafka/tests')
+/** A folder whose name changes with what is installed in it. */
+const folderFor = (name: string, ...contents: string[]): string =>
+  join(cache, `${name}-${createHash('sha256').update(contents.join('')).digest('hex').slice(0, 12)}`)
 
-export const nodeRdkafkaFolder = join(cache, 'nrd/node_modules/node-rdkafka')
+/** A binding loads only in the major version of Node.js for which it was compiled. */
+const NODE_ABI = process.versions.modules
+
+const CONFLUENT = '@confluentinc/kafka-javascript@1.11.1'
+export const confluentFolder = folderFor('rdk', CONFLUENT, NODE_ABI)
+/** The tests of librdkafka. The npm package of its JavaScript client contains them. */
+export const librdkafkaTests = join(
+  confluentFolder,
+  'node_modules/@confluentinc/kafka-javascript/deps/librdkafka/tests'
+)
+
+const NODE_RDKAFKA = 'node-rdkafka@3.6.1 mocha@12.0.3 bluebird@3.7.2'
+export const nodeRdkafkaFolder = join(folderFor('nrd', NODE_RDKAFKA, CONFLUENT, NODE_ABI), 'node_modules/node-rdkafka')
 
 /** The tools with which users run their tests. */
 export const TEST_RUNNERS = {
-  ava: '6.4.1',
+  ava: '8.6.1',
   jest: '30.5.2',
   '@jest/globals': '30.5.2',
-  'ts-jest': '29.4.15',
-  vitest: '3.2.7',
-  vite: '7.3.8',
-  typescript: '5.9.3',
-  '@types/jest': '30.0.0',
-  '@types/node': '20.19.43'
+  'ts-jest': '29.4.16',
+  vitest: '5.1.2',
+  vite: '8.4.6',
+  // The newest that ts-jest accepts.
+  typescript: '6.0.3',
+  'typescript-5': 'npm:typescript@5.9.3',
+  'typescript-7': 'npm:typescript@7.1.2',
+  '@types/jest': '30.0.1',
+  '@types/node': '26.6.13'
 }
-export const testRunners = join(cache, `test-runners-${TEST_RUNNERS.ava}-${TEST_RUNNERS.jest}-${TEST_RUNNERS.vitest}`)
+export const testRunners = folderFor('test-runners', JSON.stringify(TEST_RUNNERS))
+export const tscOf = (major: 5 | 7): string => join(testRunners, `node_modules/typescript-${major}/bin/tsc`)
+/** The values of `moduleResolution`. TypeScript 7 lacks node10, which version 5 uses for CommonJS by default. */
+export const RESOLUTIONS = [
+  { resolution: 'node10', module: 'commonjs', tsc: tscOf(5) },
+  { resolution: 'node16', module: 'node16', tsc: tscOf(7) },
+  { resolution: 'bundler', module: 'esnext', tsc: tscOf(7) }
+]
 
 /** The commit of each release. */
 export const RELEASES = {
@@ -49,9 +72,9 @@ export const folderOf = (commit: string): string => join(cache, `moldau-${commit
 export const programOf = (commit: string): string => join(folderOf(commit), 'build/bin/moldau.cjs')
 export const repository = resolve(import.meta.dirname, '../../../..')
 
-/** The clients of schema registries. Version 4 of the one for kafkajs needs Node.js 22. */
+/** The clients of schema registries. */
 const SCHEMA_CLIENTS = {
-  npm: '@kafkajs/confluent-schema-registry@3.9.0 @confluentinc/schemaregistry@1.10.1',
+  npm: '@kafkajs/confluent-schema-registry@4.1.0 @confluentinc/schemaregistry@1.10.1',
   pip: 'confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2',
   go:
     'github.com/twmb/franz-go/pkg/sr@v1.9.0 github.com/hamba/avro/v2@v2.31.0' +
@@ -59,10 +82,7 @@ const SCHEMA_CLIENTS = {
 }
 const goSource = join(repository, 'test/interop/programs/schemas.go')
 const schemaFolder = (name: keyof typeof SCHEMA_CLIENTS, source = ''): string =>
-  join(
-    cache,
-    `schemas-${name}-${createHash('sha256').update(SCHEMA_CLIENTS[name]).update(source).digest('hex').slice(0, 12)}`
-  )
+  folderFor(`schemas-${name}`, SCHEMA_CLIENTS[name], source)
 /** For each, the file that exists when it is ready. */
 export const schemaClients = {
   npm: join(schemaFolder('npm'), 'installed'),
@@ -70,20 +90,18 @@ export const schemaClients = {
   go: join(schemaFolder('go', readFileSync(goSource, 'utf8')), 'schemas')
 }
 
+export const NEST = [
+  ...['common', 'core', 'microservices'].map(name => `@nestjs/${name}@12.9.0`),
+  'reflect-metadata@0.2.2',
+  'rxjs@7.8.2'
+]
 /** What the guides tell their readers to install. */
-const GUIDE_PACKAGES =
-  '@nestjs/common@12.7.2 @nestjs/core@12.7.0 @nestjs/microservices@12.6.3 kafkajs@2.2.4 reflect-metadata@0.2.2' +
-  ' rxjs@7.8.2 pg@8.23.1'
-export const guidePackages = join(
-  cache,
-  `guides-${createHash('sha256').update(GUIDE_PACKAGES).digest('hex').slice(0, 12)}`
-)
+const GUIDE_PACKAGES = [...NEST, 'kafkajs@2.2.4', 'pg@8.23.1'].join(' ')
+export const guidePackages = folderFor('guides', GUIDE_PACKAGES)
 export const confluentBinding = join(librdkafkaTests, '../../../build/Release/confluent-kafka-javascript.node')
 
-/** Platformatic's client does not run on Node.js 20, so a later one is installed beside it. */
-const PLATFORMATIC = { client: '2.15.0', node: '24.24.0' }
-export const platformaticFolder = join(cache, `platformatic-${PLATFORMATIC.client}-${PLATFORMATIC.node}`)
-export const platformaticNode = join(platformaticFolder, 'node_modules/.bin/node')
+const PLATFORMATIC = '@platformatic/kafka@2.20.0'
+export const platformaticFolder = folderFor('platformatic', PLATFORMATIC)
 
 interface Step {
   done: string
@@ -104,25 +122,25 @@ const librdkafkaFolders = ['src', 'src-cpp'].map(each => join(librdkafka, each))
 const NATIVE_STEPS = {
   librdkafka: {
     done: join(librdkafkaTests, 'test-runner'),
-    folder: join(cache, 'rdk'),
+    folder: confluentFolder,
     // The tests need librdkafka itself, but not its Node binding.
     command:
-      'npm init -y >/dev/null && npm i @confluentinc/kafka-javascript@1.10.0 --ignore-scripts --no-audit' +
+      `npm init -y >/dev/null && npm i ${CONFLUENT} --ignore-scripts --no-audit` +
       ` && cd '${librdkafka}' && ./configure ${UNOPTIMIZED} ${REQUIRED_FEATURES}` +
       ' && make -j2 libs && make -j2 -C tests build'
   },
   'node-rdkafka': {
     done: join(nodeRdkafkaFolder, 'build/Release/node-librdkafka.node'),
-    folder: join(cache, 'nrd'),
+    folder: join(nodeRdkafkaFolder, '../..'),
     command:
-      'npm init -y >/dev/null && npm i node-rdkafka@3.6.1 mocha@10 bluebird --ignore-scripts --no-audit &&' +
+      `npm init -y >/dev/null && npm i ${NODE_RDKAFKA} --ignore-scripts --no-audit &&` +
       ['CPATH', 'LIBRARY_PATH', 'LD_RUN_PATH'].map(name => ` ${name}='${librdkafkaFolders}'`).join('') +
       // The headers of the running Node.js, which node-gyp would download otherwise.
       ` npm_config_nodedir='${resolve(process.execPath, '../..')}' BUILD_LIBRDKAFKA=0 CXXFLAGS=-O0 npm rebuild node-rdkafka`
   },
   'confluent-binding': {
     done: confluentBinding,
-    folder: join(cache, 'rdk'),
+    folder: confluentFolder,
     command:
       ['CPATH', 'LIBRARY_PATH', 'LD_RUN_PATH'].map(name => `${name}='${librdkafkaFolders}'`).join(' ') +
       ` npm_config_nodedir='${resolve(process.execPath, '../..')}' npm_config_build_from_source=true` +
@@ -162,11 +180,9 @@ const STEPS = {
     command: `npm init -y >/dev/null && npm i --ignore-scripts --no-audit --no-fund ${GUIDE_PACKAGES} && touch installed`
   },
   platformatic: {
-    done: platformaticNode,
+    done: join(platformaticFolder, 'installed'),
     folder: platformaticFolder,
-    command:
-      'npm init -y >/dev/null && npm i --ignore-scripts --no-audit --no-fund' +
-      ` @platformatic/kafka@${PLATFORMATIC.client} node-linux-${process.arch}@${PLATFORMATIC.node}`
+    command: `npm init -y >/dev/null && npm i --ignore-scripts --no-audit --no-fund ${PLATFORMATIC} && touch installed`
   },
   'schemas-pip': {
     done: schemaClients.pip,

@@ -26,13 +26,11 @@ export interface Way {
   readonly env?: Readonly<Record<string, string>>
 }
 
-const NPM_10 = ['npm@10.9.11', 'npm'] as const
-/** It does not run on Node.js 20. */
-export const NPM_12 = [`npm@12.2.3 node-linux-${process.arch}@24.24.0`, 'npm'] as const
-export const PNPM_10 = ['pnpm@10.34.9', 'pnpm'] as const
+export const NPM_12 = ['npm@12.2.3', 'npm'] as const
+export const PNPM_10 = ['pnpm@10.34.11', 'pnpm'] as const
 export const PNPM_12 = ['pnpm@12.31.0', 'pnpm'] as const
 export const YARN_1 = ['yarn@1.22.22', 'yarn'] as const
-export const YARN_4 = ['@yarnpkg/cli-dist@4.18.1', 'yarn'] as const
+export const YARN_4 = ['@yarnpkg/cli-dist@4.19.0', 'yarn'] as const
 /** The loader of level takes the system from these variables. It finds no binary, and its build fails at once. */
 const WINDOWS_ON_ARM = {
   npm_config_platform: 'win32',
@@ -43,18 +41,15 @@ const WINDOWS_ON_ARM = {
 
 const WAYS: Readonly<Record<string, Way>> = {
   'file, npm with checked engines': { env: { npm_config_engine_strict: 'true' } },
-  'file, npm 10': { tool: NPM_10 },
   'file, packed and installed by npm 12': { tool: NPM_12, packs: true },
   'file, pnpm 10': { tool: PNPM_10 },
   'file, pnpm 12': { tool: PNPM_12 },
-  // yarn resolves bundled packages anew, and finds one for fastify's own tests that asks for Node.js 22.
-  'file, yarn 1': { tool: YARN_1, env: { YARN_IGNORE_ENGINES: String(process.version.startsWith('v20.')) } },
+  'file, yarn 1': { tool: YARN_1 },
   'file, yarn 4 with node_modules': { tool: YARN_4, env: { YARN_NODE_LINKER: 'node-modules' } },
   "file, yarn 4 with Plug'n'Play": { tool: YARN_4 },
   'no optional packages': { env: { npm_config_omit: 'optional', WITHOUT_BINARIES: 'true' } },
   'no binary of level and no compiler': { env: WINDOWS_ON_ARM },
   'git, npm': { fromGit: true },
-  'git, npm 10': { fromGit: true, tool: NPM_10 },
   'git, npm 12': { fromGit: true, tool: NPM_12 },
   'git, pnpm 10': { fromGit: true, tool: PNPM_10 },
   'git, pnpm 12': { fromGit: true, tool: PNPM_12 },
@@ -63,8 +58,8 @@ const WAYS: Readonly<Record<string, Way>> = {
 
 /** Each runtime's package for Linux on x64, the program in it, and its arguments. */
 const RUNTIMES = {
-  Bun: ['@oven/bun-linux-x64@1.4.4', '@oven/bun-linux-x64/bin/bun', 'run'],
-  Deno: ['@deno/linux-x64-glibc@2.9.6', '@deno/linux-x64-glibc/deno', 'run', '--allow-all']
+  Bun: ['@oven/bun-linux-x64@1.5.0', '@oven/bun-linux-x64/bin/bun', 'run'],
+  Deno: ['@deno/linux-x64-glibc@2.9.10', '@deno/linux-x64-glibc/deno', 'run', '--allow-all']
 } as const
 
 /** Runs a program in the project, and returns the last line of its output. */
@@ -135,7 +130,6 @@ export const installers: Suite = {
     for (const [name, way] of Object.entries(WAYS)) {
       if (way.fromGit && !existsSync(join(repository, '.git')))
         checks.skip(name, missingTool('git', 'this is not a clone'))
-      else if (way.tool === NPM_12 && process.platform !== 'linux') checks.skip(name, missingTool('linux-x64'))
       else await checks.check(name, () => installAndUse(way, scratch), LIMIT)
     }
     if (process.platform !== 'linux' || process.arch !== 'x64')

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import {
-  cache,
   confluentBinding,
+  confluentFolder,
   guidePackages,
   platformaticFolder,
   schemaClients,
@@ -100,11 +100,9 @@ export const BUILDING: Readonly<Record<string, Scene>> = {
     needs: confluentBinding,
     async prepare(terminal) {
       await startSecuredAgain(terminal)
-      terminal.link(platformaticFolder, '@platformatic', '.bin/node')
-      terminal.link(join(cache, 'rdk'), '@confluentinc')
-    },
-    // Confluent's binding is compiled for the Node.js that runs the tests.
-    before: { 'node confluent.mjs': terminal => terminal.run('rm node_modules/.bin/node') }
+      terminal.link(platformaticFolder, '@platformatic')
+      terminal.link(confluentFolder, '@confluentinc')
+    }
   },
   'docs/building/testing.md': {
     needs: join(testRunners, 'node_modules/.bin/jest'),

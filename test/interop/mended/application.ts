@@ -38,7 +38,7 @@ export const consumer: Consumer = kafka.consumer({ groupId: 'billing', deadLette
 kafka.producer({ idempotent: true, deliveryTimeout: 1000 })
 queue('jobs', { group: 'billing' }).run((job: Job) => job.accept())
 // @ts-expect-error
-queue('jobs', {})
+queue('jobs', { group: 1 })
 // @ts-expect-error
 kafka.producer().send({ topic: 1, compression: CompressionTypes.ZSTD, messages: [] })`
 

@@ -5,19 +5,17 @@ import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'no
 import { join } from 'node:path'
 import { build } from 'esbuild'
 import { notBuilt } from '../../missing-tools.ts'
-import { testRunners } from '../frame/cache.ts'
+import { NEST, RESOLUTIONS, testRunners } from '../frame/cache.ts'
 import { packedFile } from '../frame/packed.ts'
 import type { Checks, Suite } from '../frame/suite.ts'
 import { APPLICATION } from './application.ts'
 import { INSTALL, succeed } from './tools.ts'
 
 const LIMIT = { limitMs: 240_000 }
-const FOR_FULL_RUN = [...['common', 'core', 'microservices'].map(each => `@nestjs/${each}@11.1.6`), 'webpack@5.101.3']
-const TSC = join(testRunners, 'node_modules/typescript/bin/tsc')
+const FOR_FULL_RUN = [...NEST, 'webpack@5.114.6']
 /** LevelDB, with its binaries for all systems, takes 2.6 MB of this. */
 const PACKED_BYTES_MAX = 9_000_000
 const CODECS = 'None,GZIP,Snappy,LZ4,ZSTD\n'
-const RESOLUTIONS = { node10: 'commonjs', node16: 'node16', bundler: 'esnext' }
 
 export const installedPackage: Suite = {
   name: 'installed',
@@ -55,7 +53,7 @@ export const installedPackage: Suite = {
         await prints(outfile)
       })
     }
-    for (const [resolution, module] of Object.entries(RESOLUTIONS)) {
+    for (const { resolution, module, tsc } of RESOLUTIONS) {
       const name = `types with moduleResolution ${resolution}`
       const flags = [
         '--strict',
@@ -68,10 +66,10 @@ export const installedPackage: Suite = {
         '--typeRoots',
         join(testRunners, 'node_modules/@types')
       ]
-      if (!existsSync(TSC)) checks.skip(name, notBuilt('test-runners'))
+      if (!existsSync(tsc)) checks.skip(name, notBuilt('test-runners'))
       else
         await check(name, () =>
-          node(TSC, ...flags, '--module', module, '--moduleResolution', resolution, 'typed.ts', 'typed.mts')
+          node(tsc, ...flags, '--module', module, '--moduleResolution', resolution, 'typed.ts', 'typed.mts')
         )
     }
     if (fast) return

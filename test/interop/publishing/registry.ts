@@ -7,8 +7,7 @@ import { FOR_DOWNLOADS } from '../frame/cache.ts'
 import { until } from '../frame/suite.ts'
 import { installed, succeed } from '../mended/tools.ts'
 
-/** The last version that runs on Node.js 20. */
-const VERDACCIO = 'verdaccio@6.8.0'
+const VERDACCIO = 'verdaccio@6.10.4'
 
 export interface Registry {
   readonly url: string

@@ -130,8 +130,8 @@ export const PROJECT: Readonly<Record<string, string>> = {
   'typed.test.ts':
     "import { texts } from './typed'\n\ntest('types', async () => expect(await texts()).toEqual(['one', 'two']), 100000)\n",
   'tsconfig.json': tsconfig({ module: 'commonjs', types: ['node', 'jest'], skipLibCheck: true }),
-  'tsconfig.commonjs.json': tsconfig({ module: 'commonjs', outDir: 'commonjs', declaration: true }),
-  'tsconfig.node16.json': tsconfig({ module: 'node16', outDir: 'node16', skipLibCheck: true, declaration: true }, [
+  'tsconfig.commonjs.json': tsconfig({ module: 'commonjs', declaration: true }),
+  'tsconfig.node16.json': tsconfig({ module: 'node16', skipLibCheck: true, declaration: true }, [
     'main.ts',
     'typed.mts'
   ])

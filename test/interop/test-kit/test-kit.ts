@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 
 import { dirname, join } from 'node:path'
 import { run } from '../../../scripts/kafka/process.ts'
 import { notBuilt } from '../../missing-tools.ts'
-import { repository, TEST_RUNNERS, testRunners } from '../frame/cache.ts'
+import { repository, TEST_RUNNERS, testRunners, tscOf } from '../frame/cache.ts'
 import { packedFile } from '../frame/packed.ts'
 import type { Suite } from '../frame/suite.ts'
 import { PROJECT } from './project.ts'
@@ -60,7 +60,7 @@ export const testKit: Suite = {
     }
     for (const pool of ['threads', 'vmThreads'])
       await passes(`vitest with the pool ${pool}`, [...VITEST, `--pool=${pool}`], { FAKE: 'after the start' })
-    const ava = ['node_modules/ava/entrypoints/cli.mjs', '--timeout=100s']
+    const ava = ['node_modules/ava/entrypoints/cli.js', '--timeout=100s']
     await checks.check('AVA, in its threads', async () => assert.match(await node(ava), /2 tests passed/), LIMIT)
     const asModules = [
       '--experimental-vm-modules',
@@ -71,12 +71,17 @@ export const testKit: Suite = {
     ]
     await passes('jest with ES modules', asModules, { FAKE: 'before the import' })
     await passes('ts-jest', [...jest, '--preset=ts-jest', 'typed.test.ts'])
-    for (const module of ['commonjs', 'node16']) {
+    for (const [major, module] of [
+      [5, 'commonjs'],
+      [7, 'commonjs'],
+      [7, 'node16']
+    ] as const) {
       const compileAndRun = async (): Promise<void> => {
-        await node(['node_modules/typescript/bin/tsc', '-p', `tsconfig.${module}.json`])
-        assert.equal(await node([`${module}/main.js`]), 'one,two\n')
+        const outDir = `${module}-${major}`
+        await node([tscOf(major), '-p', `tsconfig.${module}.json`, '--outDir', outDir])
+        assert.equal(await node([`${outDir}/main.js`]), 'one,two\n')
       }
-      await checks.check(`TypeScript with module: ${module}`, compileAndRun, LIMIT)
+      await checks.check(`TypeScript ${major} with module: ${module}`, compileAndRun, LIMIT)
     }
   }
 }
