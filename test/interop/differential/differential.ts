@@ -99,6 +99,10 @@ const ON_PURPOSE: [path: RegExp, why: string][] = [
     /^broker broker\.(heartbeat\.interval|session\.timeout)\.ms /,
     'heartbeats are cheap here, and changes of a broker are reported with them'
   ],
+  [
+    /^broker group\.share\.(min|max)\.delivery\.count\.limit .*value: "(2" \| "1|10" \| "32767)"/,
+    'a job may have one attempt, or be retried for days'
+  ],
   [/^broker listener\.security\.protocol\.map \.readOnly/, 'listeners are opened only at the start'],
   [/^previous epoch: ShareGroupHeartbeat v1 .assignment/, 'the lost response may have contained the assignment'],
   [
