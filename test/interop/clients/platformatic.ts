@@ -25,7 +25,7 @@ interface Scenario {
 
 const SCENARIOS: readonly Scenario[] = [
   {
-    name: 'without fetch sessions, a stream continues if one broker takes over from the killed one',
+    name: 'a stream continues if one broker takes over from the killed one',
     victim: 2,
     assignment: [
       [2, 3, 1],
@@ -47,7 +47,7 @@ const SCENARIOS: readonly Scenario[] = [
 export const platformatic: Suite = {
   name: 'platformatic',
   nodes: 3,
-  settings: { 'max.incremental.fetch.session.cache.slots': '0', 'offsets.topic.num.partitions': '1' },
+  settings: { 'offsets.topic.num.partitions': '1' },
   unhealthy: 'its consumers are killed without leaving their groups',
   async run(target, checks) {
     if (target.kind !== 'moldau') return checks.notApplicable('all', "Kafka's failover outlasts the client's retries")
