@@ -14,7 +14,7 @@ export interface Part {
   readonly tools?: readonly string[]
   readonly suites?: readonly string[]
   /** By default, the command prints a line `N passed, N failed`. */
-  readonly counts?: 'as one' | 'failures only'
+  readonly counts?: 'as one'
 }
 
 const ALWAYS = ['ci', 'full', 'release'] as const

@@ -113,10 +113,9 @@ async function runParts({ set, parts, seed, excused, resumes }: Options): Promis
   }
   for (const { name, command, counts } of remaining) {
     const outcome = await run(name, command, env, counts !== 'as one')
-    const lenient = counts === 'failures only' ? { ...outcome, passed: 0 } : outcome
-    const strict = withSkipsAsFailures(lenient, excused)
+    const strict = withSkipsAsFailures(outcome, excused)
     progress.record(strict)
-    results.push(set === 'ci' ? lenient : strict)
+    results.push(set === 'ci' ? outcome : strict)
   }
   return results
 }
