@@ -1,5 +1,5 @@
-// The bits that a fault has flipped in the records of one disk, and that no repair has put right yet. Checkers that read
-// the files themselves get the bytes as they were written.
+// The bits that a fault has flipped in the records of one disk. Checkers that read the files themselves get the bytes
+// as they were written.
 import { type MemoryFiles, unixPath } from '../../../storage/files/files-memory.ts'
 
 /** By this many bytes a place is recognised, because the file may be replaced by another one of the same name. */
@@ -14,7 +14,8 @@ interface Flipped {
 }
 
 export class FlippedBits {
-  #flipped: Flipped[] = []
+  /** Repaired ones stay, because a snapshot of the disk can bring them back. */
+  readonly #flipped: Flipped[] = []
 
   flip(files: MemoryFiles, file: string, position: number, bit: number): boolean {
     const windowPosition = Math.max(0, position - WINDOW_BYTES / 2)
@@ -29,8 +30,7 @@ export class FlippedBits {
 
   /** The files that still have a flipped bit. */
   filesIn(files: MemoryFiles): string[] {
-    this.#flipped = this.#flipped.filter(each => isStillThere(files, each))
-    return this.#flipped.map(each => each.file)
+    return this.#flipped.filter(each => isStillThere(files, each)).map(each => each.file)
   }
 
   /** `buffer` has the bytes of `file` from `from` on. */

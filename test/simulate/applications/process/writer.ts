@@ -61,7 +61,9 @@ export class Writer {
   }
 
   async connect(): Promise<void> {
-    const retriesMs = this.#instance.times.connectRetriesMs
+    const { connectRetriesMs, sendRetriesMs } = this.#instance.times
+    // The request for a producer id has the producer's own `retry`.
+    const retriesMs = this.#isIdempotent ? Math.min(connectRetriesMs, sendRetriesMs) : connectRetriesMs
     const expectation = { needsBroker: true, retriesMs, mayFail: () => this.#instance.isStopping }
     await this.#instance.machine.call('producer.connect', expectation, () => this.producer.connect())
     this.isConnected = true
