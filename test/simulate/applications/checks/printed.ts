@@ -35,6 +35,8 @@ export class Printed {
     this.#part = part
     this.#startedMs = nowMs
     for (const record of ledger.recordsOf(part.topic)) this.#owe(record)
+    // Once the topic is being replaced, it cannot be told what its retention had deleted.
+    for (const debt of this.#debts) this.#noteIfDeleted(debt)
     if (part.follows) ledger.listeners.push(record => record.topic === part.topic && this.#owe(record))
   }
 
