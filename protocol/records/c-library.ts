@@ -13,32 +13,32 @@ interface Binding {
   load(call: object): number
 }
 
-/** Opens the library with this file name. The empty name stands for the libraries that the process has already loaded.
- *  Returns null on other systems, in worker threads, and if the library or the native part of ffi-rs is not installed. */
-export function openCLibrary(path: string): CallC | null {
+/** Opens the libraries that the process has already loaded. Returns null on other systems, in worker threads, and if the
+ *  native part of ffi-rs is not installed. */
+export function openCLibrary(): CallC | null {
   // Node.js unloads ffi-rs when a worker ends, and the thread then crashes the process in a destructor that is no longer
   // mapped. Threads would also share its table of functions, which has no lock.
   if (!isMainThread) return null
   if (process.platform !== 'linux' || !['x64', 'arm64'].includes(process.arch)) return null
-  return openWith('gnu', path) ?? openWith('musl', path)
+  return openWith('gnu') ?? openWith('musl')
 }
 
-function openWith(libc: 'gnu' | 'musl', path: string): CallC | null {
+function openWith(libc: 'gnu' | 'musl'): CallC | null {
   try {
     // Load the native binding directly, bypassing the main module of ffi-rs. The main module detects the C library with
     // process.report, which blocks the event loop while it looks up the host name of every connected peer.
     const besideEntry = createRequire(createRequire(import.meta.url).resolve('ffi-rs'))
-    return callerOf(besideEntry(`@yuuang/ffi-rs-linux-${process.arch}-${libc}`), path)
+    return callerOf(besideEntry(`@yuuang/ffi-rs-linux-${process.arch}-${libc}`))
   } catch {
     return null
   }
 }
 
-function callerOf(binding: Binding, path: string): CallC {
+function callerOf(binding: Binding): CallC {
   const { I32, I64, U8Array } = binding.DataType
   const ffiTypeTag = binding.FFITypeTag.Array
-  const library = path || 'libc'
-  binding.open({ library, path })
+  const library = 'libc'
+  binding.open({ library, path: '' })
   return (returns, funcName, ...paramsValue) => {
     // On x64 and arm64, every integer or pointer argument is passed in a 64-bit register, so I64 fits all of them.
     const paramsType = paramsValue.map(each =>

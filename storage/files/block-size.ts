@@ -26,6 +26,6 @@ export function countedBlockBytes({ type, bsize, frsize = 0 }: BlockSizes, ask: 
 /** Null if the C library cannot be called. The call blocks the event loop, so keep the result. */
 export function fragmentBytes(directory: string): number | null {
   const found = Buffer.alloc(STATVFS_BYTES)
-  const status = openCLibrary('')?.('I32', 'statvfs', Buffer.from(`${directory}\0`), found)
+  const status = openCLibrary()?.('I32', 'statvfs', Buffer.from(`${directory}\0`), found)
   return status === 0 ? Number(found.readBigUInt64LE(FRAGMENT_SIZE_AT)) || null : null
 }

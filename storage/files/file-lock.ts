@@ -23,7 +23,7 @@ const F_TLOCK = 2
 export function lockFile(file: string): Unlock | null {
   const flags = LOCKING_FLAGS[process.platform]
   if (flags !== undefined) return keepOpenIf(file, flags, () => true)
-  const call = openCLibrary('')
+  const call = openCLibrary()
   // The holder may be another thread of this process, which would lose its lock when this one closes the file.
   if (call === null && fs.existsSync(file) && listedLocks(file).includes('POSIX')) return null
   return keepOpenIf(file, 0, descriptor => {

@@ -34,7 +34,7 @@ let loaded: Sendfile | null | undefined
 /** Null on systems other than 64-bit Linux, and if the native part of ffi-rs is not installed. */
 export function sendfile(): Sendfile | null {
   if (loaded === undefined) {
-    const call = openCLibrary('')
+    const call = openCLibrary()
     loaded = call && sendfileOf(call)
   }
   return loaded

@@ -25,7 +25,7 @@ for (const protocol of ['PLAINTEXT', 'SSL']) {
     const calls = t.capture(accepted, 'quickAck', accepted.quickAck)
     const acksFor = (response: Promise<unknown>) =>
       response.then(() => calls().map(each => Reflect.get(each, 'returned')))
-    const isPossible = openCLibrary('') !== null
+    const isPossible = openCLibrary() !== null
     t.strictSame(await acksFor(client.send(produce, 7, WRITE)), [isPossible])
     t.strictSame(await acksFor(client.send(offsetCommit, 5, { groupId: '', topics: [] })), [isPossible])
     t.strictSame(await acksFor(client.send(metadata, 6, { topics: [] })), [])
