@@ -65,23 +65,34 @@ export function isExpired({ checkedMs }: Stamp, nowMs: number): boolean {
 /** 'overtaken' is final. After 'check-again', the forwarder sends the batch again if its client still waits. */
 export type Admission = 'append' | 'check-again' | 'overtaken'
 
-export function admissionOf(writers: Writers, stamp: Stamp, producer: string, nowMs: number): Admission {
+export interface Sender {
+  /** The client id and the producer id. */
+  readonly producer: string
+  /** When its connection was accepted, if that is a connection to the leader itself. */
+  readonly connectedMs: number
+}
+
+export function admissionOf(writers: Writers, stamp: Stamp, sender: Sender, nowMs: number): Admission {
   const ageMs = nowMs - stamp.sentMs
   // Any other client may have acted on the outcome of such a write.
   const hasOutcome = stamp.isAcknowledged || ageMs >= KAFKAJS.requestTimeoutMs
   if (hasOutcome && [...writers.lastWrites].some(([id, atMs]) => isLater(id, atMs, stamp))) return 'overtaken'
-  if ((hasOutcome || ageMs >= stamp.patienceMs) && mayHaveMovedOn(writers, stamp, producer)) return 'overtaken'
+  if ((hasOutcome || ageMs >= stamp.patienceMs) && mayHaveMovedOn(writers, stamp, sender)) return 'overtaken'
   return writers.newestConnectionMs > stamp.checkedMs ? 'check-again' : 'append'
 }
 
 /** A restarted application writes on a new connection. A producer that has given up a request keeps its name, and begins
  *  to write through another broker. Other libraries open connections at every election, and a refusal can make a waiting
- *  kafkajs drop records. So they count only against a producer that does not wait. */
-function mayHaveMovedOn(writers: Writers, stamp: Stamp, producer: string): boolean {
+ *  kafkajs drop records. So they count only against a producer that does not wait.
+ *
+ *  After a stall from 100 to 500, a request on a connection that was accepted at 510 may have been sent at 100. Neither
+ *  that connection nor an older one is its successor's. */
+function mayHaveMovedOn(writers: Writers, stamp: Stamp, { producer, connectedMs }: Sender): boolean {
   const { formerLeader } = writers
-  const connectedMs = stamp.patienceMs === 0 ? writers.newestConnectionMs : writers.newestKafkajsMs
+  const newestMs = stamp.patienceMs === 0 ? writers.newestConnectionMs : writers.newestKafkajsMs
   return (
-    Math.max(writers.unknownUntilMs, connectedMs) > stamp.sentMs ||
+    writers.unknownUntilMs > stamp.sentMs ||
+    newestMs > Math.max(stamp.sentMs, connectedMs) ||
     (formerLeader !== null && isLater(formerLeader.brokerId, formerLeader.untilMs, stamp)) ||
     writers.firstWrites.some(write => write.producer === producer && isLater(write.brokerId, write.atMs, stamp))
   )

@@ -4,8 +4,15 @@ import { producerId } from '../../../../protocol/records/batch.ts'
 import type { BrokerId, Uuid } from '../../../../protocol/types.ts'
 import type { MetadataDelta } from '../../../../replication/metadata/delta.ts'
 import type { Partition } from '../../../partitions/partition/partition.ts'
-import type { KafkajsContext } from '../clients/client.ts'
-import { admissionOf, type FormerLeader, newWriters, noteFirstWrite, type Writers } from '../clients/order-rules.ts'
+import { type KafkajsContext, NEVER } from '../clients/client.ts'
+import {
+  admissionOf,
+  type FormerLeader,
+  newWriters,
+  noteFirstWrite,
+  type Sender,
+  type Writers
+} from '../clients/order-rules.ts'
 import { isInCluster, type Surroundings } from '../clients/surroundings.ts'
 
 /** Only forwarders get this code. No other Produce response has it. */
@@ -43,7 +50,7 @@ export class RecentWriters {
     const { kafkajs: client, stamp, connectedMs = 0 } = context
     const writers = this.#writersOf(entry)
     const atMs = this.#broker.clock.monotonicMs()
-    const admission = stamp ? admissionOf(writers, stamp, producerOf(context, records), atMs) : 'append'
+    const admission = stamp ? admissionOf(writers, stamp, this.#senderOf(context, records), atMs) : 'append'
     if (admission !== 'append') return admission === 'overtaken' ? OVERTAKEN : ErrorCode.NOT_LEADER_OR_FOLLOWER
     const brokerId = client?.isForwarded ? (stamp?.brokerId ?? UNKNOWN_BROKER) : this.#broker.nodeId
     writers.lastWrites.set(brokerId, atMs)
@@ -54,6 +61,11 @@ export class RecentWriters {
       noteFirstWrite(writers, { producer: producerOf(context, records), brokerId, atMs })
     }
     return ErrorCode.NONE
+  }
+
+  #senderOf(context: KafkajsContext, records: Buffer): Sender {
+    const own = context.stamp?.brokerId === this.#broker.nodeId ? context.kafkajs?.connection : undefined
+    return { producer: producerOf(context, records), connectedMs: own?.connectedMs ?? NEVER }
   }
 
   #changed({ deletedTopics, partitions }: MetadataDelta): void {

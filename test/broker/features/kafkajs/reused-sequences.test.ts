@@ -15,6 +15,7 @@ import { Scene, TOPIC } from './simulated.ts'
 
 const NOW_MS = 1_800_000_000_000
 const KILLS = byForm({ short: 3, long: 12 })
+const STALL_MS = 400
 const ASK_AGAIN = [ErrorCode.REQUEST_TIMED_OUT, -1]
 const numbered = (baseSequence: number, more = {}) => ({ producerId: 7, producerEpoch: 0, baseSequence, ...more })
 
@@ -108,7 +109,10 @@ test('reused sequence numbers on three brokers', async t => {
   })
 
   await t.test('a gap that stays does not stop the producer, and batches in order cost no read', async t => {
-    const leader = await leaderOfNew('gap', [1])
+    await brokers.create('gap', [[1]])
+    // After a stall, a request may be older than the time at which the broker has accepted its connection.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, STALL_MS)
+    const leader = await brokers.open(1)
     const reads = t.capture(brokers.services(1).partitions.locate('gap', null, 0).partition!.log, 'read')
     for (const [offset, sequence] of [0, 5, 6].entries())
       t.strictSame(await write(leader, 'gap', 'a', numbered(sequence)), [0, offset])

@@ -13,15 +13,16 @@ import { actionFor, REJECT, refusalAfter, type WriteFacts } from '../../../../br
 import { ErrorCode } from '../../../../protocol/errors.ts'
 
 const STAMP = { brokerId: 1, sentMs: 100, checkedMs: 300, patienceMs: 2000, isAcknowledged: false }
+const SHOP = { producer: 'shop', connectedMs: Number.NEGATIVE_INFINITY }
 
 /** Which of four writes of the producer 'shop' through broker 1 are refused for good. */
-function overtakenBy(others: Partial<Writers>): string[] {
+function overtakenBy(others: Partial<Writers>, sender = SHOP): string[] {
   const writers = { ...newWriters(0), ...others }
   const admissions = {
-    recent: admissionOf(writers, STAMP, 'shop', 400),
-    old: admissionOf(writers, STAMP, 'shop', 2100),
-    'timed out': admissionOf(writers, STAMP, 'shop', 30_100),
-    acknowledged: admissionOf(writers, { ...STAMP, isAcknowledged: true }, 'shop', 400)
+    recent: admissionOf(writers, STAMP, sender, 400),
+    old: admissionOf(writers, STAMP, sender, 2100),
+    'timed out': admissionOf(writers, STAMP, sender, 30_100),
+    acknowledged: admissionOf(writers, { ...STAMP, isAcknowledged: true }, sender, 400)
   }
   return Object.entries(admissions).flatMap(([name, admission]) => (admission === 'overtaken' ? name : []))
 }
@@ -30,6 +31,8 @@ test('a forwarded write is refused if a possible successor has written since it 
   const allButRecent = ['old', 'timed out', 'acknowledged']
   const first = { producer: 'shop', brokerId: 2, atMs: 200 }
   t.strictSame(overtakenBy({ newestKafkajsMs: 200 }), allButRecent)
+  t.strictSame(overtakenBy({ newestKafkajsMs: 200 }, { ...SHOP, connectedMs: 200 }), [], 'its own connection')
+  t.strictSame(overtakenBy({ newestKafkajsMs: 201 }, { ...SHOP, connectedMs: 200 }), allButRecent)
   t.strictSame(overtakenBy({ newestConnectionMs: 200 }), [], 'another library has followed the leader')
   t.strictSame(overtakenBy({ firstWrites: [first] }), allButRecent)
   t.strictSame(overtakenBy({ formerLeader: { brokerId: 3, untilMs: 200 } }), allButRecent)
@@ -48,7 +51,7 @@ test('a forwarded write is refused if a possible successor has written since it 
 })
 
 test('the forwarder checks its client again after a new writer or a delay', async t => {
-  t.equal(admissionOf({ ...newWriters(0), newestConnectionMs: 350 }, STAMP, 'shop', 400), 'check-again')
+  t.equal(admissionOf({ ...newWriters(0), newestConnectionMs: 350 }, STAMP, SHOP, 400), 'check-again')
   t.strictSame(
     [299, 300, 2300, 2301].map(nowMs => isExpired(STAMP, nowMs)),
     [true, false, false, true]
