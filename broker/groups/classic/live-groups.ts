@@ -8,6 +8,7 @@ import type { GroupMemory } from '../state/memory.ts'
 import type { GroupMetadata, GroupRecord } from '../state/records.ts'
 import { type ClassicGroup, createGroup, groupFrom, type Now, type Token } from './group.ts'
 import { ClassicMemory, growthOf } from './memory.ts'
+import { withCurrentIds } from './static-ids.ts'
 import { step } from './step.ts'
 import type { Effect, Input, StepSettings } from './step-context.ts'
 
@@ -173,6 +174,12 @@ export class LiveGroups {
         case 'store':
           before = this.#store(group, effect)
           break
+        case 'store-static-ids': {
+          const stored = this.#owner.stored(group.groupId)
+          const current = stored && withCurrentIds(stored, group)
+          if (current) before = this.#owner.store(group.groupId, current, [])
+          break
+        }
         case 'changed': {
           const { partition, logger } = this.#owner
           const { from, to, reason } = effect

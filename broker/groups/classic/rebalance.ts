@@ -161,6 +161,7 @@ function nextGeneration(context: StepContext, late: readonly string[]): void {
     return
   }
   changeState(context, 'CompletingRebalance', `generation ${group.generationId} begins${missing}`)
+  if (group.instances.size > 0) context.effects.push({ kind: 'store-static-ids' })
   const leader = group.leaderId ?? ''
   for (const member of group.members.values()) {
     completeJoin(context, member, joinResponse(group, member, leader))

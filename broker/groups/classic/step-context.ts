@@ -107,6 +107,8 @@ export type Effect =
       /** Further records for the same batch. */
       readonly offsets: readonly GroupRecord[]
     }
+  /** The responses that follow must wait until the ids of the static members are stored (static-ids.ts). */
+  | { readonly kind: 'store-static-ids' }
   /** A change of state, to be logged. */
   | { readonly kind: 'changed'; readonly from: GroupState; readonly to: GroupState; readonly reason: string }
 
