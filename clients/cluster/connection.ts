@@ -105,6 +105,11 @@ export class Connection {
     return this.#wire.isReceiving
   }
 
+  /** True during the pause that a quota has demanded. */
+  get isThrottled(): boolean {
+    return this.#throttle !== undefined && !this.hasEnded
+  }
+
   /** Must be awaited before the first request. */
   async ready(): Promise<this> {
     if (!this.#settled.isOpen) await this.#settled.opened

@@ -140,6 +140,10 @@ export class BrokerLoop {
     return this.#open?.connection.isReceiving === true
   }
 
+  get isThrottled(): boolean {
+    return this.#open?.connection.isThrottled === true
+  }
+
   wakeFor({ key }: PartitionBuffer): void {
     const isIdleFetch = (this.#open?.plan?.maxWaitMs ?? 0) > LONGEST_WAIT_MS && this.#options.minBytes <= 1
     if (isIdleFetch && this.#isKeptWaiting(this.#targets.get(key)!)) {

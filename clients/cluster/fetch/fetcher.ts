@@ -77,6 +77,11 @@ export class Fetcher implements LoopOwner {
     return [...this.#loops.values()].some(each => each.isReceiving)
   }
 
+  /** True while a fetch waits for the end of a quota's pause. */
+  get isThrottled(): boolean {
+    return [...this.#loops.values()].some(each => each.isThrottled)
+  }
+
   close(): void {
     this.#options.cluster.onMetadata.delete(this.route)
     this.assign([])

@@ -33,6 +33,7 @@ const UNTIMED_MESSAGES = 15
 /** Stalls are measured in ticks, so that the time in which the process was suspended does not count. */
 const TICK_MS = 250
 const TICKS_PER_METADATA = 20
+const THROTTLED_WARNING_MS = 240 * TICK_MS
 /** About 5 s, in which a broker can repair a corrupt batch from a replica. */
 const FETCH_ATTEMPTS = 25
 
@@ -65,6 +66,7 @@ export class Source implements OrderOwner {
   #isClosed = false
   #ticks = 0
   #stalledMs = 0
+  #throttledMs = 0
   #busySinceMs = 0
   #untimed = 0
 
@@ -168,7 +170,7 @@ export class Source implements OrderOwner {
       if (this.#fetched.isOpen) this.#fetched = new Latch()
       const turn = await this.#order.next()
       if (turn === undefined && !(await this.#waitForResponse())) break
-      if (turn !== undefined) this.#stalledMs = 0
+      if (turn !== undefined) this.#stalledMs = this.#throttledMs = 0
       if (turn?.count) return turn
     }
     return undefined
@@ -190,7 +192,9 @@ export class Source implements OrderOwner {
   #tick(): void {
     if (++this.#ticks % TICKS_PER_METADATA === 0 && this.#settings.follow) this.#parts.cluster.refresh().catch(ignore)
     const awaited = this.#isWaiting ? this.#awaited() : []
-    if (awaited.length > 0 && !this.#fetcher!.isReceiving) this.#stalledMs += TICK_MS
+    if (awaited.length === 0 || this.#fetcher!.isReceiving) return
+    if (this.#fetcher!.isThrottled) this.#noteThrottled()
+    else this.#stalledMs += TICK_MS
     if (this.#stalledMs < this.#settings.stallTimeout + TICK_MS) return
     const list = listOf(awaited.map(each => `${nameOf(each.buffer)}, offset ${each.decodedTo}`))
     const message = `No broker has delivered these records within ${this.#settings.stallTimeout} ms (stallTimeout): ${list}`
@@ -200,6 +204,15 @@ export class Source implements OrderOwner {
       ? ". A transaction is open; to end before it, set openTransactions: 'stop'"
       : ''
     this.#fail(replayError('ERR_REPLAY_STALLED', message + advice))
+  }
+
+  /** Under Apache Kafka's rule, other readers with the same quota can win every turn, and a batch above the quota's window
+   *  never arrives. */
+  #noteThrottled(): void {
+    this.#throttledMs += TICK_MS
+    if (this.#throttledMs % THROTTLED_WARNING_MS !== 0) return
+    const message = `A fetch quota has delayed the next records for ${this.#throttledMs} ms`
+    this.#parts.logger.namespace('Replay').warn(message, { topics: this.#settings.topics })
   }
 
   async #learn(): Promise<void> {

@@ -224,6 +224,21 @@ export const KEPT_PLANS: Readonly<Record<string, Plan>> = {
       { do: 'send', topic: 'payments', count: 1 }
     ]
   },
+  'the pauses of a quota do not count towards the stallTimeout of a replay': {
+    seed: 1,
+    brokers: 1,
+    partitions: 1,
+    settings: {},
+    quotas: { fetch: 10_000, hasKafkasRule: true },
+    services: { billing: { consumer: { topics: ['payments'] } } },
+    steps: [
+      { do: 'send', topic: 'orders', count: 30, bytes: 7500 },
+      { do: 'start', service: 'billing', slot: 0 },
+      { do: 'wait', ms: 2000 },
+      { do: 'call', service: 'billing', slot: 0, call: 'kafka.replay', n: 2, options: { stallTimeout: 5000 } },
+      { do: 'wait', ms: 30_000 }
+    ]
+  },
   'a large send ends at its deadline if the link is cut': {
     seed: 510005,
     brokers: 1,

@@ -24,10 +24,7 @@ export async function replay(instance: Instance, { n = 0, options: given = {}, w
     return leader === undefined || leader.lastStableOffset < leader.highWatermark
   })
   const seen = new Seen(instance, given)
-  // Others with the same client id can use up the quota.
-  const sharesQuota = site.plan.quotas?.fetch !== undefined && !site.plan.quotas.hasKafkasRule
-  const mayFail = ({ message }: Error): boolean =>
-    (sharesQuota && machine.transfer.isExcused && message.includes('stallTimeout')) ||
+  const mayFail = (): boolean =>
     signal.aborted ||
     wrong !== undefined ||
     hasOpenTransaction ||
