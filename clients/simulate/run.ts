@@ -330,7 +330,7 @@ class Run {
     for (let node = active.pop(); node !== undefined; node = active.pop()) {
       const watched = this.#watched[node.id - 1]!
       if (watched.isThere) this.#watch.look(watched)
-      if (node.services !== null) this.#workload.queue?.watch.look(node.id, node.services)
+      if (node.services !== null) this.#workload.queue?.watch.look(node.id, node.services, node.rightTimeMs)
       this.#tiers?.look(node)
     }
     this.#tiers?.snapshots.look()

@@ -27,6 +27,7 @@ import {
   QUEUE_GROUP,
   readDeadLetters,
   readJobs,
+  retryNow,
   trimBefore
 } from '../models/queue/jobs.ts'
 import { drawPlan, groupSettingsOf, OBEYS_HEADERS, type QueuePlan, TOPIC_SETTINGS } from '../models/queue/plan.ts'
@@ -179,7 +180,11 @@ export class QueueWorkload extends Stoppable {
     while ((await lackOf()) !== null) {
       const { jobCount } = deliveries
       await pause(clock, 1000)
-      await demandSoon(clock, 'queue-delivers', () => (deliveries.jobCount > jobCount ? null : lackOf()))
+      await demandSoon(clock, 'queue-delivers', async () => {
+        for (const { leaderId, partition, offset } of this.watch.mistimedRetries(clock.nowMs()))
+          await retryNow(this.#admin, leaderId, partition, offset)
+        return deliveries.jobCount > jobCount ? null : await lackOf()
+      })
     }
   }
 

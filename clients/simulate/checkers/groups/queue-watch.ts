@@ -1,19 +1,25 @@
 // Observes what the workers of the queue cannot see: who leads, which records may have left a log, and which brokers know
-// of a pause. Also counts how often the leaders use their mechanisms for large windows.
+// of a pause, and which retries were scheduled by a wrong clock. Also counts how often the leaders use their mechanisms
+// for large windows.
 
 import type { Window } from '../../../../broker/features/shares/window/window.ts'
 import type { Services } from '../../../../broker/handlers/base/services.ts'
 import type { Partition } from '../../../../broker/partitions/partition/partition.ts'
-import type { LeaderEpoch, Offset } from '../../../../protocol/types.ts'
+import type { LeaderEpoch, Offset, TimestampMs } from '../../../../protocol/types.ts'
 import type { Deletions } from './deleted-jobs.ts'
 import type { Removals } from './deliveries.ts'
 import type { Job } from './job-order.ts'
+
+/** More than a worker's longest delay, together with the skew of right clocks. */
+const AHEAD_MS = 10_000
 
 interface SeenPartition extends Required<Removals>, Deletions {
   leaderEpoch: LeaderEpoch
   leaderId: number
   /** The current leader's. */
   window: Window | null
+  /** The records that got a worker's delay while the time on which their leader relied was ahead. */
+  readonly mistimed: Set<Offset>
 }
 
 export class QueueWatch {
@@ -31,7 +37,7 @@ export class QueueWatch {
   }
 
   /** Called after each event on the node. */
-  look(nodeId: number, { partitions, shares }: Services): void {
+  look(nodeId: number, { partitions, shares, health }: Services, rightTimeMs: TimestampMs): void {
     for (const each of partitions.all()) if (each.topicPartition.topic === this.#topic) this.#seeReplica(nodeId, each)
     for (const { partition, stored, deadLetters } of shares.partitions.all()) {
       const seen = this.#seen(partition.topicPartition.partition)
@@ -41,6 +47,8 @@ export class QueueWatch {
       seen.firstOffset = Math.min(seen.firstOffset, stored.window.startOffset)
       seen.reportedEnd = Math.max(seen.reportedEnd, (stored.window.discards?.offset ?? -1) + 1)
       this.#seeWindow(stored.window)
+      if (stored.window.summary.changing > 0 && health.clusterClock.now() > rightTimeMs + AHEAD_MS)
+        noteDelays(stored.window, seen.mistimed)
     }
     if (!shares.partitions.settingsOf(this.#groupId).isPaused) this.#pauses.delete(nodeId)
     else if (!this.#pauses.has(nodeId)) this.#pauses.set(nodeId, Symbol('pause'))
@@ -59,6 +67,22 @@ export class QueueWatch {
       ({ first, last, status }) => status.kind === 'changing' && first <= offset && offset <= last
     )
     return range !== undefined
+  }
+
+  /**
+   * The retries that still wait for a time from a wrong clock, as the manual allows. Of three brokers, one is down and one
+   * is two hours ahead. No majority outvotes the latter, so it stores a delay of 300 ms as a time in two hours, and the next
+   * leader obeys that time.
+   */
+  mistimedRetries(rightTimeMs: TimestampMs): { leaderId: number; partition: number; offset: Offset }[] {
+    return this.#partitions.flatMap(({ leaderId, window, mistimed }, partition) => {
+      const isFarAhead = (offset: Offset): boolean => {
+        const range = window?.ranges.from(offset)
+        if (range === undefined || range.first > offset) return false
+        return range.status.kind === 'delayed' && range.status.notBeforeMs > rightTimeMs + AHEAD_MS
+      }
+      return [...mistimed].filter(isFarAhead).map(offset => ({ leaderId, partition, offset }))
+    })
   }
 
   /** Identifies the pause that the node is in, if any. */
@@ -81,6 +105,7 @@ export class QueueWatch {
       leaderEpoch: -1,
       leaderId: -1,
       window: null,
+      mistimed: new Set(),
       deletedEnd: 0,
       compactedEnd: 0,
       expiredEnd: 0,
@@ -119,4 +144,15 @@ export class QueueWatch {
     if (now.hasPages !== before.hasPages) this.counts[now.hasPages ? 'switchesToPages' : 'switchesToBatches']++
     this.counts[now.parked > before.parked ? 'parkedJobs' : 'unparkedJobs'] += Math.abs(now.parked - before.parked)
   }
+}
+
+/** The group's own backoff is left out, because the next leader limits it to the group's maximum. */
+function noteDelays(window: Window, offsets: Set<Offset>): void {
+  window.visit(
+    summary => summary.changing > 0,
+    ({ first, last, status }) => {
+      if (status.kind !== 'changing' || status.to?.kind !== 'delayed' || status.to.cause !== 'worker') return
+      for (let offset = first; offset <= last; offset++) offsets.add(offset)
+    }
+  )
 }

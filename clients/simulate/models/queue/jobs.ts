@@ -4,6 +4,7 @@ import { MESSAGES } from '../../../../broker/features/shares/dead-letter-records
 import { ResourceType } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { deleteRecords } from '../../../../protocol/messages/delete-records.ts'
+import { describeCluster } from '../../../../protocol/messages/describe-cluster.ts'
 import { describeShareGroupOffsets } from '../../../../protocol/messages/describe-share-group-offsets.ts'
 import { fetch } from '../../../../protocol/messages/fetch.ts'
 import { batchesOf } from '../../../../protocol/records/batch.ts'
@@ -82,6 +83,12 @@ export async function trimBefore(courier: Courier, { partition, offset }: Job): 
   const leader = courier.leaderOf(JOBS_TOPIC, partition)
   const topics = [{ name: JOBS_TOPIC, partitions: [{ partitionIndex: partition, offset }] }]
   if (leader) await courier.ask(leader.nodeId, deleteRecords, 2, { topics, timeoutMs: 1000 }, RESPONSE_TIMEOUT_MS)
+}
+
+/** Ends the pause before a job's retry, as the console does. */
+export async function retryNow(courier: Courier, leaderId: number, partition: number, offset: Offset): Promise<void> {
+  const retryRequest = [{ group: QUEUE_GROUP, topic: JOBS_TOPIC, partition, offset }]
+  await courier.ask(leaderId, describeCluster, 0, { retryRequest }, RESPONSE_TIMEOUT_MS)
 }
 
 /** Returns null if the coordinator reports that every record is finished. Otherwise returns what is left. */
