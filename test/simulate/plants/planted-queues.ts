@@ -134,6 +134,16 @@ const BUGS: readonly Plant[] = [
     name: 'queues: a paused queue delivers',
     expected: ['queue-delay'],
     changes: one(`${WINDOW}/acquire.js`, 'rules.isPaused ?', 'false ?')
+  },
+  {
+    name: 'queues: a pipelined fetch withdraws one delivery too many',
+    expected: LOCK_LOST,
+    changes: one('broker/features/shares/pipeline.js', 'splice(0, fetches)', 'splice(0, fetches && fetches + 1)')
+  },
+  {
+    name: 'queues: a pipelined fetch reports every acknowledgement as stored',
+    expected: ['queue-finished', 'queue-attempts', 'queue-order', 'dead-letters'],
+    changes: one('broker/features/shares/pipeline.js', '...(await pending),', '...(await pending), errorCode: 0,')
   }
 ]
 

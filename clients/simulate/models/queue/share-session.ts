@@ -1,10 +1,10 @@
 // The share session of a worker with one broker. It fetches records, and accepts, releases, rejects, renews or ignores
 // each record. Acknowledgements go with the next fetch or in a request of their own, sometimes after the lock has
-// expired.
+// expired. A pipelined session has several fetches open, withdraws some, and gets its results with later responses.
 import { ErrorCode, errorName, isRetriable } from '../../../../protocol/errors.ts'
 import { shareAcknowledge } from '../../../../protocol/messages/share-acknowledge.ts'
-import { shareFetch } from '../../../../protocol/messages/share-fetch.ts'
-import type { ResponseOf } from '../../../../protocol/schema.ts'
+import { shareFetch, WITHDRAWN_FETCHES_MAX } from '../../../../protocol/messages/share-fetch.ts'
+import type { RequestDraft, ResponseOf } from '../../../../protocol/schema.ts'
 import type { LeaderEpoch, Offset } from '../../../../protocol/types.ts'
 import { pause } from '../../../../storage/files/pause.ts'
 import type { Delays, Deliveries, Lock, Verdict } from '../../checkers/groups/deliveries.ts'
@@ -63,6 +63,13 @@ interface Range extends Delays {
   acknowledgeTypes: number[]
 }
 
+/** The acknowledgements of one request. */
+interface Sent {
+  readonly acknowledgements: readonly Acknowledgement[]
+  readonly sentMs: number
+  readonly delays: Delays
+}
+
 export interface WorkerParts {
   /** The client for heartbeats and metadata, which must not wait behind a fetch. */
   readonly courier: Courier
@@ -81,6 +88,9 @@ export class ShareSession {
   readonly #o: WorkerParts
   readonly #nodeId: number
   readonly #memberId: string
+  readonly #isPipelined: boolean
+  /** The pipelined requests with acknowledgements, by their epoch. */
+  readonly #unreported = new Map<number, Sent>()
   #epoch = 0
   #partitions: readonly number[] = []
   /** Jobs from a fetch, or jobs whose locks were renewed. */
@@ -91,9 +101,10 @@ export class ShareSession {
     this.#o = parts
     this.#nodeId = nodeId
     this.#memberId = memberId
+    this.#isPipelined = parts.dice.isOneIn(2)
   }
 
-  /** Works on the jobs of the last fetch, and sends one request. */
+  /** Works on the jobs of the last fetch, and sends one request, or a few pipelined ones. */
   async step(assigned: readonly number[]): Promise<void> {
     const { courier, dice, lockMs, isCalm } = this.#o
     const { clock } = courier.room
@@ -103,8 +114,8 @@ export class ShareSession {
     const acknowledgements = this.#decide()
     const isSeparate = partitions.length === 0 || acknowledgements.some(isRenewal) || dice.isOneIn(2)
     if (acknowledgements.length + this.#gaps.length > 0 && isSeparate) await this.#acknowledge(acknowledgements)
-    else if (partitions.length > 0) await this.#fetch(partitions, acknowledgements)
-    else await pause(clock, 400)
+    else if (partitions.length === 0) await pause(clock, 400)
+    else if (!(await this.#fetchSome(partitions, acknowledgements))) this.#reset()
   }
 
   async close(): Promise<void> {
@@ -129,8 +140,41 @@ export class ShareSession {
     return { groupId: QUEUE_GROUP, memberId: this.#memberId, shareSessionEpoch: this.#epoch }
   }
 
-  async #fetch(partitions: readonly number[], acknowledgements: readonly Acknowledgement[]): Promise<void> {
+  /** Sends each fetch without waiting for the previous one. The last one may withdraw those before it. Returns false if
+   *  the session is lost. */
+  async #fetchSome(partitions: readonly number[], acknowledgements: readonly Acknowledgement[]): Promise<boolean> {
+    const { fetcher, dice } = this.#o
+    if (!this.#isPipelined || this.#epoch === 0) return await this.#fetch(partitions, acknowledgements)
+    const last = dice.between(0, WITHDRAWN_FETCHES_MAX)
+    const withdrawn = dice.between(0, last)
+    // If an earlier fetch acquires a record again, the acknowledgement of its expired lock would end the new one.
+    const acknowledging = withdrawn === last ? dice.pick([0, last]) : 0
+    const fetches: Promise<boolean>[] = []
+    for (let index = 0; index <= last; index++) {
+      if (index > 0) await pause(fetcher.room.clock, dice.pick([0, 2, 20, 200]))
+      const own = index === acknowledging ? acknowledgements : []
+      const fields = {
+        isPipelined: true,
+        awaitsResults: dice.isOneIn(2),
+        withdrawnFetches: index === last ? withdrawn : 0,
+        ...(dice.isOneIn(5) && { maxRecords: 0 })
+      }
+      const fetch = this.#fetch(partitions, own, fields, index < last && index >= last - withdrawn)
+      // A violation is thrown below, after the pauses.
+      fetch.catch(() => {})
+      fetches.push(fetch)
+    }
+    return (await Promise.all(fetches)).every(Boolean)
+  }
+
+  async #fetch(
+    partitions: readonly number[],
+    acknowledgements: readonly Acknowledgement[],
+    pipelining?: RequestDraft<typeof shareFetch>,
+    isWithdrawn = false
+  ): Promise<boolean> {
     const { courier, fetcher, dice, watch } = this.#o
+    const delays = pipelining ? drawDelays(dice) : {}
     const added = partitions.filter(each => !this.#partitions.includes(each))
     const forgotten = this.#partitions.filter(each => !partitions.includes(each))
     this.#partitions = partitions
@@ -143,30 +187,42 @@ export class ShareSession {
       maxRecords,
       batchSize: dice.between(1, maxRecords),
       shareAcquireMode: dice.below(2),
-      topics: this.#topicsOf(added, acknowledgements),
+      topics: this.#topicsOf(added, acknowledgements, delays),
       forgottenTopicsData:
-        forgotten.length === 0 ? [] : [{ topicId: courier.topicIdOf(JOBS_TOPIC), partitions: forgotten }]
+        forgotten.length === 0 ? [] : [{ topicId: courier.topicIdOf(JOBS_TOPIC), partitions: forgotten }],
+      ...pipelining
     }
     const sentMs = fetcher.room.clock.nowMs()
+    if (pipelining && acknowledgements.length > 0)
+      this.#unreported.set(this.#epoch, { acknowledgements, sentMs, delays })
+    this.#epoch++
     const epochs = new Map(partitions.map(each => [each, watch.leaderEpochOf(each, this.#nodeId)]))
     const pauseBefore = watch.pauseOf(this.#nodeId)
     const answer = await fetcher.ask(this.#nodeId, shareFetch, VERSION, request, RESPONSE_TIMEOUT_MS)
-    if (answer.kind !== 'answered' || !this.#isSuccess(answer.response.errorCode)) return this.#reset()
-    this.#epoch++
+    if (answer.kind !== 'answered' || !this.#isSuccess(answer.response.errorCode)) return false
     const results = answer.response.responses.flatMap(topic => topic.partitions)
-    this.#settle(
-      acknowledgements,
-      sentMs,
-      new Map(results.map(each => [each.partitionIndex, each.acknowledgeErrorCode]))
-    )
+    const codes = new Map(results.map(each => [each.partitionIndex, each.acknowledgeErrorCode]))
+    if (pipelining) this.#settleReported(answer.response.results)
+    else this.#settle(acknowledgements, sentMs, codes)
     const wasPaused = pauseBefore !== undefined && pauseBefore === watch.pauseOf(this.#nodeId)
     const isEmpty = results.every(each => each.acquiredRecords.length === 0)
     demand(isEmpty || !wasPaused, 'queue-delay', () => `node ${this.#nodeId} has delivered from a paused queue`)
     for (const fetched of results) {
       const { partitionIndex, errorCode } = fetched
       const epoch = watch.leaderEpochOf(partitionIndex, this.#nodeId)
-      if (this.#isSuccess(errorCode)) this.#take(fetched, sentMs, epoch === epochs.get(partitionIndex) ? epoch : null)
-      else courier.forgetLeader(JOBS_TOPIC, partitionIndex)
+      if (!this.#isSuccess(errorCode)) courier.forgetLeader(JOBS_TOPIC, partitionIndex)
+      else if (!isWithdrawn) this.#take(fetched, sentMs, epoch === epochs.get(partitionIndex) ? epoch : null)
+    }
+    return true
+  }
+
+  #settleReported(results: ResponseOf<typeof shareFetch>['results']): void {
+    for (const { shareSessionEpoch, partitionIndex, errorCode } of results) {
+      // The request may have acknowledged only gaps.
+      const sent = this.#unreported.get(shareSessionEpoch)
+      if (sent === undefined) continue
+      const own = sent.acknowledgements.filter(each => each.partition === partitionIndex)
+      this.#settle(own, sent.sentMs, new Map([[partitionIndex, errorCode]]), sent.delays)
     }
   }
 
@@ -248,6 +304,8 @@ export class ShareSession {
           'queue-order',
           () => `${key} came before the outcome of ${unstored?.key} was stored`
         )
+        // A pipelined fetch can bring a record whose lock from the previous fetch has ended.
+        this.#jobs = this.#jobs.filter(each => each.lock.key !== key)
         this.#jobs.push({ partition, offset, lock })
       }
     }
@@ -265,6 +323,9 @@ export class ShareSession {
     for (const partition of this.#partitions) this.#o.courier.forgetLeader(JOBS_TOPIC, partition)
     this.#epoch = 0
     this.#partitions = []
+    this.#jobs = []
+    this.#gaps = []
+    this.#unreported.clear()
   }
 }
 
