@@ -110,7 +110,7 @@ export class Dispatch {
     const context = contextOf(header, connection, listener, holds)
     // Both are undefined unless the client is kafkajs, whose requests brokers forward to each other. A stamp has
     // the age of a forwarded request.
-    if (listener === 'broker') context.kafkajs = kafkajs.recognise(connection, header)
+    if (listener === 'broker') context.kafkajs = kafkajs.recognise(connection, header, request)
     context.stamp = context.kafkajs?.takeStamp()
     let metered: MeteredRequest | null = null
     // A stopping broker has to see all requests of kafkajs at once.

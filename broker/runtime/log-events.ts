@@ -167,9 +167,6 @@ export type LogEvent =
   // Something was rejected or evicted to keep the memory bounded. `limit` is a row of
   // [Limits](docs/reference/limits.md). At most one line a minute for each limit.
   | 'limit-reached'
-  // During shutdown, the broker failed a [kafkajs](docs/reference/kafkajs.md) transaction that would otherwise have
-  // committed without some of its records. The application must retry the transaction.
-  | 'transaction-failed-at-stop'
   // A transactional producer was rejected. `reason` reports the limit, or the broker that needs an upgrade.
   | 'transaction-refused'
   // A producer did not end its transaction in time, so the transaction was aborted. If this happens often, raise the

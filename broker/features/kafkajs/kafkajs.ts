@@ -2,6 +2,7 @@
 import type { RequestHeader } from '../../../protocol/frame.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
+import type { Api, RequestOf } from '../../../protocol/schema.ts'
 import type { Connection } from '../../net/connection.ts'
 import { Client, NEVER } from './clients/client.ts'
 import { KAFKAJS } from './clients/defaults.ts'
@@ -76,11 +77,11 @@ export class Kafkajs {
   }
 
   /** Called for each request. Returns the client of the connection if the workarounds apply to the request. */
-  recognise(connection: Connection, header: RequestHeader): Client | undefined {
+  recognise(connection: Connection, header: RequestHeader, request: RequestOf<Api>): Client | undefined {
     if (connection.isMoldauKafkajs && this.#isEnabled && isOfMember(header)) return this.clientOf(connection)
     if (!connection.mayBeKafkajs) return undefined
     const isForwarded = connection.forwardedFor !== null
-    const sender = this.#isEnabled ? senderOf(header, isForwarded) : 'other'
+    const sender = this.#isEnabled ? senderOf(header, request, isForwarded) : 'other'
     if (sender === 'other' && !isForwarded) connection.mayBeKafkajs = false
     if (sender !== 'kafkajs') return undefined
     // kafkajs leaves Nagle's algorithm on, so its next request waits for the ACK that would come with the response.

@@ -1,12 +1,11 @@
 // Makes kafkajs leave a broker that is degraded because it is slow, where forwarding would keep every request slow.
 // Consumers get Kafka's usual errors. Producers that are idempotent without transactions, or use acks=0, cannot be moved:
 // an error would make them lose records, or store them twice.
-import { ErrorCode } from '../../../protocol/errors.ts'
 import type { produce } from '../../../protocol/messages/produce.ts'
 import { NO_PRODUCER_ID } from '../../../protocol/records/batch.ts'
 import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { type Client, NEVER } from './clients/client.ts'
-import { errorCodesOf, refusalOf } from './clients/produce-responses.ts'
+import { isStored, refusalOf } from './clients/produce-responses.ts'
 import { leaderOf, type Surroundings } from './clients/surroundings.ts'
 
 export class SlowBroker {
@@ -40,12 +39,9 @@ export class SlowBroker {
     response: ResponseDraft<typeof produce>
   ): ResponseDraft<typeof produce> {
     if (request.acks === 0 || client.producerId !== NO_PRODUCER_ID) return response
-    const isStored = errorCodesOf(response).every(code => code === ErrorCode.NONE)
     const hasMoved = request.topicData.some(({ name, partitionData }) =>
       partitionData.some(({ index }) => leaderOf(this.#broker, name, index)?.leader !== this.#broker.nodeId)
     )
-    return isStored && hasMoved && this.mustRefreshOnce(client)
-      ? refusalOf(request, ErrorCode.NOT_LEADER_OR_FOLLOWER)
-      : response
+    return isStored(response) && hasMoved && this.mustRefreshOnce(client) ? refusalOf(request) : response
   }
 }

@@ -4,12 +4,13 @@ import { fetch } from '../../../protocol/messages/fetch.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
-import { BATCH_HEADER_BYTES, codecNumber, producerId } from '../../../protocol/records/batch.ts'
+import { codecNumber, producerId } from '../../../protocol/records/batch.ts'
 import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import { type Client, NEVER } from '../../features/kafkajs/clients/client.ts'
 import { FETCH_WAIT_MS } from '../../features/kafkajs/clients/defaults.ts'
 import { type Answer, isInCluster } from '../../features/kafkajs/clients/surroundings.ts'
+import { firstBatchOf } from '../../features/kafkajs/clients/versions.ts'
 import { completeFetch, completeListOffsets } from '../../features/kafkajs/forwarding/reads.ts'
 import { WITHOUT_ACCOUNT } from '../../net/memory/responses.ts'
 import { CONSUMER } from '../../partitions/local-replica.ts'
@@ -35,12 +36,13 @@ const onProduce = workaround(produce, (request, { client, services: { kafkajs },
   })
 })
 
-function noteProducer(client: Client, { transactionalId, acks, topicData }: RequestOf<typeof produce>): void {
+function noteProducer(client: Client, request: RequestOf<typeof produce>): void {
+  const { transactionalId, acks, topicData } = request
   client.wroteMs = client.connection.receivedMs
   client.transactionalId = transactionalId
   client.awaitsResponses = acks !== 0
-  const records = topicData[0]?.partitionData[0]?.records
-  if (!records || records.length < BATCH_HEADER_BYTES) return
+  const records = firstBatchOf(request)
+  if (records === null) return
   client.producerId = producerId(records, 0)
   if (codecNumber(records, 0) === 0) return
   const bytes = topicData

@@ -123,7 +123,6 @@ export class ApplicationHistory {
 
   checkSends(logs: Logs): void {
     const copies = copiesIn(logs)
-    const recurring = new Set(this.#recurring.values())
     for (const { values, isIdempotent, metStop, batches, after } of this.#sends) {
       // A stopping broker stores the request that it refuses, and kafkajs may repeat it.
       const mostCopies = metStop && !this.#isMended ? 2 : 1
@@ -133,9 +132,7 @@ export class ApplicationHistory {
         const isRight = count > 0 && (mayRepeat || count <= mostCopies)
         demand(isRight, 'send-whole', () => `${value} was confirmed after ${after}, and is stored ${count} times`)
       }
-      // Records that differ only in the time of their send look like a retry, if kafkajs reuses their sequence numbers.
-      const mayLookRetried = !this.isLossless && recurring.has(values[0]!)
-      for (const { partition, offset } of mayLookRetried ? [] : batches) {
+      for (const { partition, offset } of batches) {
         const found = logs.get(partition)?.get(offset) ?? 'nothing'
         const text = () => `${partition}: the send of ${values[0]} got offset ${offset}, where the log has ${found}`
         demand(values.includes(found), 'acked-is-committed', text)

@@ -43,18 +43,18 @@ const BUGS: readonly Plant[] = [
   {
     name: 'kafkajs: a stopping broker does not store the write that it refuses',
     expected: ['send-whole'],
-    changes: one(`${OWN}/stop/last-write.js`, 'await handle(request)', '{}')
+    changes: one(`${OWN}/stop/producers.js`, 'await handle(request)', '{}')
   },
   {
     name: 'kafkajs: a stopping broker drops a write that equals the one before it',
     expected: ['send-whole'],
     changes: one(
       `${OWN}/stop/producers.js`,
-      'const action = actionFor(',
+      'const isLast =',
       `const before = client.content;
       client.content = request.topicData[0]?.partitionData[0]?.records.toString('hex', 61);
       if (client.content === before) return {};
-      const action = actionFor(`
+      const isLast =`
     )
   },
   {

@@ -3,11 +3,13 @@ import { ErrorCode } from '../../../../protocol/errors.ts'
 import type { produce } from '../../../../protocol/messages/produce.ts'
 import type { RequestOf, ResponseDraft } from '../../../../protocol/schema.ts'
 
-export function errorCodesOf({ responses = [] }: ResponseDraft<typeof produce>): number[] {
-  return responses.flatMap(topic => topic.partitionResponses ?? []).map(result => result.errorCode ?? ErrorCode.NONE)
+export function isStored({ responses = [] }: ResponseDraft<typeof produce>): boolean {
+  return responses.flatMap(topic => topic.partitionResponses ?? []).every(result => !result.errorCode)
 }
 
-export function refusalOf({ topicData }: RequestOf<typeof produce>, errorCode: number): ResponseDraft<typeof produce> {
+/** kafkajs refreshes its metadata after this response. It then repeats the request, or drops it and resolves the send. */
+export function refusalOf({ topicData }: RequestOf<typeof produce>): ResponseDraft<typeof produce> {
+  const errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
   return {
     responses: topicData.map(({ name, partitionData }) => ({
       name,

@@ -1,5 +1,6 @@
 // Recognises kafkajs. It does not name its software, but always uses its highest version of each API. Java's client,
-// librdkafka and franz-go begin each connection with a newer ApiVersions.
+// librdkafka and franz-go begin each connection with a newer ApiVersions. An idempotent producer of Sarama cannot be
+// told from kafkajs, so no workaround may harm a client that repeats a failed batch with its sequence numbers.
 import type { RequestHeader } from '../../../../protocol/frame.ts'
 import { addOffsetsToTxn } from '../../../../protocol/messages/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from '../../../../protocol/messages/add-partitions-to-txn.ts'
@@ -19,7 +20,8 @@ import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
 import { produce } from '../../../../protocol/messages/produce.ts'
 import { syncGroup } from '../../../../protocol/messages/sync-group.ts'
 import { txnOffsetCommit } from '../../../../protocol/messages/txn-offset-commit.ts'
-import type { Api } from '../../../../protocol/schema.ts'
+import { BATCH_HEADER_BYTES, NO_PRODUCER_ID, producerEpoch, producerId } from '../../../../protocol/records/batch.ts'
+import type { Api, RequestOf } from '../../../../protocol/schema.ts'
 
 export const PRODUCE_VERSION = 7
 /** The first version with tagged fields. Brokers forward batches without a producer id in it. */
@@ -61,9 +63,22 @@ export function versionOf(api: Api): number {
   return VERSIONS.get(api.key) ?? api.versions[0]
 }
 
-export function senderOf({ apiKey, apiVersion }: RequestHeader, isForwarded: boolean): 'kafkajs' | 'other' | 'unknown' {
+export function senderOf(
+  { apiKey, apiVersion }: RequestHeader,
+  request: RequestOf<Api>,
+  isForwarded: boolean
+): 'kafkajs' | 'other' | 'unknown' {
   if (isForwarded && apiKey === produce.key && apiVersion === PRODUCE_WITH_COPIES) return 'kafkajs'
   const version = VERSIONS.get(apiKey)
   if (version === undefined) return 'unknown'
-  return version === apiVersion ? 'kafkajs' : 'other'
+  if (version !== apiVersion) return 'other'
+  const batch = apiKey === produce.key && !isForwarded ? firstBatchOf(request as RequestOf<typeof produce>) : null
+  // Without a producer id, the protocol asks for the epoch -1. kafkajs writes 0.
+  return batch && producerId(batch, 0) === NO_PRODUCER_ID && producerEpoch(batch, 0) !== 0 ? 'other' : 'kafkajs'
+}
+
+/** Not validated yet, but long enough for its header. */
+export function firstBatchOf({ topicData }: RequestOf<typeof produce>): Buffer | null {
+  const records = topicData[0]?.partitionData[0]?.records
+  return records && records.length >= BATCH_HEADER_BYTES ? records : null
 }

@@ -75,24 +75,19 @@ function isAfter(sequence: number, other: number): boolean {
   return distance > 0 && distance < SEQUENCES / 2
 }
 
-/** Whether `batch` can be another attempt to send `stored`. In each attempt, kafkajs gives the current time to all
- *  records that have no timestamp. So timestamps may differ in that way, and in no other. Clients that resemble
- *  kafkajs may read the clock for each record. In a transaction that is a retry too, because they rely on exactly once. */
+/** Whether `batch` can be another attempt to send `stored`. In each attempt, kafkajs and Sarama give the current time
+ *  to the records that have no timestamp. So timestamps may differ in that way, and in no other. */
 export function hasSameRecords(stored: Buffer, batch: Buffer, nowMs: number): boolean {
   if (batches.recordCount(stored, 0) !== batches.recordCount(batch, 0)) return false
   const hasCreateTime = batches.timestampTypeOf(stored, 0) === 'CreateTime'
   const first = new RecordCursor(stored, 0)
   const second = new RecordCursor(batch, 0)
-  let attempts: readonly [number, number] | undefined
   while (first.next() && second.next()) {
     if (first.payload.compare(second.payload, second.bodyAt, second.end, first.bodyAt, first.end) !== 0) return false
     const firstMs = batches.baseTimestamp(stored, 0) + first.timestampDelta
     const secondMs = batches.baseTimestamp(batch, 0) + second.timestampDelta
     if (firstMs === secondMs || !hasCreateTime) continue
     if (firstMs > secondMs || Math.abs(nowMs - secondMs) >= SEND_TIME_MS) return false
-    if (batches.isTransactional(batch, 0)) continue
-    attempts ??= [firstMs, secondMs]
-    if (firstMs !== attempts[0] || secondMs !== attempts[1]) return false
   }
   return true
 }

@@ -1,18 +1,17 @@
 // Sends the kafkajs producers of a stopping broker to the others. One that awaits its sends is made to pause, and its
-// connection closes then. One that goes on gets an error for one request (last-write.ts), and refreshes its metadata.
+// connection closes then. One that goes on gets an error for one request, and refreshes its metadata.
 
 import type { produce } from '../../../../protocol/messages/produce.ts'
 import { NO_PRODUCER_ID } from '../../../../protocol/records/batch.ts'
-import type { RequestOf } from '../../../../protocol/schema.ts'
+import type { RequestOf, ResponseDraft } from '../../../../protocol/schema.ts'
 import { type Client, NEVER } from '../clients/client.ts'
 import { KAFKAJS } from '../clients/defaults.ts'
 import type { OtherBrokers } from '../clients/other-brokers.ts'
+import { isStored, refusalOf } from '../clients/produce-responses.ts'
 import type { Answer, Handle, Surroundings } from '../clients/surroundings.ts'
 import type { ForwardedWrites } from '../forwarding/writes.ts'
-import { refuseLastWrite } from './last-write.ts'
 import type { Notices } from './notices.ts'
 import { isProxied } from './proxies.ts'
-import { actionFor } from './rules.ts'
 import {
   BACKOFF_MS,
   CLOSE_MS,
@@ -45,7 +44,6 @@ export class DepartingProducers {
   readonly #notices: Notices
   /** The producers whose next request is refused. */
   readonly #toRefuse = new Set<Client>()
-  readonly #toFail = new Set<Client>()
   /** The producers' connections that this side has closed. */
   readonly #ended = new Set<Client>()
   /** Connections, and the ids of idempotent producers. A second error could take back sequence numbers that the
@@ -86,18 +84,12 @@ export class DepartingProducers {
   produce(client: Client, request: RequestOf<typeof produce>, handle: Handle<typeof produce>): Answer<typeof produce> {
     keepHalfOpen(client)
     if (!this.#firstHeldMs.has(client)) this.#firstHeldMs.set(client, client.wroteMs)
-    const action = actionFor({
-      expectsResponse: request.acks !== 0,
-      isTransactional: request.transactionalId !== null,
-      isEnded: this.#ended.has(client),
-      mustRefresh: this.#toRefuse.has(client),
-      hasBacklog: this.#toFail.has(client)
-    })
-    if (action === 'serve') return handle(request)
+    const isLast = request.acks !== 0 && (this.#ended.has(client) || this.#toRefuse.has(client))
+    if (!isLast) return handle(request)
     this.#toRefuse.delete(client)
     this.#refused.add(identityOf(client))
     this.#lastWriteCount++
-    return refuseLastWrite(action, client, request, handle).finally(() => {
+    return storeAndRefuse(request, handle).finally(() => {
       this.#lastWriteCount--
       this.#refreshingUntilMs = this.#waits.nowMs + BACKOFF_MS
     })
@@ -167,7 +159,6 @@ export class DepartingProducers {
       await this.#makeRefresh(busy, BACKOFF_MS)
       busy = await this.#holdUntilQuiet()
     }
-    await this.#failBacklogs(busy ?? [])
   }
 
   /** Closes this side of the producers' connections. Returns the time in which one would connect and write again. */
@@ -194,13 +185,13 @@ export class DepartingProducers {
   async #storeLastWrites(): Promise<void> {
     const { writes, beganMs } = this.#parts
     this.#waits.untilMs = beganMs + LAST_WRITES_UNTIL_MS
-    const isStored = () => this.#lastWriteCount === 0 && writes.clients.length === 0
+    const areStored = () => this.#lastWriteCount === 0 && writes.clients.length === 0
     await this.#end(this.#openProducers())
-    await this.#waits.until(isStored, this.#waits.leftMs)
+    await this.#waits.until(areStored, this.#waits.leftMs)
     await this.#hold(false)
     // A program whose event loop is blocked makes its next send before it sees the end of the connection.
     await this.#waits.until(() => [...this.#ended].every(hasClosed), beganMs + PRODUCERS_UNTIL_MS - this.#waits.nowMs)
-    await this.#waits.until(isStored, this.#waits.leftMs)
+    await this.#waits.until(areStored, this.#waits.leftMs)
   }
 
   #openProducers(): Client[] {
@@ -229,13 +220,6 @@ export class DepartingProducers {
       () => this.#lastWriteCount === 0 && this.#areQuiet(refused),
       this.#waits.leftMs - 2 * HOLD_MS
     )
-  }
-
-  /** What an idempotent producer has not sent when the port closes would be dropped silently. An error fails it. */
-  async #failBacklogs(busy: readonly Client[]): Promise<void> {
-    const idempotent = busy.filter(each => each.producerId !== NO_PRODUCER_ID)
-    for (const each of idempotent) this.#toFail.add(each)
-    await this.#waits.until(() => this.#areQuiet(idempotent), HOLD_MS)
   }
 
   #areQuiet(producers: readonly Client[]): boolean {
@@ -282,6 +266,16 @@ export class DepartingProducers {
     this.#firstHeldMs.clear()
     return this.#notices.send()
   }
+}
+
+/** kafkajs may drop a refused request, so it is stored first. It keeps its producer id and sequence numbers, by which the
+ *  leader recognises a retry. */
+async function storeAndRefuse(
+  request: RequestOf<typeof produce>,
+  handle: Handle<typeof produce>
+): Promise<ResponseDraft<typeof produce>> {
+  const response = await handle(request)
+  return isStored(response) ? refusalOf(request) : response
 }
 
 /** Such a producer could find its connection ended after other parts of a send have left. So it has to refresh before.

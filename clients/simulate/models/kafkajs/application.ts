@@ -97,7 +97,11 @@ export class Application extends Stoppable {
   /** Resolves after `stop`, when the last send has ended. */
   async produce(): Promise<void> {
     const services = SERVICES.filter(each => !each.neverWaits || this.#o.room.random.below(2) === 0)
-    await Promise.all(services.map(service => this.#keepSending(service)))
+    // Stock kafkajs reuses sequence numbers after an error, so no broker could tell an equal record from a retry.
+    const isPlain = (service: Service) => service.recurs && this.#o.library === 'kafkajs'
+    await Promise.all(
+      services.map(service => this.#keepSending(isPlain(service) ? { ...service, config: {} } : service))
+    )
   }
 
   /** Resolves when the services have begun to send `speed` times as often, which they do for `ms`. */

@@ -146,10 +146,11 @@ export class Brokers {
 
 type WriteOptions = Omit<BatchDraft, 'records'> & { readonly acks?: number; readonly version?: number }
 
-/** Writes one record to partition 0, and returns the error code and the offset. */
+/** Writes one record to partition 0 as kafkajs does, and returns the error code and the offset. */
 export async function write(connection: Connection, name: string, value: string, options: WriteOptions = {}) {
   const { acks = -1, version = 7, ...batch } = options
-  const records = buildBatch({ ...batch, records: [{ timestamp: Date.now(), key: null, value: Buffer.from(value) }] })
+  const record = { timestamp: Date.now(), key: null, value: Buffer.from(value) }
+  const records = buildBatch({ producerEpoch: 0, ...batch, records: [record] })
   const topicData = [{ name, partitionData: [{ index: 0, records }] }]
   const { responses } = await connection.send(produce, version, { acks, timeoutMs: 30_000, topicData })
   const { errorCode, baseOffset } = responses[0]!.partitionResponses[0]!

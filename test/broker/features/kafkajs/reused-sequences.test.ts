@@ -31,11 +31,7 @@ test('a retry has the same keys, values and headers, and may have a later time o
   t.notOk(isRetry([{}], [{}, {}]), 'compaction has removed a record')
   t.notOk(isRetry([now], [{}]), 'an earlier time')
   t.notOk(isRetry([{ timestamp: 5 }], [{ timestamp: 6 }]), 'times of events')
-  t.notOk(isRetry([{}, {}], [now, { timestamp: NOW_MS + 1 }]), 'two times in one attempt')
-  const inTransaction = (...times: number[]) =>
-    buildBatch({ ...numbered(0), transactional: true, records: times.map(timestamp => ({ ...record, timestamp })) })
-  t.ok(hasSameRecords(inTransaction(NOW_MS - 9, NOW_MS - 8), inTransaction(NOW_MS - 1, NOW_MS), NOW_MS))
-  t.notOk(hasSameRecords(inTransaction(5, 6), inTransaction(7, 8), NOW_MS), 'times of events in a transaction')
+  t.ok(isRetry([{}, {}], [now, { timestamp: NOW_MS + 1 }]), 'the clock is read for each record')
 })
 
 test('a new batch is appended unless it may be delayed or early', async t => {

@@ -1,4 +1,4 @@
-// The pure decisions about forwarded writes, and about the writes at a stopping broker.
+// The pure decisions about forwarded writes.
 import { test } from 'tap'
 import {
   admissionOf,
@@ -9,7 +9,6 @@ import {
 } from '../../../../broker/features/kafkajs/clients/order-rules.ts'
 import { Outages } from '../../../../broker/features/kafkajs/clients/outages.ts'
 import { retryLimitMs } from '../../../../broker/features/kafkajs/forwarding/write-rules.ts'
-import { actionFor, REJECT, refusalAfter, type WriteFacts } from '../../../../broker/features/kafkajs/stop/rules.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 
 const STAMP = { brokerId: 1, sentMs: 100, checkedMs: 300, patienceMs: 2000, isAcknowledged: false }
@@ -79,18 +78,4 @@ test('a write waits for more in-sync replicas only if one is running', async t =
     [true, false].map(hasSpareReplica => retryLimitMs({ ...batch, hasSpareReplica })),
     [2000, 0]
   )
-})
-
-test('a stopping broker stores a write, or makes the application see a failure', async t => {
-  const usual = { expectsResponse: true, isEnded: false, mustRefresh: false, hasBacklog: false }
-  const actions = (facts: Partial<WriteFacts>) =>
-    [false, true].map(isTransactional => actionFor({ ...usual, isTransactional, ...facts }))
-  t.strictSame(actions({}), ['serve', 'serve'])
-  t.strictSame(actions({ mustRefresh: true }), ['store-and-refuse', 'reject'])
-  t.strictSame(actions({ hasBacklog: true }), ['reject', 'reject'])
-  t.strictSame(actions({ isEnded: true, hasBacklog: true }), ['store-and-refuse', 'fence'])
-  t.strictSame(actions({ isEnded: true, expectsResponse: false }), ['serve', 'serve'])
-  const { NONE, NOT_LEADER_OR_FOLLOWER, MESSAGE_TOO_LARGE } = ErrorCode
-  const refusals = [NONE, NOT_LEADER_OR_FOLLOWER, MESSAGE_TOO_LARGE].map(code => refusalAfter([NONE, code]))
-  t.strictSame(refusals, [NOT_LEADER_OR_FOLLOWER, REJECT, MESSAGE_TOO_LARGE])
 })

@@ -5,7 +5,6 @@ import net from 'node:net'
 import type { ISocketFactory } from 'kafkajs'
 import { test } from 'tap'
 import { NEVER } from '../../../../broker/features/kafkajs/clients/client.ts'
-import { refuseLastWrite } from '../../../../broker/features/kafkajs/stop/last-write.ts'
 import type { Notices } from '../../../../broker/features/kafkajs/stop/notices.ts'
 import { DepartingProducers, type DepartureParts } from '../../../../broker/features/kafkajs/stop/producers.ts'
 import { mayHaveProxy, type Route } from '../../../../broker/features/kafkajs/stop/proxies.ts'
@@ -14,13 +13,8 @@ import { PRODUCERS_UNTIL_MS } from '../../../../broker/features/kafkajs/stop/tim
 import { Waits } from '../../../../broker/features/kafkajs/stop/waits.ts'
 import { expectRepeats, findProducer } from '../../../../protocol/cluster/kafkajs-messages.ts'
 import { CONSUMER_OFFSETS } from '../../../../protocol/constants.ts'
-import { ErrorCode } from '../../../../protocol/errors.ts'
-import { completed } from '../../../../protocol/frame.ts'
 import { findCoordinator } from '../../../../protocol/messages/find-coordinator.ts'
 import { metadata } from '../../../../protocol/messages/metadata.ts'
-import { produce } from '../../../../protocol/messages/produce.ts'
-import { buildBatch } from '../../../../protocol/records/builder.ts'
-import type { RequestOf } from '../../../../protocol/schema.ts'
 import { SimulatedClock } from '../../../harness/clock.ts'
 import { stockKafka } from '../../../harness/stock-kafkajs.ts'
 import { until } from '../../../harness/waiting.ts'
@@ -209,48 +203,19 @@ test('the part of a send that a quota holds back is stored', async t => {
   t.strictSame((await brokers.values('orders')).sort(), [...valuesOf('a'), 'large'])
 })
 
-test('the request for which a producer gets an error', async t => {
+test('an equal record with the next sequence number is stored, even if release 0.4.0 calls it a repeat', async t => {
   const brokers = await Brokers.start(t)
+  await brokers.create('equal', [[2, 3, 1]])
   const leader = await brokers.open(2)
-  const { kafkajs } = brokers.services(1)
-  await brokers.create('other', [[1]])
-  await write(await brokers.open(1), 'other', 'a')
-  const client = kafkajs.clientOf(brokers.accepted(1).findLast(each => each.mayBeKafkajs && each.clientId !== null)!)
-  const at = (baseSequence: number) => ({ producerId: client.producerId, producerEpoch: 0, baseSequence })
-
-  /** A new producer writes 'a' to the leader, and has 'b' refused by broker 1. */
-  const refuse = async (name: string) => {
-    await brokers.create(name, [[2, 3, 1]])
-    client.producerId++
-    await write(leader, name, 'a', at(0))
-    const records = buildBatch({ ...at(1), records: [{ timestamp: 1, key: null, value: Buffer.from('b') }] })
-    const draft = { acks: -1, timeoutMs: 30_000, topicData: [{ name, partitionData: [{ records }] }] }
-    const handle = async (request: RequestOf<typeof produce>) => (await client.ask(2, produce, request)) ?? {}
-    const { responses } = await refuseLastWrite(
-      'store-and-refuse',
-      client,
-      completed(produce.request, 7, draft),
-      handle
-    )
-    return responses?.[0]?.partitionResponses?.[0]?.errorCode
-  }
-
-  t.equal(await refuse('dropped'), ErrorCode.NOT_LEADER_OR_FOLLOWER)
-  await write(leader, 'dropped', 'c', at(1))
-  t.strictSame(await brokers.values('dropped'), ['a', 'b', 'c'], 'is stored, and leaves its sequence to the next')
-
-  await refuse('equal')
+  const at = (baseSequence: number) => ({ producerId: 7, baseSequence })
+  await write(leader, 'equal', 'b', at(0))
   const olderBroker = await brokers.open(2)
   const digest = createHash('sha256').update('undefined;1;b1;0').digest('base64')
-  const batches = [{ topic: 'equal', partition: 0, digest, baseOffset: 1 }]
+  const batches = [{ topic: 'equal', partition: 0, digest, baseOffset: 0 }]
   t.equal((await olderBroker.send(findProducer, 0, { clientId: 'unknown' })).isFound, true)
-  await olderBroker.send(expectRepeats, 0, { producerId: client.producerId, batches })
+  await olderBroker.send(expectRepeats, 0, { producerId: 7, batches })
   await write(leader, 'equal', 'b', at(1))
-  t.strictSame(
-    await brokers.values('equal'),
-    ['a', 'b', 'b'],
-    'drops no equal record, even if release 0.4.0 asks for it'
-  )
+  t.strictSame(await brokers.values('equal'), ['b', 'b'])
 })
 
 test('a proxy is suspected where the client has not connected to the advertised address', async t => {

@@ -237,7 +237,9 @@ test('a forwarded write has the permissions and the quota of its client', async 
   await admin.send(alterClientQuotas, 1, { entries: [{ entity, ops: [{ key: 'producer_byte_rate', value: 5 }] }] })
   await until(() => [1, 2].every(id => brokers.services(id).quotas.hasClientQuotas), 'the quota')
 
-  const response = await (await brokers.open(1, 'alice')).send(produce, 7, oneRecordTo('orders'))
+  const records = buildBatch({ producerEpoch: 0, records: [{ timestamp: Date.now(), key: null, value: null }] })
+  const topicData = [{ name: 'orders', partitionData: [{ index: 0, records }] }]
+  const response = await (await brokers.open(1, 'alice')).send(produce, 7, { acks: -1, timeoutMs: 10_000, topicData })
   t.equal(response.responses[0]?.partitionResponses[0]?.errorCode, ErrorCode.NONE)
   t.ok(response.throttleTimeMs > 0)
   const atLeader = brokers.accepted(2).flatMap(each => each.forwardedFor?.principal ?? [])
