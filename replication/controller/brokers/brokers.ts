@@ -207,7 +207,11 @@ export function decideHeartbeat(
     return fence(true)
   }
   if (wantShutDown) {
-    if (!leadsAny(image, brokerId)) return fence(true)
+    if (!leadsAny(image, brokerId)) {
+      // Without the first record, the other brokers would take this stop for a crash.
+      const { records, response } = fence(true)
+      return { records: [stoppingRecord(image, brokerId), ...records], response }
+    }
     const records = decideControlledShutdown(image, brokerId, rules)
     return { records, response: { ...stays, isInControlledShutdown: true } }
   }
@@ -278,10 +282,12 @@ function cordonedChange(
 }
 
 function decideControlledShutdown(image: MetadataImage, brokerId: BrokerId, rules: Rules): MetadataRecord[] {
+  return [stoppingRecord(image, brokerId), ...withoutBroker(image, brokerId, 'gone', rules)]
+}
+
+function stoppingRecord(image: MetadataImage, brokerId: BrokerId): MetadataRecord {
   const brokerEpoch = image.brokers.get(brokerId)?.brokerEpoch ?? -1
-  const stopping = { brokerId, brokerEpoch, inControlledShutdown: 1 }
-  const records = [recordFor(image)('BrokerRegistrationChangeRecord', stopping)]
-  return [...records, ...withoutBroker(image, brokerId, 'gone', rules)]
+  return recordFor(image)('BrokerRegistrationChangeRecord', { brokerId, brokerEpoch, inControlledShutdown: 1 })
 }
 
 export function decideUnregisterBroker(image: MetadataImage, brokerId: BrokerId, rules: Rules): Decision<Outcome> {

@@ -116,6 +116,12 @@ test('a controlled shutdown moves the leaderships, waits for the other brokers, 
   shows(t, heartbeat(on, 1, { wantShutDown: true }), { shouldShutDown: true }, 'a fenced broker may stop at once')
 })
 
+test('a stopping broker that leads nothing is fenced at once, and does not look crashed', async t => {
+  const on = withTopic([1, 2], [1, 2])
+  shows(t, heartbeat(on, 2, { wantShutDown: true }), { isFenced: true, shouldShutDown: true })
+  shows(t, on.image.brokers.get(2), { fenced: true, inControlledShutdown: true })
+})
+
 test('when a leader is fenced, the new leader is an in-sync replica, never an out-of-sync replica', async t => {
   const on = withTopic([1, 2, 3], [1, 2, 3])
   run(on, {
