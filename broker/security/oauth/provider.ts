@@ -1,6 +1,7 @@
 // Reads a document of an identity provider, from a `file:`, `http:` or `https:` URL.
 import type { IncomingMessage, RequestOptions } from 'node:http'
 import { fileURLToPath, urlToHttpOptions } from 'node:url'
+import { escapeControls } from '../../../protocol/control-characters.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import {
   type FileReader,
@@ -26,6 +27,7 @@ export interface ProviderRequest {
 const HTTPS_PORT = 443
 const TIMEOUT_MS = 5000
 const DOCUMENT_BYTES_MAX = 1024 * 1024
+const EXPLANATION_MAX = 300
 /** Besides the server errors: Request Timeout and Too Many Requests. */
 const TRANSIENT_STATUSES = [408, 429]
 
@@ -128,11 +130,22 @@ export class ProviderEndpoint {
 
 async function bodyOf(response: IncomingMessage): Promise<string> {
   const status = response.statusCode ?? 0
-  if (status >= 300) {
-    response.destroy()
-    const advice = status < 400 ? '; redirects are not followed, so set the final address' : ''
-    throw new Error(`HTTP status ${status}${advice}`)
-  }
+  if (status < 300) return await textOf(response)
+  if (status >= 400) throw new Error(`HTTP status ${status}${await explanationOf(response)}`)
+  response.destroy()
+  throw new Error(`HTTP status ${status}; redirects are not followed, so set the final address`)
+}
+
+/** Quotes only the fields of RFC 6749, section 5.2. Any other text may repeat the request with its credentials. */
+async function explanationOf(response: IncomingMessage): Promise<string> {
+  const document = await textOf(response)
+    .then(JSON.parse)
+    .catch(() => null)
+  const text = [document?.error, document?.error_description].filter(each => typeof each === 'string').join(': ')
+  return text && ` (${escapeControls(text.slice(0, EXPLANATION_MAX))})`
+}
+
+async function textOf(response: IncomingMessage): Promise<string> {
   const chunks: Buffer[] = []
   let bytes = 0
   for await (const chunk of response) {

@@ -45,6 +45,7 @@ const SASL_SETTINGS = [
   'sasl.login.refresh.window.factor',
   TOKEN_URL,
   'sasl.oauthbearer.scope',
+  'sasl.oauthbearer.header.urlencode',
   'sasl.oauthbearer.client.credentials.client.id',
   'sasl.oauthbearer.client.credentials.client.secret'
 ]

@@ -66,6 +66,8 @@ export function linesOf(world: TestBroker, event: string): TestBroker['lines'] {
   return world.lines.filter(each => each.msg === event)
 }
 
+const REFUSAL = { error: 'invalid_client', error_description: 'The secret is wrong.\r\nTry another.' }
+
 /** Starts an OAuth identity provider. It serves its key at /keys, and a redirect at /moved. At /token it issues a token to any client whose
  *  secret is `client-secret`. */
 export async function identityProvider(
@@ -80,7 +82,7 @@ export async function identityProvider(
       .setProtectedHeader({ alg: 'ES256', kid: String(kid) })
       .setIssuedAt(Math.floor(clock.nowMs() / 1000))
       .sign(keys.privateKey)
-  const state = { isDown: false, keyRequests: 0, tokenRequests: 0 }
+  const state = { isDown: false, secret: 'client-secret', keyRequests: 0, tokenRequests: 0 }
   const answer: RequestListener = async (request, response) => {
     const [sub = '', secret] = Buffer.from(request.headers.authorization?.slice(6) ?? '', 'base64')
       .toString()
@@ -90,7 +92,7 @@ export async function identityProvider(
     else if (request.url === '/moved') response.writeHead(307, { location: '/token' }).end()
     else if (request.url === '/keys')
       response.end(JSON.stringify({ keys: [{ ...(await exportJWK(keys.publicKey)), kid: String(kid) }] }))
-    else if (secret !== 'client-secret') response.writeHead(401).end()
+    else if (secret !== state.secret) response.writeHead(401).end(JSON.stringify({ ...REFUSAL, secret }))
     else response.end(JSON.stringify({ access_token: await sign({ sub }), expires_in: 600 }))
   }
   const server = tls === undefined ? createServer(answer) : createTlsServer(tls, answer)

@@ -116,6 +116,28 @@ test("a client's connections share one token, and log in with a new token before
   await t.rejects(connectWith(world, wrong), { code: 'ERR_AUTHENTICATION', message: /HTTP status 401/ })
 })
 
+test('a client secret is sent in the form that the provider accepts, and a refusal quotes its reason', async t => {
+  const { provider, world } = await withProvider(t)
+  const forms = { plain: 'a+b/c d%', encoded: 'a%2Bb%2Fc+d%25' }
+  const settings = { ...CLIENT, ...provider.settings, 'sasl.oauthbearer.client.credentials.client.secret': forms.plain }
+  const choosing = (choice: string) => connectWith(world, { ...settings, 'sasl.oauthbearer.header.urlencode': choice })
+  const refused = { message: /HTTP status 401 \(invalid_client: The secret is wrong\.\S+Try another\.\)$/ }
+
+  provider.state.secret = forms.encoded
+  const network = await networkOf(settings, world.clock)
+  t.equal(await userOf(world.connect('SECURE', network)), 'service')
+  t.equal(provider.state.tokenRequests, 2)
+  world.clock.advance(590_000)
+  t.equal(await userOf(world.connect('SECURE', network)), 'service')
+  t.equal(provider.state.tokenRequests, 3, 'a renewal begins with the accepted form')
+  await t.rejects(choosing('false'), refused)
+
+  provider.state.secret = forms.plain
+  t.equal(await userOf(connectWith(world, settings)), 'service')
+  await t.rejects(choosing('true'), refused)
+  await t.rejects(choosing('yes'), { code: 'ERR_CONFIG', message: /must be true or false/ })
+})
+
 test('signing keys can come from a file, and the user name can come from a configured claim', async t => {
   const provider = await identityProvider(t, { nowMs: () => world.clock.nowMs() })
   const key = 'sasl.oauthbearer.jwks.endpoint.url'
