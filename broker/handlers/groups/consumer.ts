@@ -6,7 +6,7 @@ import { Refusal } from '../../groups/assigned/context.ts'
 import { JOIN_EPOCH } from '../../groups/assigned/group.ts'
 import { describeConsumers } from '../../groups/consumer/describe.ts'
 import { ConsumerGroup } from '../../groups/consumer/group.ts'
-import { consumerHeartbeat, consumerRefusal } from '../../groups/consumer/heartbeat.ts'
+import { type ConsumerResponse, consumerHeartbeat, consumerRefusal } from '../../groups/consumer/heartbeat.ts'
 import type { Resolver } from '../../groups/consumer/regexes.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { matcherOf } from '../../runtime/patterns.ts'
@@ -43,7 +43,11 @@ export const onConsumerGroupHeartbeat = handler({
     return services.groups.ask(ConsumerGroup, request.groupId, joins, (group, ofGroup) => {
       const regex = request.subscribedTopicRegex
       if (regex && request.memberEpoch >= 0 && !group.regexes.get(regex)) checkRegex(regex)
-      return consumerHeartbeat(group, ofGroup, request, clientOf(context), each => resolve(each, context, services))
+      const response = consumerHeartbeat(group, ofGroup, request, clientOf(context), each =>
+        resolve(each, context, services)
+      )
+      if (group.subscriptions.of(request.memberId)?.regex) checkAssignment(response, context, services)
+      return response
     })
   }
 })
@@ -55,6 +59,23 @@ function checkRegex(regex: string): void {
     ErrorCode.INVALID_REGULAR_EXPRESSION,
     `the subscription is not a valid regular expression: ${matcher}`
   )
+}
+
+/** Members with the same expression share its matches, which one of them may describe. A member with fewer permissions
+ *  would keep partitions that it cannot read. It is refused as if it had named the topic, so that they go to others. */
+function checkAssignment(
+  { assignment }: ConsumerResponse,
+  caller: RequestContext,
+  { metadata, authorizer }: Needs
+): void {
+  for (const { topicId = '' } of assignment?.topicPartitions ?? []) {
+    const name = metadata.image.topicsById.get(topicId)?.name
+    if (name === undefined || authorizer.allows(caller, 'DESCRIBE', 'TOPIC', name, consumerGroupHeartbeat.name))
+      continue
+    const message =
+      'the subscription matches a topic that this member may not describe; give all members the same permissions'
+    throw new Refusal(ErrorCode.TOPIC_AUTHORIZATION_FAILED, message)
+  }
 }
 
 async function resolve(

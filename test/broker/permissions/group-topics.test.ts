@@ -74,6 +74,22 @@ test('consumer, share and streams groups need permissions on their topics', asyn
     t.strictSame(assignment?.topicPartitions, [{ topicId: ids.open, partitions: [0] }])
   })
 
+  await t.test("a member is not assigned a topic that only another member's permissions have matched", async t => {
+    const joining = { ...JOINING, groupId: 'shared', subscribedTopicRegex: 'hid.*' }
+    await eventually(
+      () => admin.send(consumerGroupHeartbeat, 1, joining),
+      each => Boolean(each.assignment?.topicPartitions.length)
+    )
+    const second = { ...joining, memberId: 'b' }
+    await alice.send(consumerGroupHeartbeat, 1, second)
+    await admin.send(consumerGroupHeartbeat, 1, { groupId: 'shared', memberId: 'a', memberEpoch: -1 })
+    const response = await eventually(
+      () => alice.send(consumerGroupHeartbeat, 1, second),
+      each => each.errorCode !== 0 || Boolean(each.assignment?.topicPartitions.length)
+    )
+    t.strictSame([errorsIn(response), response.assignment], [[DENIED], null])
+  })
+
   await t.test('creating an internal topic of a streams group needs the Create permission', async t => {
     await addAcls(admin, [aclOf('DESCRIBE TOPIC', 'refused'), aclOf('ALL TOPIC', 'created')])
     const join = (name: string) => {
