@@ -5,8 +5,15 @@ import { MoldauError } from '../../protocol/failure.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
 import { shareFetch } from '../../protocol/messages/share-fetch.ts'
 import { addressText } from '../operations/requests/addresses.ts'
-import { alterSettings, isCompacted, ofGroup, type RemoteSetting, settingsOf } from '../operations/requests/configs.ts'
-import { isDenied, unlessDenied } from '../operations/requests/denied.ts'
+import {
+  alterSettings,
+  isCompacted,
+  ofGroup,
+  optionalSettingsOf,
+  type RemoteSetting,
+  settingsOf
+} from '../operations/requests/configs.ts'
+import { isDenied } from '../operations/requests/denied.ts'
 import { hasErrorCode, type Remote } from '../operations/requests/remote.ts'
 import { setShareOffsets, shareOffsets } from '../operations/requests/share-offsets.ts'
 import { together } from '../operations/requests/together.ts'
@@ -84,8 +91,8 @@ async function setStarts(
   warn: Warn
 ): Promise<void> {
   const { group, from } = options
-  if (topics.length === 0 || (from === undefined && (await unlessDenied(resetSetting(remote, group), null))?.isSetHere))
-    return
+  if (topics.length === 0) return
+  if (from === undefined && (await optionalSettingsOf(remote, ofGroup(group), [RESET]))?.[0]?.isSetHere) return
   const offsets = await offsetsAt(remote, queriesAt(allPartitions(topics), from === 'end' ? END : START))
   try {
     await setShareOffsets(remote, group, offsets, { isInitial: true })

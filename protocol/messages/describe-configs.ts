@@ -33,7 +33,9 @@ export const describeConfigs = api({
     includeSynonyms: bool,
     includeDocumentation: bool.since(3),
     /** moldau's own. Asks only for the EXPIRY_SETTINGS, for which Write on a topic is sufficient. */
-    isForWriter: bool.tag(1000, 4)
+    isForWriter: bool.tag(1000, 4),
+    /** moldau's own. The client does without what it may not describe, so a refusal is neither logged nor counted. */
+    isOptional: bool.tag(1001, 4)
   },
   response: {
     throttleTimeMs: i32,

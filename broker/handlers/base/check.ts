@@ -84,6 +84,11 @@ export class Check<A extends Api, Key extends string> {
     return isAllowed ? ErrorCode.NONE : ERROR_OF[kind]
   }
 
+  /** Like `refusal`, without logging and counting. It reveals no more than the authorized operations of KIP-430. */
+  silentRefusal(key: Key, name = CLUSTER_NAME): number {
+    return this.has(key, name) ? ErrorCode.NONE : ERROR_OF[this.#permissions[key].kind]
+  }
+
   /** Like `refusal`, for a topic that the request identifies by its id. `name` is null if no topic has that id. A
    *  caller that may not describe the topic must not learn that the topic exists, and gets the error for an unknown
    *  id. */

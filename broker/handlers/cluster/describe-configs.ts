@@ -47,7 +47,9 @@ export const onDescribeConfigs = handler({
   guard: async (request, check) => {
     const isWriterOf = ({ resourceType, resourceName }: Resource): boolean =>
       request.isForWriter && resourceType === ResourceType.TOPIC && check.has('writer', resourceName)
-    const refusalOf = (each: Resource): number => (isWriterOf(each) ? ErrorCode.NONE : configRefusal(each, check))
+    const silent: Pick<typeof check, 'refusal'> = { refusal: (key, name) => check.silentRefusal(key, name) }
+    const refusalOf = (each: Resource): number =>
+      isWriterOf(each) ? ErrorCode.NONE : configRefusal(each, request.isOptional ? silent : check)
     const { allowed, merged } = divide(request.resources, refusalOf, refusedResource)
     const { results } = await check.responseTo({ ...request, resources: allowed })
     return { results: merged(results) }

@@ -81,7 +81,7 @@ export async function settingsOf(
   remote: Requests,
   resources: readonly Resource[],
   names: readonly string[] | null = null,
-  options: { readonly isForWriter?: boolean } = {}
+  options: { readonly isForWriter?: boolean; readonly isOptional?: boolean } = {}
 ): Promise<readonly (readonly RemoteSetting[])[]> {
   if (resources.length > ASKED_MAX) {
     const first = await settingsOf(remote, resources.slice(0, ASKED_MAX), names, options)
@@ -116,6 +116,16 @@ export async function settingsOf(
   })
 }
 
+/** For a check that can be left out. Undefined if the user may not describe the settings, which moldau does not log. */
+export async function optionalSettingsOf(
+  remote: Requests,
+  resource: Resource,
+  names: readonly string[] | null = null
+): Promise<readonly RemoteSetting[] | undefined> {
+  const [settings] = await unlessDenied(settingsOf(remote, [resource], names, { isOptional: true }), [])
+  return settings
+}
+
 export async function alterSettings(
   remote: Requests,
   resource: Resource,
@@ -132,7 +142,7 @@ export async function alterSettings(
 
 /** Undefined if the user may not read the topic's settings. */
 export async function isCompacted(remote: Requests, topic: string): Promise<boolean | undefined> {
-  const [settings] = await unlessDenied(settingsOf(remote, [ofTopic(topic)], ['cleanup.policy']), [])
+  const settings = await optionalSettingsOf(remote, ofTopic(topic), ['cleanup.policy'])
   return settings?.some(each => each.value?.includes('compact'))
 }
 

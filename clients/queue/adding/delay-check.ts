@@ -4,8 +4,7 @@ import { notBeforeOf } from '../../../protocol/not-before.ts'
 import { keptMsOf } from '../../../protocol/retention-forecast.ts'
 import { ageText } from '../../operations/quantities.ts'
 import { brokerViews } from '../../operations/queue-settings.ts'
-import { ofTopic, settingsOf } from '../../operations/requests/configs.ts'
-import { unlessDenied } from '../../operations/requests/denied.ts'
+import { ofTopic, optionalSettingsOf } from '../../operations/requests/configs.ts'
 import type { Remote } from '../../operations/requests/remote.ts'
 import { brokerNowMs } from '../broker-clocks.ts'
 import { type QueueOptions, usageError } from '../options.ts'
@@ -64,7 +63,7 @@ export class DelayCheck {
   async #readLimitMs(topic: string): Promise<number> {
     await checkGroup(this.#remote, this.#o)
     if (this.#denied.has(topic)) return Number.POSITIVE_INFINITY
-    const [settings] = await unlessDenied(settingsOf(this.#remote, [ofTopic(topic)]), [])
+    const settings = await optionalSettingsOf(this.#remote, ofTopic(topic))
     if (settings === undefined) this.#denied.add(topic)
     const values = new Map(settings?.map(each => [each.name, each.value]))
     return keptMsOf(name => values.get(name))

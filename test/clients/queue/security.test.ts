@@ -126,3 +126,21 @@ test('a worker needs Read on its topic and group; a redrive with a missing permi
   shows(t, await ask(eve, 'POST /api/groups/billing/retry', place), { status: 403 })
   shows(t, await ask(bob, 'POST /api/groups/billing/retry', place), { text: '{"isChanged":true}' })
 })
+
+test('a worker with only the permissions of a consumer causes no denial', async t => {
+  const { ask, addUser, addAcls, bootstrap, authority } = await startSecured(
+    t,
+    Object.entries(QUEUE_SETTINGS).map(each => each.join('='))
+  )
+  const { auth } = await addUser('bob')
+  await ask(ADMIN, 'POST /api/topics', { name: 'orders', partitions: 1 })
+  await ask(ADMIN, 'POST /api/topics/orders/records', { value: 'a' })
+  await addAcls(allow('bob', 'READ', 'GROUP', 'billing'), allow('bob', 'READ', 'TOPIC', 'orders'))
+  const sasl = { mechanism: 'scram-sha-512', username: 'bob', password: auth.slice('bob:'.length) } as const
+  const jobs = queue('orders', { group: 'billing', brokers: [bootstrap], ssl: { ca: authority.certificate }, sasl })
+  for await (const job of jobs) {
+    await job.accept()
+    break
+  }
+  t.match((await ask(ADMIN, 'GET /metrics')).text, /^moldau_authorization_denials_total 0$/m)
+})
