@@ -106,7 +106,7 @@ function patterns(text: string, earlier: string | undefined): string {
 }
 
 function replicas(text: string): number {
-  if (!/^[1-9]\d{0,3}$/.test(text)) throw new InvalidArgumentError('It must be a number of at least 1.')
+  if (!/^[1-9]\d{0,3}$/.test(text)) throw new InvalidArgumentError('It must be a number from 1 to 9999.')
   return Number(text)
 }
 

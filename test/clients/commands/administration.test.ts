@@ -64,6 +64,7 @@ test('moldau config reads, sets and deletes settings of topics, brokers and grou
   t.equal((await moldau('config', 'set', 'broker', 'log.retention.ms=1h')).code, 0)
   t.match((await moldau('config', 'get', 'broker:1', 'log.retention.ms')).out, /3600000 +all brokers\n$/)
   shows(t, await moldau('config', 'get', 'topic:orders', 'retention'), { code: 1, err: /has no setting 'retention'/ })
+  shows(t, await moldau('topic', 'create', 'huge', '--partitions', '1000000'), { code: 2, err: /from 1 to 999999\./ })
   shows(t, await moldau('config', 'get', 'orders'), { code: 2, err: /It must be topic:NAME/ })
   const misspelled = await Promise.all([
     moldau('config', 'set', 'broker', 'num.partitons=3'),
