@@ -15,7 +15,7 @@ import type { GroupInfo } from './requests/group-types.ts'
 import { lagOf, type Position, positionsOf } from './requests/groups.ts'
 import { boundsOf } from './requests/places.ts'
 import { type Remote, ResponseError, throwIfError } from './requests/remote.ts'
-import { allPartitions, END, keyOf, offsetsAt, queriesAt, type TopicInfo, topicsOf } from './requests/topics.ts'
+import { allPartitions, keyOf, type TopicInfo, topicsOf } from './requests/topics.ts'
 
 const READS_AT_ONCE = 32
 /** For one position. A large aborted transaction must not hold up the whole report. */
@@ -50,15 +50,14 @@ function leadersOf(topics: readonly TopicInfo[]): ReadonlyMap<string, BrokerId> 
   return new Map(allPartitions(topics).flatMap(each => (each.leader < 0 ? [] : [[keyOf(each), each.leader] as const])))
 }
 
-/** Returns the end offset of each partition that has a leader. */
-export async function endsOf(
+/** Returns the start and end offsets of each partition that has a leader. */
+export async function ledBounds(
   remote: Remote,
   partitions: readonly TopicPartition[]
-): Promise<ReadonlyMap<string, Offset>> {
+): Promise<ReadonlyMap<string, Bounds>> {
   const all = new Map(partitions.map(({ topic, partition }) => [keyOf({ topic, partition }), { topic, partition }]))
   const led = await ledPartitions(remote, [...all.values()])
-  const found = await offsetsAt(remote, queriesAt(led, END))
-  return new Map(found.map(each => [keyOf(each), each.offset]))
+  return new Map((await boundsOf(remote, led)).map(each => [keyOf(each), each]))
 }
 
 export interface DescribedPartition extends TopicPartition {
@@ -81,10 +80,10 @@ export async function describedPartitions(
   const stored = new Set(committed)
   const positions = new Map([...presumed, ...committed].map(each => [keyOf(each), each]))
   const partitions = partitionsOf(info, [...positions.values()])
-  const ends = await endsOf(remote, partitions)
+  const bounds = await ledBounds(remote, partitions)
   const behind = partitions.flatMap(each => {
     const offset = positions.get(keyOf(each))?.offset
-    return offset !== undefined && offset < (ends.get(keyOf(each)) ?? 0) ? [{ ...each, offset }] : []
+    return offset !== undefined && offset < (bounds.get(keyOf(each))?.end ?? 0) ? [{ ...each, offset }] : []
   })
   const times = await timesAt(remote, behind)
   const nextTimes = new Map(behind.map((each, index) => [keyOf(each), times[index] ?? null]))
@@ -92,13 +91,13 @@ export async function describedPartitions(
   return partitions.map(({ topic, partition }) => {
     const key = keyOf({ topic, partition })
     const position = positions.get(key)
-    const end = ends.get(key) ?? null
+    const found = bounds.get(key)
     return {
       topic,
       partition,
       committed: position && stored.has(position) ? position.offset : null,
-      end,
-      lag: position === undefined || end === null ? null : lagOf(position, end),
+      end: found?.end ?? null,
+      lag: position === undefined || found === undefined ? null : lagOf(position, found),
       nextTimestamp: nextTimes.get(key) ?? null,
       memberId: info.type === 'share' ? null : (owners.get(key) ?? null)
     }

@@ -2,7 +2,7 @@
 
 import { type Command, Option } from 'commander'
 import { deleteGroup } from '../../operations/group-changes.ts'
-import { endsOf } from '../../operations/group-positions.ts'
+import { ledBounds } from '../../operations/group-positions.ts'
 import { examinedGroups } from '../../operations/group-troubles/verdicts.ts'
 import { kindsOf } from '../../operations/group-troubles/wording.ts'
 import { isProgressGroup, refuseInternalGroup } from '../../operations/internal.ts'
@@ -55,14 +55,14 @@ export function define(command: Command): void {
 async function list(flags: Flags): Promise<void> {
   const rows = await withRemote(flags, async remote => {
     const groups = (await examinedGroups(remote)).filter(each => flags.type === undefined || each.type === flags.type)
-    const ends = await endsOf(
+    const bounds = await ledBounds(
       remote,
       groups.flatMap(each => each.committed)
     )
     return groups.map(({ group, state, type, members, committed, troubles }) => {
       const lags = committed.flatMap(each => {
-        const end = ends.get(keyOf(each))
-        return end === undefined ? [] : [lagOf(each, end)]
+        const found = bounds.get(keyOf(each))
+        return found === undefined ? [] : [lagOf(each, found)]
       })
       const lag = lags.length === 0 ? null : lags.reduce((sum, each) => sum + each, 0)
       return {

@@ -11,6 +11,7 @@ import { flattenNamed } from '../../cluster/by-topic.ts'
 import { Coordinator } from '../../cluster/coordinator.ts'
 import { isTransient, throwIfError } from '../../cluster/errors.ts'
 import type { Requests } from '../../cluster/requests.ts'
+import type { Bounds } from '../ranges.ts'
 import { unlessDenied, unlessFailure } from './denied.ts'
 import { storedOffsets } from './group-offsets.ts'
 import { describeAs, GROUP_TYPES, type GroupInfo, type GroupType, type SendDescribe } from './group-types.ts'
@@ -60,9 +61,9 @@ export async function positionsOf(
   return (await shareOffsets(remote, group)).filter(each => each.offset >= 0)
 }
 
-/** The number of records that a group has not finished in a partition that ends at `end`. */
-export function lagOf({ offset, lag }: Position, end: Offset): number {
-  return lag ?? Math.max(0, end - offset)
+/** The number of records that a group has not finished in a partition. Deleted records do not count. */
+export function lagOf({ offset, lag }: Position, { start, end }: Pick<Bounds, 'start' | 'end'>): number {
+  return Math.max(0, Math.min(lag ?? end - offset, end - start))
 }
 
 /** Describes a group of any type. If it does not exist, the result has the state Dead and no members. */

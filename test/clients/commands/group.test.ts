@@ -8,6 +8,7 @@ import { GroupMember } from '../../../clients/operations/requests/group-member.t
 import { committedOffsets } from '../../../clients/operations/requests/groups.ts'
 import type { Remote } from '../../../clients/operations/requests/remote.ts'
 import { RecordWriter } from '../../../clients/operations/requests/writer.ts'
+import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { shows } from '../../harness/shows.ts'
 import { brokerWith, run } from './command-process.ts'
 
@@ -52,6 +53,25 @@ async function prepared(t: Test) {
   }
   return { remote, moldau }
 }
+
+test('deleted records are no lag', async t => {
+  const { remote, moldau } = await prepared(t)
+  await fill(remote)
+  await (await memberAt(remote, 2)).leave()
+  await remote.any(deleteRecords, {
+    topics: [{ name: 'orders', partitions: [{ partitionIndex: 0, offset: 9 }] }],
+    timeoutMs: 30_000
+  })
+  shows(t, JSON.parse((await moldau('list', '-o', 'json')).out), [{ lag: 9 }])
+  shows(t, JSON.parse((await moldau('describe', 'billing', '-o', 'json')).out), [
+    {
+      partitions: [
+        { committed: 2, lag: 1 },
+        { committed: 2, lag: 8 }
+      ]
+    }
+  ])
+})
 
 test('moldau group lists, describes and deletes groups', async t => {
   const { remote, moldau } = await prepared(t)

@@ -57,7 +57,7 @@ test('the trend of a group is the growth of its lag per second', t => {
     { group: 'billing', state: 'Stable', type: 'classic', members: 1, committed: [{ ...at, offset, metadata: null }] }
   ]
   for (const [second, offset] of [0, 50, 100].entries()) {
-    lags.add(listed(offset), new Map([[keyOf(at), 1000 + 200 * second]]), second * 5000)
+    lags.add(listed(offset), new Map([[keyOf(at), { start: 0, end: 1000 + 200 * second }]]), second * 5000)
   }
   t.equal(lags.groups[0]?.lag, 1300)
   t.equal(lags.trendOf('billing'), 30)
@@ -71,7 +71,7 @@ test('a lag that varies around one level has no trend', t => {
     const lags = new Lags()
     for (const [index, lag] of lagsSeen.entries()) {
       const committed = [{ topic: 'jobs', partition: 0, offset: 0, metadata: null }]
-      const ends = new Map([[keyOf({ topic: 'jobs', partition: 0 }), lag]])
+      const ends = new Map([[keyOf({ topic: 'jobs', partition: 0 }), { start: 0, end: lag }]])
       lags.add(
         [{ group: 'queue', state: 'Stable', type: 'share', members: 1, committed }],
         ends,

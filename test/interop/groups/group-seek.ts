@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict'
 import { partitionFor } from '../../../broker/coordination/placement.ts'
 import { decodeRecord, type GroupRecord } from '../../../broker/groups/state/records.ts'
-import { endsOf } from '../../../clients/operations/group-positions.ts'
+import { ledBounds } from '../../../clients/operations/group-positions.ts'
 import { applySeek, planSeek } from '../../../clients/operations/group-seek.ts'
 import { parseAddresses } from '../../../clients/operations/requests/addresses.ts'
 import { groupInfo } from '../../../clients/operations/requests/groups.ts'
@@ -179,7 +179,8 @@ async function moveOften(scene: Scene, group: Group, progress: Progress, seeks: 
 async function groupRecords(remote: Remote, groupId: string): Promise<readonly GroupRecord[]> {
   const [topic] = await topicsOf(remote, [GROUP_RECORDS])
   const at = { topic: GROUP_RECORDS, partition: partitionFor(groupId, topic?.partitions.length ?? 0) }
-  const [to = 0] = (await endsOf(remote, [at])).values()
+  const [bounds] = (await ledBounds(remote, [at])).values()
+  const to = bounds?.end ?? 0
   const found: GroupRecord[] = []
   for await (const { records } of readSpans(remote, [{ ...at, from: 0, to }])) {
     for (const { key, value } of records) {

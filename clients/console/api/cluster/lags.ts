@@ -1,11 +1,12 @@
 // How far the groups are behind, and whether they catch up. The positions of all groups are read only while a page is
 // open.
 import type { Offset, TimestampMs, TopicPartition } from '../../../../protocol/types.ts'
-import { endsOf, timesAt } from '../../../operations/group-positions.ts'
+import { ledBounds, timesAt } from '../../../operations/group-positions.ts'
 import { type ExaminedGroup, examinedGroups } from '../../../operations/group-troubles/verdicts.ts'
 import { isProgressGroup } from '../../../operations/internal.ts'
 import { type ConfiguredQueue, configuredQueue } from '../../../operations/queue-settings.ts'
 import { isOnSchedule } from '../../../operations/queue-status.ts'
+import type { Bounds } from '../../../operations/ranges.ts'
 import { unlessDenied } from '../../../operations/requests/denied.ts'
 import { lagOf } from '../../../operations/requests/groups.ts'
 import type { Remote } from '../../../operations/requests/remote.ts'
@@ -53,15 +54,15 @@ export class Lags {
 
   async measure(remote: Remote): Promise<void> {
     const listed = await examinedGroups(remote)
-    const ends = await endsOf(
+    const bounds = await ledBounds(
       remote,
       listed.flatMap(each => each.committed)
     )
     const behind = listed
       .flatMap(({ group, committed }) =>
         committed.map((each): Behind => {
-          const end = ends.get(keyOf(each))
-          return { ...each, group, lag: end === undefined ? 0 : lagOf(each, end) }
+          const found = bounds.get(keyOf(each))
+          return { ...each, group, lag: found === undefined ? 0 : lagOf(each, found) }
         })
       )
       .filter(each => each.lag > 0)
@@ -70,29 +71,29 @@ export class Lags {
       remote,
       behind.filter(each => !this.#isOnSchedule(each.group, each))
     )
-    const lacksEnds = listed.some(({ committed }) => committed.some(each => !ends.has(keyOf(each))))
+    const lacksEnds = listed.some(({ committed }) => committed.some(each => !bounds.has(keyOf(each))))
     const leaderless = lacksEnds ? await leaderlessPartitions(remote) : undefined
-    this.add(listed, ends, Date.now(), leaderless)
+    this.add(listed, bounds, Date.now(), leaderless)
   }
 
   /** Records the lag of all groups as measured at `nowMs`. */
   add(
     listed: readonly ExaminedGroup[],
-    ends: ReadonlyMap<string, Offset>,
+    bounds: ReadonlyMap<string, Pick<Bounds, 'start' | 'end'>>,
     nowMs: number,
     leaderless?: ReadonlySet<string>
   ): void {
     this.#groups = listed.map(({ committed, ...group }) => {
       const topics = new Map<string, { lag: number; behindMs: number | null }>()
       for (const each of committed) {
-        const end = ends.get(keyOf(each))
-        if (end === undefined) continue
+        const found = bounds.get(keyOf(each))
+        if (found === undefined) continue
         const time = this.#times.get(timeKey(group.group, each))
         const ageMs = time?.offset === each.offset ? Math.max(0, nowMs - time.timestamp) : null
         const behindMs = this.#isOnSchedule(group.group, each) ? 0 : ageMs
         const known = topics.get(each.topic) ?? { lag: 0, behindMs: null }
         topics.set(each.topic, {
-          lag: known.lag + lagOf(each, end),
+          lag: known.lag + lagOf(each, found),
           behindMs: group.ignoredTopics?.includes(each.topic) ? 0 : largest(known.behindMs, behindMs)
         })
       }
