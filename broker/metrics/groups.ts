@@ -1,5 +1,6 @@
 // Metrics of all groups: the committed offsets, and how far each group is behind the end of the log, in records and in
 // seconds. The coordinator of a group reports the group's metrics. The metric names are those of kafka_exporter.
+import { EARLIEST } from '../../protocol/constants.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { Holds } from '../../protocol/memory-pool.ts'
 import { baseTimestamp, maxTimestamp, timestampTypeOf } from '../../protocol/records/batch.ts'
@@ -40,6 +41,7 @@ interface Committed extends Position {
   readonly leaderId: number
   /** False if `offset` is only where the group has presumably begun. */
   readonly isCommitted: boolean
+  readonly counts: 'retained' | 'expired too'
   /** Null as long as the end offset of the partition is not known. */
   lag: number | null
   readonly partition: Partition | undefined
@@ -55,6 +57,8 @@ const STORE_WAIT_MS = 200
 const STORE_TIMEOUT_MS = 10_000
 /** So many markers and aborted batches are skipped in search of a group's next record. The next request continues. */
 const SKIPPED_MAX = 32
+/** Each offset has three series of together 250 bytes. With more offsets, they are reported only by topic. */
+const DETAILED_OFFSETS_MAX = 50_000
 
 /** No record for an application lies between the group's `offset` and `emptyUntil`. */
 interface NextTime {
@@ -78,10 +82,16 @@ export class GroupMetrics {
     const committed = await Promise.all(reading)
     const remote = committed.flatMap(each => [...each.offsets, ...each.deadLetters]).filter(each => each.lag === null)
     const ids = groups.map(each => each.groupId)
-    const [ends, verdicts] = await Promise.all([remoteEndOffsets(remote, openLink), verdictsOf(ids, sources, openLink)])
+    const [starts, ends, verdicts] = await Promise.all([
+      remoteEndOffsets(remote, openLink, { timestamp: EARLIEST }),
+      remoteEndOffsets(remote, openLink),
+      verdictsOf(ids, sources, openLink)
+    ])
     for (const each of remote) {
-      const end = ends.get(`${each.topic}-${each.index}`)
-      if (end !== undefined) each.lag = Math.max(0, end - each.offset - each.finished)
+      const key = `${each.topic}-${each.index}`
+      const start = each.counts === 'retained' ? (starts.get(key) ?? 0) : 0
+      const end = ends.get(key)
+      if (end !== undefined) each.lag = Math.max(0, end - Math.max(each.offset + each.finished, start))
     }
     const found = committed.map(each => withVerdict(each, verdicts.get(each.id), sources))
     const all = found.flatMap(each => each.offsets)
@@ -173,7 +183,7 @@ function measured(
   groupId: string,
   position: Position,
   sources: GroupSources,
-  counts: 'retained' | 'expired too' = 'retained'
+  counts: Committed['counts'] = 'retained'
 ): Committed | null {
   const { topic: name, index, offset, finished } = position
   const topic = sources.metadata.image.topicsByName.get(name)
@@ -184,10 +194,14 @@ function measured(
   const end = partition?.highWatermark ?? (registered.leader === sources.nodeId ? 0 : null)
   const start = counts === 'retained' ? (partition?.logStartOffset ?? 0) : 0
   return {
-    ...position,
+    topic: name,
+    index,
+    offset,
+    finished,
     labels: `consumergroup="${escaped(groupId)}",topic="${name}",partition="${index}"`,
     leaderId: registered.leader,
     isCommitted: true,
+    counts,
     lag: end === null ? null : Math.max(0, end - Math.max(offset + finished, start)),
     partition,
     lagSeconds: null
@@ -226,8 +240,9 @@ async function timeOfNext(
   }
 }
 
-export function* groupPieces(groups: readonly Group[]): Generator<string> {
-  const all = groups.flatMap(each => each.offsets)
+export function* groupPieces(groups: readonly Group[], detailedMax = DETAILED_OFFSETS_MAX): Generator<string> {
+  const isDetailed = groups.reduce((sum, each) => sum + each.offsets.length, 0) <= detailedMax
+  const detailed = isDetailed ? groups.flatMap(each => each.offsets) : []
   yield* metricOf(
     { name: 'kafka_consumergroup_members', type: 'gauge', help: 'Members of the group.' },
     groups,
@@ -235,7 +250,7 @@ export function* groupPieces(groups: readonly Group[]): Generator<string> {
   )
   yield* metricOf(
     { name: 'kafka_consumergroup_current_offset', type: 'gauge', help: 'The committed offset of the group.' },
-    all.filter(each => each.isCommitted),
+    detailed.filter(each => each.isCommitted),
     ({ labels, offset }) => `{${labels}} ${offset}\n`
   )
   yield* metricOf(
@@ -244,7 +259,7 @@ export function* groupPieces(groups: readonly Group[]): Generator<string> {
       type: 'gauge',
       help: 'Records after the committed offset. If it grows, add consumers, up to the number of partitions.'
     },
-    all.filter(each => each.lag !== null),
+    detailed.filter(each => each.lag !== null),
     ({ labels, lag }) => `{${labels}} ${lag}\n`
   )
   yield* metricOf(
@@ -258,7 +273,7 @@ export function* groupPieces(groups: readonly Group[]): Generator<string> {
       type: 'gauge',
       help: 'Age of the first record after the committed offset, 0 if there is none.'
     },
-    all.filter(each => each.lagSeconds !== null),
+    isDetailed ? detailed.filter(each => each.lagSeconds !== null) : groups.flatMap(furthestBehind),
     ({ labels, lagSeconds }) => `{${labels}} ${lagSeconds}\n`
   )
   yield* metricOf(
@@ -280,6 +295,15 @@ export function* groupPieces(groups: readonly Group[]): Generator<string> {
     ({ labels, lag }) => `{${labels}} ${lag}\n`
   )
   yield* troublePieces(groups)
+}
+
+/** For each topic, the partition with the oldest unread record. */
+function furthestBehind({ offsets }: Group): Committed[] {
+  const found = new Map<string, Committed>()
+  for (const each of offsets) {
+    if ((each.lagSeconds ?? -1) > (found.get(each.topic)?.lagSeconds ?? -1)) found.set(each.topic, each)
+  }
+  return [...found.values()]
 }
 
 function sumsOf({ id, offsets }: Group): string[] {

@@ -2,11 +2,13 @@
 // the idle share of the event loop.
 import { test } from 'tap'
 import { AcknowledgeType } from '../../../broker/features/shares/window/acknowledge.ts'
+import { GroupMetrics, type GroupSources, groupPieces } from '../../../broker/metrics/groups.ts'
 import { Metrics } from '../../../broker/metrics/metrics.ts'
 import { writeWhole } from '../../../broker/metrics/partitions.ts'
 import { quantile, Recent } from '../../../broker/metrics/recent.ts'
 import { type OpenLink, remoteEndOffsets } from '../../../broker/partitions/fetchers/remote-end-offsets.ts'
 import { LoopTurns } from '../../../broker/runtime/loop-turns.ts'
+import { EARLIEST } from '../../../protocol/constants.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { alterShareGroupOffsets } from '../../../protocol/messages/alter-share-group-offsets.ts'
 import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
@@ -14,8 +16,10 @@ import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { deleteTopics } from '../../../protocol/messages/delete-topics.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
+import type { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { shareGroupHeartbeat } from '../../../protocol/messages/share-group-heartbeat.ts'
+import type { RequestOf } from '../../../protocol/schema.ts'
 import { shows } from '../../harness/shows.ts'
 import { eventually, until } from '../../harness/waiting.ts'
 import { type TestBroker, worldOf } from '../broker-fixture.ts'
@@ -144,6 +148,46 @@ test('metrics show the lag of each consumer group in records and in seconds', as
   const seconds = of('moldau_group_lag_seconds', late) ?? 0
   t.ok(seconds >= 60 && seconds < 70, `${seconds} s`)
   t.equal(of('moldau_group_lag_seconds', 'current'), 0)
+})
+
+test('with very many offsets, the metrics of a group are reported by topic', async t => {
+  const world = await worldOf(t)
+  await world.create('orders')
+  await commit(world, 'billing', 'orders', 0)
+  const [group] = await new GroupMetrics().read(world.broker.services)
+  const offsets = [5, 90, null].map((lagSeconds, index) => ({
+    ...group!.offsets[0]!,
+    labels: `partition="${index}"`,
+    lag: 2,
+    lagSeconds
+  }))
+  const linesUpTo = (limit: number) =>
+    [...groupPieces([{ ...group!, offsets }], limit)].join('').match(/^\w+\{(partition|.*topic).*/gm)
+  t.equal(linesUpTo(3)?.length, 9)
+  t.strictSame(
+    [...linesUpTo(2)!],
+    [
+      'kafka_consumergroup_lag_sum{consumergroup="billing",topic="orders"} 6',
+      'moldau_group_lag_seconds{partition="1"} 90'
+    ]
+  )
+})
+
+test('deleted records are no lag, also in a partition that has no replica on the coordinator', async t => {
+  const world = await worldOf(t)
+  await world.create('orders')
+  await commit(world, 'billing', 'orders', 2)
+  const { services } = world.broker
+  const elsewhere = { ...services, nodeId: services.nodeId + 1, partitions: { get: () => undefined } }
+  const send = async (_api: unknown, _version: number, { topics }: RequestOf<typeof listOffsets>) => {
+    const offset = topics[0]!.partitions[0]!.timestamp === EARLIEST ? 7 : 10
+    return { topics: [{ name: 'orders', partitions: [{ partitionIndex: 0, errorCode: 0, offset }] }] }
+  }
+  const [group] = await new GroupMetrics().read(
+    elsewhere as unknown as GroupSources,
+    () => ({ send, close() {} }) as never
+  )
+  t.equal(group?.offsets[0]?.lag, 3)
 })
 
 test('a group that has been stopped for seven days keeps its offset, and has no metrics', async t => {
