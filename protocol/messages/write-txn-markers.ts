@@ -16,7 +16,9 @@ export const writeTxnMarkers = api({
       transactionResult: bool,
       topics: array({
         name: text,
-        partitionIndexes: array(i32)
+        partitionIndexes: array(i32),
+        // Only moldau sends this: the leader epoch of each partition (broker/transactions/writes/marker-writer.ts).
+        leaderEpochs: array(i32).tag(1000, 1)
       }),
       coordinatorEpoch: i32,
       transactionVersion: i8.since(2)

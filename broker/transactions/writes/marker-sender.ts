@@ -58,17 +58,17 @@ export class MarkerSender {
 
   /** Groups the partitions by leader, and leaves out the partitions of deleted topics. */
   #byLeader(partitions: PartitionSet): Map<BrokerId, MarkerTopics> {
-    const byLeader = new Map<BrokerId, { name: string; partitionIndexes: number[] }[]>()
+    const byLeader = new Map<BrokerId, { name: string; partitionIndexes: number[]; leaderEpochs: number[] }[]>()
     for (const [name, indexes] of partitions) {
       const topic = this.#o.metadata.image.topicsByName.get(name)
       for (const index of indexes) {
-        const leader = topic?.partitions[index]?.leader
-        if (leader === undefined) continue
-        const topics = byLeader.get(leader) ?? []
-        byLeader.set(leader, topics)
-        const last = topics.at(-1)
-        if (last?.name === name) last.partitionIndexes.push(index)
-        else topics.push({ name, partitionIndexes: [index] })
+        const partition = topic?.partitions[index]
+        if (partition === undefined) continue
+        const topics = byLeader.get(partition.leader) ?? []
+        byLeader.set(partition.leader, topics)
+        if (topics.at(-1)?.name !== name) topics.push({ name, partitionIndexes: [], leaderEpochs: [] })
+        topics.at(-1)!.partitionIndexes.push(index)
+        topics.at(-1)!.leaderEpochs.push(partition.leaderEpoch)
       }
     }
     return byLeader

@@ -44,7 +44,9 @@ export class MarkerWriter {
       name,
       partitions: partitionIndexes.map(partitionIndex => ({ partitionIndex, errorCode }))
     }))
-    const targets = result.flatMap(({ name, partitions: slots }) => slots.map(slot => ({ name, slot })))
+    const targets = result.flatMap(({ name, partitions: slots }, topicAt) =>
+      slots.map((slot, at) => ({ name, slot, leaderEpoch: topics[topicAt]!.leaderEpochs[at] ?? Infinity }))
+    )
     if (targets.length === 0) return Promise.resolve(result)
     const batch = buildMarker(marker, clock.nowMs())
     return new Promise((resolve, reject) => {
@@ -54,7 +56,7 @@ export class MarkerWriter {
         isLate = true
         resolve(result)
       })
-      inSlices(clock, targets, ({ name, slot }) => {
+      inSlices(clock, targets, ({ name, slot, leaderEpoch }) => {
         const done: Verdict = code => {
           slot.errorCode = code
           if (--remaining > 0) return
@@ -63,9 +65,11 @@ export class MarkerWriter {
         }
         if (isLate || !isWanted()) return done(ErrorCode.REQUEST_TIMED_OUT)
         const located = partitions.locate(name, null, slot.partitionIndex)
-        return located.partition === null
-          ? done(located.errorCode)
-          : this.#append(located.partition, marker, batch, done)
+        if (located.partition === null) return done(located.errorCode)
+        // A marker for epoch 4 is delayed, and the leader of epoch 5 gets it again. If this broker appended it in epoch 6,
+        // it could end the producer's next transaction, which has the same producer epoch before transaction version 2.
+        if (leaderEpoch < located.partition.leaderEpoch) return done(ErrorCode.NOT_LEADER_OR_FOLLOWER)
+        return this.#append(located.partition, marker, batch, done)
       }).catch(reject)
     })
   }

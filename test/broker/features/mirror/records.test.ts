@@ -69,7 +69,7 @@ test('a mirrored topic refuses changes, and a promotion aborts open transactions
   t.equal(grown.results[0]?.errorCode, ErrorCode.POLICY_VIOLATION)
   const marker = { producerId: 7, producerEpoch: 0, commits: false, coordinatorEpoch: 0, transactionVersion: 0 }
   const write = async (producerId: number) => {
-    const places = [{ name: 'orders', partitionIndexes: [0] }]
+    const places = [{ name: 'orders', partitionIndexes: [0], leaderEpochs: [] }]
     return (await target.services.markerWriter.write({ ...marker, producerId }, places, () => true))[0]?.partitions[0]
       ?.errorCode
   }
