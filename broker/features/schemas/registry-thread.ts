@@ -87,6 +87,11 @@ export class RegistryThread {
       onError: error => options.logger.error({ err: error }, 'schema-registry-failed'),
       onExit: () => this.#ended()
     })
+    options.metadata.onChange((image, { partitions }) => {
+      const topic = image.topicsByName.get(options.config.get('moldau.schema.registry.topic') as string)
+      if (this.#thread.isRunning && topic && partitions.has(topic.topicId))
+        this.#thread.post({ kind: 'partition-changed' })
+    })
     if (!options.authorizer.isEnabled) return
     options.metadata.onChange((_image, { acls, createdTopics, deletedTopics }) => {
       if (createdTopics.size + deletedTopics.size > 0) this.#hasCurrentTopics = false

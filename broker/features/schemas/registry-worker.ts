@@ -2,7 +2,7 @@
 
 import { parentPort, workerData } from 'node:worker_threads'
 import type { Acl } from '../../../protocol/acls.ts'
-import { isFailure } from '../../../protocol/failure.ts'
+import { ignoreFailure, isFailure } from '../../../protocol/failure.ts'
 import { MemoryLimit } from '../../../protocol/memory-limit.ts'
 import { loadFormat } from '../../../protocol/schema-formats/formats.ts'
 import type { Replication } from '../../../replication/controller/topics/auto-create.ts'
@@ -37,6 +37,7 @@ export type ToRegistry =
     }
   | { readonly kind: 'acls'; readonly acls: Acl[]; readonly superUsers: string; readonly allowsIfNoAcl: boolean }
   | { readonly kind: 'topics'; readonly names: readonly string[] }
+  | { readonly kind: 'partition-changed' }
   /** `properties` are those of a client that logs in as this broker. */
   | {
       readonly kind: 'cluster'
@@ -138,6 +139,7 @@ port.on('message', (message: ToRegistry) => {
     failoverMs = message.failoverMs
     void answer(message.id, message.request, permissionsOf(message.caller))
   } else if (message.kind === 'topics') topics = new Set(message.names)
+  else if (message.kind === 'partition-changed') loggedIn.then(() => registry.partitionChanged(), ignoreFailure)
   else if (message.kind === 'acls') {
     const policy = policyOf(message.acls, message.superUsers, message.allowsIfNoAcl)
     acls = new DecisionCache(policy, new MemoryLimit(() => ACL_CACHE_BYTES))

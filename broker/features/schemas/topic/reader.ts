@@ -94,6 +94,10 @@ export class TopicReader {
     if (this.reading.topicId !== (leader?.topicId ?? null)) this.#begin(leader?.topicId ?? null)
     if (old !== null && (old.epoch !== leader?.epoch || old.topicId !== leader.topicId))
       brokers.drop(old.nodeId, 'read')
+    if (old !== null && old.nodeId !== leader?.nodeId) {
+      brokers.drop(old.nodeId, 'ask')
+      brokers.drop(old.nodeId, 'write')
+    }
     if (!this.#isFollowing && leader !== null) this.#follow().catch(this.#o.onFailed)
     this.#conditions.changed()
     return leader

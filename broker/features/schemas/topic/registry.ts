@@ -94,6 +94,11 @@ export class Registry {
     }
   }
 
+  /** Called when the topic's leader may have changed. Gives up the requests to a former leader, which may be frozen. */
+  partitionChanged(): void {
+    this.#reader.findLeader().catch(() => {})
+  }
+
   close(): void {
     this.#reader.close()
     this.#brokers.close()

@@ -44,6 +44,9 @@ async function started(t: Test, brokers: number) {
       onFailed: error => t.error(error),
       ...more
     })
+    world.node(nodeId).services!.metadata.onChange((_, { partitions }) => {
+      if (partitions.size > 0) registry.partitionChanged()
+    })
     return async (line: string, schema?: string): Promise<Json> => {
       const [method = '', url = ''] = line.split(' ')
       return JSON.parse(
@@ -75,6 +78,18 @@ for (const fault of ['kill', 'pause'] as const) {
     })
   }
 }
+
+test('a request that waits for a frozen leader is answered within 3 s of the freeze', async t => {
+  const { world, clock, registryOn, done } = await started(t, 3)
+  const ask = registryOn(2)
+  await done(ask(REGISTER, '"int"'))
+  await done(pause(clock, 3000))
+  const frozenMs = world.nowMs
+  world.node(1).pause()
+  await done(pause(clock, 1400))
+  t.equal((await done(ask('GET /subjects/one/versions/latest'))).id, 1)
+  t.ok(world.nowMs - frozenMs <= 3000, `${world.nowMs - frozenMs} ms`)
+})
 
 test('long work delays no schema by id, ends in an error that clients retry, and is continued', async t => {
   const { clock, registryOn, done } = await started(t, 1)
