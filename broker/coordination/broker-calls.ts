@@ -8,6 +8,7 @@ import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts
 import type { PeerLink } from '../net/peers.ts'
 import type { Clock } from '../runtime/clock.ts'
 import type { PeerDenials } from '../security/acls/peer-denials.ts'
+import { type Role, whileLeader } from './while-leader.ts'
 
 export type Link = Pick<PeerLink, 'send' | 'close'>
 
@@ -45,19 +46,15 @@ export class BrokerCalls<Item, Result> {
   constructor(options: CallOptions, kind: CallKind<Item, Result>) {
     this.#o = options
     this.#kind = kind
-    // A call that was repeated shortly before the failover would otherwise wait for a second timeout.
-    options.metadata.onBrokerLost(brokerId => {
-      this.#links.get(brokerId)?.close()
-      this.#links.delete(brokerId)
-    })
   }
 
-  /** Resolves with null if no response arrives. The request may have had its effect anyway. */
-  call(brokerId: BrokerId, item: Item): Promise<Result | null> {
+  /** Resolves with null if no response arrives while the broker has the role. The request may have its effect anyway.
+   *  The connection stays open, because the broker may still have the roles of other calls. */
+  call(role: Role, item: Item): Promise<Result | null> {
     if (this.#queued.size === 0) this.#o.clock.endOfTurn(() => this.#flush())
-    const calls = this.#queued.get(brokerId) ?? []
-    this.#queued.set(brokerId, calls)
-    return new Promise(resolve => calls.push({ item, resolve }))
+    const calls = this.#queued.get(role.leader) ?? []
+    this.#queued.set(role.leader, calls)
+    return whileLeader(this.#o, role, new Promise<Result | null>(resolve => calls.push({ item, resolve })))
   }
 
   close(): void {

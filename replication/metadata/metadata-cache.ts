@@ -1,7 +1,7 @@
 // The state of the cluster according to the committed metadata records, used by handlers and partitions. Uncommitted
 // records, which might be reverted, are never visible here.
 import { ResourceType } from '../../protocol/constants.ts'
-import type { BrokerId, Offset } from '../../protocol/types.ts'
+import type { Offset } from '../../protocol/types.ts'
 import { MetadataDelta } from './delta.ts'
 import { deltaBetween } from './difference.ts'
 import { MetadataImage } from './image.ts'
@@ -37,17 +37,6 @@ export class MetadataCache {
   onChange(listener: MetadataListener): () => void {
     this.#listeners.add(listener)
     return () => this.#listeners.delete(listener)
-  }
-
-  /** The listener is called for a broker that is removed, or fenced without a controlled shutdown. Requests to such a
-   *  broker may never be answered. */
-  onBrokerLost(listener: (brokerId: BrokerId) => void): () => void {
-    return this.onChange((image, delta) => {
-      for (const brokerId of delta.brokers) {
-        const { fenced = true, inControlledShutdown = false } = image.brokers.get(brokerId) ?? {}
-        if (fenced && !inControlledShutdown) listener(brokerId)
-      }
-    })
   }
 
   /** The topic's own settings, without defaults. */

@@ -54,10 +54,6 @@ export class Kafkajs {
     this.grownTopics = new GrownTopics(broker)
     this.lostMembers = new LostMembers(broker, this.#others, this.#clients)
     if (this.#isEnabled) this.grownTopics.watch()
-    // Requests that wait for a silent broker go to its successor.
-    broker.metadata.onBrokerLost(brokerId => {
-      for (const each of this.#clients.values()) each.closeLink(brokerId)
-    })
   }
 
   get isStopping(): boolean {

@@ -13,6 +13,7 @@ import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
 import { inheritedText } from '../../config/log-settings.ts'
 import { type TopicKey, topicSettings } from '../../config/settings/topics.ts'
 import { linkTo } from '../../controller/links.ts'
+import { whileLeader } from '../../coordination/while-leader.ts'
 import type { PeerLink } from '../../net/peers.ts'
 import { whenCommitted } from '../../partitions/acknowledged.ts'
 import { appendNow } from '../../partitions/client-appends.ts'
@@ -60,19 +61,24 @@ export class DeadLetterTopics {
   }
 
   /** Returns null when the batch is committed. */
-  async append({ topic, index }: Destination, batch: Buffer): Promise<string | null> {
+  async append(destination: Destination, batch: Buffer): Promise<string | null> {
+    const { topic, index } = destination
     const { partition, leaderId, errorCode } = this.#parts.partitions.locate(topic, null, index)
     if (partition !== null) return await this.#appendHere(partition, batch)
     if (leaderId < 0) return `partition ${index} has no leader`
     if (leaderId === this.#parts.config.nodeId) return errorMessage(errorCode)
     const link = this.#links.get(leaderId) ?? linkTo(leaderId, this.#parts, 'dead-letters', () => LINK_TIMEOUT_MS)
     this.#links.set(leaderId, link)
-    const { responses } = await link.send(produce, PRODUCE_VERSION, {
+    const response = link.send(produce, PRODUCE_VERSION, {
       acks: -1,
       timeoutMs: COMMIT_TIMEOUT_MS,
       topicData: [{ name: topic, partitionData: [{ index, records: batch }] }]
     })
-    return failureOf(responses[0]?.partitionResponses[0])
+    const role = { leader: leaderId, partitions: [{ topic, partition: index }] }
+    const result = await whileLeader(this.#parts, role, response)
+    // A failure would delay the next attempt by a second, although the successor is ready.
+    if (result === null) return await this.append(destination, batch)
+    return failureOf(result.responses[0]?.partitionResponses[0])
   }
 
   close(): void {

@@ -112,7 +112,9 @@ const onFindCoordinator = workaround(findCoordinator, async (request, { client, 
   if (mayRefresh && (kafkajs.staleProducers.mustRefreshOnce(client) || kafkajs.slowBroker.mustRefreshOnce(client)))
     return { ...response, nodeId: UNKNOWN_NODE }
   const stopping = kafkajs.stopping.ids.filter(id => client.canForwardTo(id))
-  const asked = stopping.map(id => client.ask(id, findCoordinator, request, { timeoutMs: STOPPING_BROKER_MS }))
+  const asked = stopping.map(id =>
+    client.ask({ leader: id, partitions: [] }, findCoordinator, request, { timeoutMs: STOPPING_BROKER_MS })
+  )
   const isAskedFor = (await Promise.all(asked)).some(each => !each?.errorCode && each?.nodeId === UNKNOWN_NODE)
   return kafkajs.departure?.producers.mustRefreshOnce(request.key) || isAskedFor
     ? { ...response, nodeId: UNKNOWN_NODE }

@@ -6,10 +6,10 @@ import { TRANSACTION_STATE } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { addPartitionsToTxn } from '../../../protocol/messages/add-partitions-to-txn.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/schema.ts'
-import type { BrokerId, LeaderEpoch } from '../../../protocol/types.ts'
+import type { LeaderEpoch } from '../../../protocol/types.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
-import { NO_LEADER, type Partition } from '../../../replication/metadata/partition.ts'
 import type { BrokerConfig } from '../../config/config.ts'
+import { coordinatorOf } from '../../coordination/while-leader.ts'
 import type { TransactionCoordinator } from '../coordinator.ts'
 
 export type Addition = RequestOf<typeof addPartitionsToTxn>['transactions'][number]
@@ -21,17 +21,8 @@ export interface AdditionParts {
   readonly transactions: TransactionCoordinator
 }
 
-/** Returns NO_LEADER if the id has no coordinator now. */
-export function coordinatorOf(id: string, parts: AdditionParts): BrokerId {
-  return statePartitionOf(id, parts)?.leader ?? NO_LEADER
-}
-
-export function coordinatorEpochOf(id: string, parts: AdditionParts): LeaderEpoch {
-  return statePartitionOf(id, parts)?.leaderEpoch ?? -1
-}
-
-function statePartitionOf(id: string, { metadata, transactions }: AdditionParts): Partition | undefined {
-  return metadata.image.topicsByName.get(TRANSACTION_STATE)?.partitions[transactions.partitionOf(id)]
+export function coordinatorEpochOf(id: string, { metadata, transactions }: AdditionParts): LeaderEpoch {
+  return metadata.image.topicsByName.get(TRANSACTION_STATE)?.partitions[transactions.partitionOf(id)]?.leaderEpoch ?? -1
 }
 
 /** Adds all partitions or none. The result has the topics and partitions in the order of the request. */
@@ -52,7 +43,7 @@ export async function addPartitions(
   // Check the coordinator against the metadata, because the shard resigns only some time after the metadata names a new
   // leader. In that gap, the shard could add a topic that was created after the leader change. The new coordinator
   // might not know that topic yet, would treat the topic as deleted, and would write no marker to its partitions.
-  if (id !== '' && coordinatorOf(id, parts) !== config.nodeId)
+  if (id !== '' && coordinatorOf(parts, TRANSACTION_STATE, id).leader !== config.nodeId)
     return resultOf(addition, () => ErrorCode.NOT_COORDINATOR)
   // A request from a partition leader waits at most this long for the markers of the previous transaction. The limit is
   // shorter than for producers, because many producers share the leader's connection.

@@ -1,17 +1,13 @@
 // Asks the coordinator of a transaction to verify or add a partition (AddPartitionsToTxnManager.java). All partitions to
 // which a producer writes in one turn of the event loop go into one request, so the coordinator writes one record.
+import { TRANSACTION_STATE } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { addPartitionsToTxn } from '../../../protocol/messages/add-partitions-to-txn.ts'
 import type { TopicPartition } from '../../../protocol/types.ts'
 import { NO_LEADER } from '../../../replication/metadata/partition.ts'
 import { BrokerCalls, type CallOptions } from '../../coordination/broker-calls.ts'
-import {
-  type Addition,
-  type AdditionParts,
-  type AdditionResult,
-  addPartitions,
-  coordinatorOf
-} from './add-partitions.ts'
+import { coordinatorOf } from '../../coordination/while-leader.ts'
+import { type Addition, type AdditionParts, type AdditionResult, addPartitions } from './add-partitions.ts'
 import type { Verdict, Writer } from './verification.ts'
 
 const VERSION = 5
@@ -72,8 +68,8 @@ export class CoordinatorRequests {
   }
 
   #send(addition: Addition): Promise<AdditionResult | null> | null {
-    const coordinator = coordinatorOf(addition.transactionalId, this.#o)
-    if (coordinator === this.#o.config.nodeId) return addPartitions(addition, 'leader', this.#o)
-    return coordinator === NO_LEADER ? null : this.#calls.call(coordinator, addition)
+    const role = coordinatorOf(this.#o, TRANSACTION_STATE, addition.transactionalId)
+    if (role.leader === this.#o.config.nodeId) return addPartitions(addition, 'leader', this.#o)
+    return role.leader === NO_LEADER ? null : this.#calls.call(role, addition)
   }
 }

@@ -77,7 +77,8 @@ export class MarkerSender {
   #sendTo(leader: BrokerId, marker: Marker, topics: MarkerTopics): Promise<MarkerResult | null> | null {
     if (leader === NO_LEADER) return null
     if (leader === this.#o.nodeId) return this.#o.writer.write(marker, topics)
-    return this.#calls.call(leader, { ...marker, transactionResult: marker.commits, topics })
+    const partitions = topics.flatMap(each => each.partitionIndexes.map(partition => ({ topic: each.name, partition })))
+    return this.#calls.call({ leader, partitions }, { ...marker, transactionResult: marker.commits, topics })
   }
 }
 

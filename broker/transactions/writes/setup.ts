@@ -21,10 +21,7 @@ import { MarkerSender } from './marker-sender.ts'
 import { MarkerWriter } from './marker-writer.ts'
 import { Verification } from './verification.ts'
 
-/**
- * The timeout of requests to other brokers. A running broker responds within COMMIT_TIMEOUT_MS. A request to a
- * silent broker ends earlier if that broker is fenced.
- */
+/** The timeout of requests to other brokers. A running broker responds within COMMIT_TIMEOUT_MS. */
 const LINK_TIMEOUT_MS = COMMIT_TIMEOUT_MS + 2_000
 
 export interface TransactionOptions

@@ -58,7 +58,7 @@ function verify(writes: Write[], codeOf: (...write: Write) => number): Promise<n
   const requests = new CoordinatorRequests({
     ...options,
     config: { nodeId: 1 } as never,
-    transactions: { partitionOf: () => 0 } as never
+    transactions: null as never
   })
   const codes = writes.map(([transactionalId, producerEpoch, topic, partition]) => {
     const writer = { transactionalId, producerId: 1, producerEpoch, verifyOnly: false }
@@ -136,7 +136,7 @@ test('each share partition gets its own state', async t => {
       })
     )
   }))
-  const routing = new Routing({ ...options, channel: null as never, coordinator: { partitionOf: () => 0 } as never })
+  const routing = new Routing({ ...options, channel: null as never, coordinator: null as never })
   const results = ['10', '20'].flatMap(topicId =>
     [0, 1].map(partition =>
       routing.attempt({ groupId: 'g', topicId, partition }, { kind: 'read', fields: { leaderEpoch: 0 } })

@@ -8,9 +8,12 @@ import { simulatedKafka } from '../../../clients/simulate/models/kafkajs/client.
 import { Courier } from '../../../clients/simulate/world/courier.ts'
 import type { SimNode } from '../../../clients/simulate/world/node.ts'
 import { simulatedRequire } from '../../../clients/simulate/world/simulated-require.ts'
-import { CONSUMER_OFFSETS } from '../../../protocol/constants.ts'
+import { CONSUMER_OFFSETS, TRANSACTION_STATE } from '../../../protocol/constants.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
+import { produce } from '../../../protocol/messages/produce.ts'
+import { writeTxnMarkers } from '../../../protocol/messages/write-txn-markers.ts'
 import { onStage, type Stage } from './half-broken-stories.ts'
+import { atNextRequest } from './next-request.ts'
 
 const TOPIC = 'states'
 const LIMIT_MS = 60_000
@@ -82,6 +85,7 @@ export class Scene {
   async stored(): Promise<string> {
     const fetched = await this.finish(fetchCommitted(this.courier, { topic: TOPIC, partition: 0 }, 0, 100))
     return [...committedBatchesOf(fetched)]
+      .filter(batch => batch.isDelivered)
       .flatMap(batch => [...batch.records].map(record => String(record.value)))
       .join(' ')
   }
@@ -155,4 +159,57 @@ export async function lateCommit(scene: Scene): Promise<string | undefined> {
   scene.former.resume()
   await scene.finish(late)
   return (await committed())[0]?.partitions[0]?.offset
+}
+
+/** When the leader freezes. In the second case, the forwarder waits for a reading of the leader's clock. */
+export const FREEZES = {
+  'with the batch in its socket': async ({ next }) => {
+    void atNextRequest(next, { api: produce, from: 'first' }, () => next.pause())
+  },
+  'before the send': async scene => {
+    scene.next.pause()
+    await scene.run(1400)
+  }
+} satisfies Record<string, (scene: Scene) => Promise<void>>
+
+/** A write is forwarded to a frozen leader, which continues after the send has ended. The delay counts from the freeze. */
+export async function forwardedToFrozen(scene: Scene, freeze: (scene: Scene) => Promise<void>) {
+  const { world } = scene.stage
+  const application = await scene.start('first')
+  await scene.lead(scene.next)
+  const fromMs = world.nowMs
+  await freeze(scene)
+  await scene.finish(application.send('second'))
+  const delayMs = Math.round(world.nowMs - fromMs)
+  scene.next.resume()
+  await scene.run(2000)
+  return { delayMs, stored: await scene.stored() }
+}
+
+/** The commit marker of a first transaction is held up on its way to a leader, which loses the partition and regains it.
+ *  The marker arrives during a second transaction, which is aborted. Returns the committed values. */
+export async function lateMarker(scene: Scene): Promise<string> {
+  const producer = scene.kafka('producer').producer({ transactionalId: TOPIC, idempotent: true })
+  const begin = async (value: string): Promise<KafkaJs.Transaction> => {
+    const transaction = await producer.transaction()
+    await transaction.send({ topic: TOPIC, messages: [{ value }] })
+    return transaction
+  }
+  await scene.finish(producer.connect())
+  const first = await scene.finish(begin('committed'))
+  await scene.lead(scene.stage.controller, TRANSACTION_STATE)
+  let deliver = (): void => {}
+  const held = atNextRequest(scene.former, { api: writeTxnMarkers, from: 'markers' }, stream => {
+    stream.pause()
+    deliver = () => void stream.resume()
+  })
+  await scene.finish(Promise.all([held, first.commit()]))
+  await scene.lead(scene.next)
+  await scene.lead(scene.former)
+  const second = await scene.finish(begin('aborted'))
+  deliver()
+  await scene.run(200)
+  await scene.finish(second.abort())
+  await scene.run(200)
+  return await scene.stored()
 }

@@ -10,10 +10,12 @@ test('without the checks, every scene ends with the old request', async t => {
   const planted = await storiesWithBug<typeof stories>(t, 'late-request-stories', [
     ...one(`${FORWARDING}/recent-writers.js`, 'stamp ? admissionOf', 'false ? admissionOf'),
     ...one(`${FORWARDING}/writes.js`, 'client.hasLeft', 'false'),
-    ...one(`${FORWARDING}/coordinators.js`, 'sentMs >= MOVE_MS', 'sentMs < 0')
+    ...one(`${FORWARDING}/coordinators.js`, 'sentMs >= MOVE_MS', 'sentMs < 0'),
+    ...one('broker/transactions/writes/marker-writer.js', 'leaderEpoch < located.partition.leaderEpoch', 'false')
   ])
   for (const [name, story] of Object.entries(planted.OVERTAKEN)) {
     t.equal(await planted.Scene.play(story), 'first new old', name)
   }
   t.equal(await planted.Scene.play(planted.lateCommit), '1')
+  t.equal(await planted.Scene.play(planted.lateMarker), 'committed aborted')
 })

@@ -11,8 +11,8 @@ export async function storiesWithBug<Scenes>(t: Test, name: string, changes: Pla
   const tree = directoryInProject()
   const fileOf = (each: string): string => `test/simulate/stories/${each}.js`
   plant({ name: t.name, expected: [], changes }, tree)
-  // Files of scenes import the first three.
-  for (const file of ['stories', 'half-broken-stories', 'undelete-stories', name].map(fileOf))
+  // Files of scenes import the first four.
+  for (const file of ['stories', 'half-broken-stories', 'undelete-stories', 'next-request', name].map(fileOf))
     cpSync(path.join(BUILD, file), path.join(tree, file))
   return await import(pathToFileURL(path.join(tree, fileOf(name))).href)
 }

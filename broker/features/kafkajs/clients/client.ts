@@ -9,6 +9,7 @@ import { NO_PRODUCER_ID } from '../../../../protocol/records/batch.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../../protocol/schema.ts'
 import type { BrokerId } from '../../../../protocol/types.ts'
 import { addressOfBroker } from '../../../controller/links.ts'
+import { type Role, whileLeader } from '../../../coordination/while-leader.ts'
 import type { Connection } from '../../../net/connection.ts'
 import { PeerLink } from '../../../net/peers.ts'
 import type { RequestContext } from '../../../net/request-context.ts'
@@ -22,6 +23,8 @@ import { versionOf } from './versions.ts'
 export const NEVER = Number.NEGATIVE_INFINITY
 /** Above the time that a coordinator waits for a commit. */
 const RESPONSE_MS = 7000
+/** A former leader that is running names its copy of a batch, which prevents a duplicate (../forwarding/copies.ts). */
+const FORMER_LEADER_MS = 500
 const TOLD_THROTTLE_MS = 500
 /** Well below the 30 s after which kafkajs gives up a request. */
 const UNREAD_MS_MAX = 15_000
@@ -135,18 +138,21 @@ export class Client {
   /** Has a broker, which may be this one, handle a request with the permissions of this client. Resolves with null if no
    *  response arrives. The request may have had its effect anyway. */
   async ask<A extends Api>(
-    brokerId: BrokerId,
+    role: Role,
     api: A,
     request: RequestDraft<A>,
     { version = versionOf(api), timeoutMs = RESPONSE_MS, stamp }: AskOptions = {}
   ): Promise<ResponseOf<A> | null> {
-    if (!this.canReach(brokerId)) return null
+    if (!this.canReach(role.leader)) return null
     this.#requestCount++
     try {
-      if (brokerId !== this.broker.nodeId) {
-        const link = this.#linkTo(brokerId)
+      if (role.leader !== this.broker.nodeId) {
+        const link = this.#linkTo(role.leader)
         if (stamp) link.send(forwardStamp, 0, { stamps: [stamp] }, timeoutMs).catch(ignoreFailure)
-        return await link.send(api, version, request, timeoutMs)
+        const sent = link.send(api, version, request, timeoutMs)
+        const result = await whileLeader(this.broker, role, sent, FORMER_LEADER_MS)
+        if (result === null) this.closeLink(role.leader)
+        return result
       }
       const context = { ...this.#context(api, version), stamp }
       const response = await this.broker.handle(api, completed(api.request, version, request), context)

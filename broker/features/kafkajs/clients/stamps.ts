@@ -3,6 +3,7 @@
 import { forwardStamp, type Stamp } from '../../../../protocol/cluster/kafkajs-messages.ts'
 import type { BrokerId } from '../../../../protocol/types.ts'
 import { CHECKS_STAMPS, hasMark } from '../../../../replication/metadata/programs.ts'
+import { type Role, whileLeader } from '../../../coordination/while-leader.ts'
 import { PATIENCE_MS } from './order-rules.ts'
 import { OtherBrokers } from './other-brokers.ts'
 import { Outages } from './outages.ts'
@@ -33,10 +34,11 @@ export class Stamps {
   }
 
   /** Reads the receiver's clock. The caller must check afterwards that its client still waits. Null without a response. */
-  stamperFor(brokerId: BrokerId): Promise<Stamper | null> {
-    const reading = this.#readings.get(brokerId) ?? this.#read(brokerId).finally(() => this.#readings.delete(brokerId))
-    this.#readings.set(brokerId, reading)
-    return reading
+  stamperFor(role: Role): Promise<Stamper | null> {
+    const { leader } = role
+    const reading = this.#readings.get(leader) ?? this.#read(leader).finally(() => this.#readings.delete(leader))
+    this.#readings.set(leader, reading)
+    return whileLeader(this.#broker, role, reading)
   }
 
   close(): void {

@@ -13,9 +13,8 @@ import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
 import { syncGroup } from '../../../../protocol/messages/sync-group.ts'
 import { txnOffsetCommit } from '../../../../protocol/messages/txn-offset-commit.ts'
 import type { Api, RequestDraft, RequestOf, ResponseDraft } from '../../../../protocol/schema.ts'
-import type { BrokerId } from '../../../../protocol/types.ts'
 import { pause } from '../../../../storage/files/pause.ts'
-import { partitionFor } from '../../../coordination/placement.ts'
+import { coordinatorOf } from '../../../coordination/while-leader.ts'
 import type { Client } from '../clients/client.ts'
 import { type Handle, RETRY_MS } from '../clients/surroundings.ts'
 
@@ -84,25 +83,19 @@ export async function askCoordinator<A extends Api>(
   const untilMs = clock.monotonicMs() + MOVE_MS
   for (let attempt = 0; errorsOf(response).some(code => MOVING.has(code)); attempt++) {
     if (attempt > 0) await pause(clock, RETRY_MS)
-    const coordinator = coordinatorOf(client, topic, keyOf(request))
-    if (clock.monotonicMs() >= untilMs || client.connection.signal.aborted || !client.canForwardTo(coordinator)) break
-    if (coordinator === nodeId) {
+    const role = coordinatorOf(client.broker, topic, keyOf(request))
+    if (clock.monotonicMs() >= untilMs || client.connection.signal.aborted || !client.canForwardTo(role.leader)) break
+    if (role.leader === nodeId) {
       response = await handle(request)
       continue
     }
     if (!isForwarded) break
-    const stamper = await client.stamps.stamperFor(coordinator)
+    const stamper = await client.stamps.stamperFor(role)
     // A late commit would undo a newer one, and a late EndTxn would end the next transaction.
     if (client.hasLeft || clock.monotonicMs() - sentMs >= MOVE_MS) break
     if (stamper === null) continue
     const stamp = stamper({ sentMs, patienceMs: MOVE_MS, isAcknowledged: false })
-    response =
-      ((await client.ask(coordinator, api, request as RequestDraft<A>, { stamp })) as ResponseDraft<A>) ?? response
+    response = ((await client.ask(role, api, request as RequestDraft<A>, { stamp })) as ResponseDraft<A>) ?? response
   }
   return response
-}
-
-export function coordinatorOf({ broker }: Client, topic: string, key: string): BrokerId {
-  const partitions = broker.metadata.image.topicsByName.get(topic)?.partitions
-  return partitions?.[partitionFor(key, partitions.length)]?.leader ?? -1
 }

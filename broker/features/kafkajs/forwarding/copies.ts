@@ -33,16 +33,17 @@ export async function findCopy(
   { topic, partition }: TopicPartition,
   copies: readonly Copy[]
 ): Promise<Copy | 'missing' | 'unknown'> {
+  const role = { leader, partitions: [{ topic, partition }] }
   for (const copy of copies) {
     if (currentLeaderEpoch < copy.leaderEpoch) return 'unknown'
-    const epochs = await client.ask(leader, offsetForLeaderEpoch, {
+    const epochs = await client.ask(role, offsetForLeaderEpoch, {
       topics: [{ topic, partitions: [{ partition, currentLeaderEpoch, leaderEpoch: copy.leaderEpoch }] }]
     })
     const epoch = epochs?.topics[0]?.partitions[0]
     if (epoch?.errorCode !== ErrorCode.NONE) return 'unknown'
     if (!isWithin(copy, epoch)) continue
     const topics = [{ name: topic, partitions: [{ partitionIndex: partition, currentLeaderEpoch, timestamp: LATEST }] }]
-    const ends = await client.ask(leader, listOffsets, { replicaId: CONSUMER, topics }, { version: LISTS_WITH_EPOCH })
+    const ends = await client.ask(role, listOffsets, { replicaId: CONSUMER, topics }, { version: LISTS_WITH_EPOCH })
     const end = ends?.topics[0]?.partitions[0]
     return end?.errorCode === ErrorCode.NONE && end.offset >= copy.endOffset ? copy : 'unknown'
   }

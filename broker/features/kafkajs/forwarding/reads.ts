@@ -6,22 +6,22 @@ import { groupedBy } from '../../../../protocol/grouped.ts'
 import { fetch } from '../../../../protocol/messages/fetch.ts'
 import { listOffsets } from '../../../../protocol/messages/list-offsets.ts'
 import type { RequestOf, ResponseDraft, ResponseOf } from '../../../../protocol/schema.ts'
-import type { BrokerId, TopicPartition } from '../../../../protocol/types.ts'
+import type { TopicPartition } from '../../../../protocol/types.ts'
 import { pause } from '../../../../storage/files/pause.ts'
+import { type Role, roleOf } from '../../../coordination/while-leader.ts'
 import type { ResponseMemory } from '../../../net/memory/responses.ts'
 import { CONSUMER } from '../../../partitions/local-replica.ts'
 import { recordBytesOf } from '../../../quotas/metered-request.ts'
 import type { Client } from '../clients/client.ts'
-import { leaderOf, RETRY_MS } from '../clients/surroundings.ts'
+import { RETRY_MS } from '../clients/surroundings.ts'
 
 type Fetch = RequestOf<typeof fetch>
 type Fetched = ResponseDraft<typeof fetch>
 type Listed = ResponseOf<typeof listOffsets>['topics'][number]['partitions'][number]
 
 /** A partition of a Fetch that another broker leads. */
-interface Moved {
+interface Moved extends Role {
   readonly topic: string
-  readonly leader: BrokerId
   readonly asked: Fetch['topics'][number]['partitions'][number]
   /** The entry of the response, which is overwritten. */
   readonly result: { readonly errorCode?: number | undefined }
@@ -59,7 +59,7 @@ function movedIn({ broker }: Client, request: Fetch, { responses = [] }: Fetched
   return responses.flatMap(({ topic = '', partitions = [] }) =>
     partitions.filter(hasMoved).flatMap(result => {
       const asked = all.get(`${result.partitionIndex} ${topic}`)
-      return asked ? { topic, leader: leaderOf(broker, topic, asked.partition)?.leader ?? -1, asked, result } : []
+      return asked ? { ...roleOf(broker, topic, asked.partition), topic, asked, result } : []
     })
   )
 }
@@ -98,7 +98,7 @@ async function fetchFromLeader(
   const byTopic = groupedBy(moved, each => each.topic)
   const topics = [...byTopic].map(([topic, all]) => ({ topic, partitions: all.map(each => each.asked) }))
   const request = { replicaId: CONSUMER, maxWaitMs: 0, maxBytes, isolationLevel, sessionEpoch: -1, topics }
-  const fetched = await client.ask(moved[0].leader, fetch, request)
+  const fetched = await client.ask({ ...moved[0], partitions: moved.flatMap(each => each.partitions) }, fetch, request)
   memory.settle(maxBytes, recordBytesOf(fetched ?? {}))
   for (const { topic, partitions } of fetched?.responses ?? []) {
     const results = new Map(partitions.map(each => [each.partitionIndex, each]))
@@ -137,9 +137,9 @@ export async function offsetAtLeader(
   const untilMs = clock.monotonicMs() + UNREACHED_MS
   const topics = [{ name: topic, partitions: [{ partitionIndex: partition, timestamp }] }]
   while (clock.monotonicMs() < untilMs) {
-    const leader = leaderOf(client.broker, topic, partition)?.leader ?? -1
-    if (!client.canReach(leader)) break
-    const response = await client.ask(leader, listOffsets, { replicaId: CONSUMER, isolationLevel, topics })
+    const role = roleOf(client.broker, topic, partition)
+    if (!client.canReach(role.leader)) break
+    const response = await client.ask(role, listOffsets, { replicaId: CONSUMER, isolationLevel, topics })
     const listed = response?.topics[0]?.partitions[0]
     if (listed && !MOVING.includes(listed.errorCode)) return listed
     await pause(clock, RETRY_MS)

@@ -10,6 +10,7 @@ import type { RequestOf } from '../../../../protocol/schema.ts'
 import type { LeaderEpoch, Offset, TopicPartition } from '../../../../protocol/types.ts'
 import { isActive } from '../../../../replication/controller/decision.ts'
 import { pause } from '../../../../storage/files/pause.ts'
+import { roleOf } from '../../../coordination/while-leader.ts'
 import type { Partition } from '../../../partitions/partition/partition.ts'
 import type { WriteResult } from '../../../partitions/produce-checks.ts'
 import type { Client } from '../clients/client.ts'
@@ -139,7 +140,7 @@ export class ForwardedWrites {
         // This also lets the caller finish, which may be in the middle of a change of the partition's role.
         await all[0]?.predecessor
         const leader = leaderOf(broker, topic, partition)
-        const stamper = leader ? await client.stamps.stamperFor(leader.leader) : null
+        const stamper = await client.stamps.stamperFor(roleOf(broker, topic, partition))
         const isAccepting = leader !== undefined && leader.leaderEpoch === acceptingEpoch
         const areIndependent = all.every(
           queued => queued.write.copies.length === 0 && queued.predecessor === all[0]?.predecessor
@@ -230,7 +231,7 @@ async function attempt(client: Client, write: Write, leader: Leader, stamper: St
   const topicData = [{ name: topic, partitionData: [{ index: partition, records, copies: [...copies] }] }]
   // With acks=0 this broker would not learn of a refusal.
   const request = { transactionalId, acks: acks === 0 ? 1 : acks, timeoutMs, topicData }
-  const response = await client.ask(leader.leader, produce, request, {
+  const response = await client.ask({ leader: leader.leader, partitions: [write] }, produce, request, {
     stamp,
     version: isPlain(records) ? PRODUCE_WITH_COPIES : PRODUCE_VERSION,
     timeoutMs: Math.max(0, timeoutMs) + TRAVEL_MS

@@ -24,7 +24,8 @@ export class EndOffsets {
     const local = this.#partitions.get(topic.topicId, partition)
     if (local?.isLeader) return local.highWatermark
     const leader = topic.partitions[partition]?.leader ?? NO_LEADER
-    return leader === NO_LEADER ? null : this.#calls.call(leader, { topic: topic.name, partition })
+    const place = { topic: topic.name, partition }
+    return leader === NO_LEADER ? null : this.#calls.call({ leader, partitions: [place] }, place)
   }
 
   close(): void {

@@ -12,6 +12,7 @@ import { NO_LEADER } from '../../../../replication/metadata/partition.ts'
 import type { ControllerChannel } from '../../../controller/controller-channel.ts'
 import { BrokerCalls, type CallOptions, type Link } from '../../../coordination/broker-calls.ts'
 import type { SharePartitionKey } from '../../../coordination/share-persister.ts'
+import { coordinatorOf } from '../../../coordination/while-leader.ts'
 import type { ShareCoordinator } from './coordinator.ts'
 import { coordinatorKeyOf, DONE, type Operation, type OperationResult } from './operations.ts'
 
@@ -51,10 +52,9 @@ export class Routing {
   async attempt(key: SharePartitionKey, operation: Operation): Promise<OperationResult | null> {
     const { metadata, coordinator, nodeId } = this.#o
     if (!metadata.image.topicsByName.has(SHARE_GROUP_STATE)) await this.#createTopic()
-    const index = coordinator.partitionOf(coordinatorKeyOf(key))
-    const leader = metadata.image.topicsByName.get(SHARE_GROUP_STATE)?.partitions[index]?.leader ?? NO_LEADER
-    if (leader === NO_LEADER) return null
-    return await (leader === nodeId ? coordinator.run(key, operation) : this.#calls.call(leader, { key, operation }))
+    const role = coordinatorOf(this.#o, SHARE_GROUP_STATE, coordinatorKeyOf(key))
+    if (role.leader === NO_LEADER) return null
+    return await (role.leader === nodeId ? coordinator.run(key, operation) : this.#calls.call(role, { key, operation }))
   }
 
   close(): void {
