@@ -43,9 +43,10 @@ const ANSWER_BYTES_MAX = 2 ** 30
 /** Hashing this takes about a tenth of a millisecond. */
 const HASH_BYTES = 64 * 1024
 const CREDENTIALS_SILENCE_MS = 5000
-const PASSING_STATUSES = [307, 408, 500, 502, 503, 504]
+const PASSING_STATUSES = [307, 408]
 const BUSY_CODES = /^(SlowDown|Throttl|RequestThrottled|RequestLimitExceeded|TooManyRequests)/
-const PASSING_CODES = /^(RequestTimeout|ServiceUnavailable|InternalError|OperationAborted|BadDigest|IncompleteBody)$/
+const PASSING_CODES =
+  /^(RequestTimeout|ServiceUnavailable|InternalError|OperationAborted|BadDigest|IncompleteBody|ClientDisconnect)$/
 const EXPIRED = /^(ExpiredToken|TokenRefreshRequired|InvalidToken)/
 
 /** A failure after which the request is repeated. */
@@ -164,7 +165,9 @@ export class BucketClient {
     const retryAfterMs = retryAfterMsOf(headers)
     if (status === 429 || BUSY_CODES.test(code) || (status === 503 && retryAfterMs > 0))
       return new Throttled(said, retryAfterMs)
-    if (PASSING_STATUSES.includes(status) || PASSING_CODES.test(code)) return passingFailure(said)
+    // 501 says that the server does not know the request.
+    const isServerError = status >= 500 && status !== 501
+    if (isServerError || PASSING_STATUSES.includes(status) || PASSING_CODES.test(code)) return passingFailure(said)
     const causes: Record<string, string> = {
       NoSuchBucket: `the bucket ${this.#address.bucket} does not exist`,
       InvalidAccessKeyId: `the server does not know the access key from ${credentials.source}`,

@@ -1,5 +1,6 @@
 // Keeps the credentials for S3, and renews them before they expire. Requests wait for a renewal only if the old
-// credentials cannot be used any more.
+// credentials have expired. If it fails, the server decides: during an outage of its metadata service, Amazon goes on
+// accepting the expired credentials of an instance.
 import type { StorageClock } from '../../files/storage-clock.ts'
 import type { Credentials } from './credential-sources.ts'
 
@@ -21,9 +22,13 @@ export class RenewedCredentials {
   async get(): Promise<Credentials> {
     const nowMs = this.#clock.nowMs()
     const current = this.#current
-    if (current === null || nowMs >= current.expiresMs) return await this.#renew()
-    if (nowMs >= this.#renewAtMs) this.#renew().catch(() => (this.#renewAtMs = this.#clock.nowMs() + AFTER_FAILURE_MS))
-    return current
+    if (current === null) return await this.#renew()
+    if (nowMs < this.#renewAtMs) return current
+    const renewed = this.#renew().catch(() => {
+      this.#renewAtMs = this.#clock.nowMs() + AFTER_FAILURE_MS
+      return current
+    })
+    return nowMs < current.expiresMs ? current : await renewed
   }
 
   /** The server has refused these. */
@@ -37,7 +42,8 @@ export class RenewedCredentials {
         const nowMs = this.#clock.nowMs()
         const leftMs = found.expiresMs - nowMs
         // Keys without an end may come from a file that is replaced.
-        this.#renewAtMs = nowMs + (leftMs === Infinity ? RENEWAL_MS : Math.max(leftMs - RENEWAL_MS, leftMs / 2))
+        const usedMs = leftMs === Infinity ? RENEWAL_MS : Math.max(leftMs - RENEWAL_MS, leftMs / 2)
+        this.#renewAtMs = nowMs + (leftMs > 0 ? usedMs : AFTER_FAILURE_MS)
         this.#current = found
         return found
       })

@@ -55,6 +55,13 @@ test('a request is repeated after each failure that passes, but not for ever', a
     r => r.writeHead(206, { 'content-range': 'bytes 2-3/10' }).end('23')
   )
   t.equal(String(await store.get('a', RANGE)), '234')
+  next(
+    s3,
+    r => refuse(r, 400, 'ClientDisconnect'),
+    r => r.writeHead(520).end(),
+    r => r.writeHead(522).end('<html>')
+  )
+  t.equal(String(await store.get('a', RANGE)), '234')
   s3.intercept = (_, response) => refuse(response, 500, 'InternalError', '<Message>so\nsorry</Message>')
   await t.rejects(store.get('a'), { message: 's3://bucket/prefix: cannot read a: 500 InternalError: so sorry' })
 })
@@ -331,7 +338,9 @@ test('credentials are renewed five minutes before their end, and used as long as
   t.strictSame([await at(0), await at(3_299_999)], ['at 0, asked 1', 'at 0, asked 1'])
   isDown = true
   t.strictSame([await at(3_300_000), await at(3_301_000)], ['at 0, asked 2', 'at 0, asked 2'])
-  await t.rejects(at(3_600_000), /down/)
+  t.strictSame([await at(3_600_000), await at(3_601_000)], ['at 0, asked 3', 'at 0, asked 3'], 'also after their end')
+  credentials.forget(await credentials.get())
+  await t.rejects(at(3_602_000), /down/, 'until the server refuses them')
   isDown = false
-  t.equal(await at(3_600_001), 'at 3600001, asked 4')
+  t.strictSame([await at(3_603_000), await at(9_000_000)], ['at 3603000, asked 5', 'at 9000000, asked 6'])
 })
