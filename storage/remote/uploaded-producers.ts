@@ -4,7 +4,7 @@ import { batchesOf } from '../../protocol/records/batch.ts'
 import type { Offset } from '../../protocol/types.ts'
 import { expiryMs } from '../files/storage-clock.ts'
 import type { Log } from '../log/log.ts'
-import { ProducerMemory } from '../log/producers/producer-memory.ts'
+import { ProducerMemory, RETRY_MS } from '../log/producers/producer-memory.ts'
 import { joinedProducers, readProducers, splitProducers } from '../log/producers/producer-snapshots.ts'
 import { type ProducerState, ProducerStates } from '../log/producers/producers.ts'
 import type { AbortedTransaction } from '../log/segments/aborted-index.ts'
@@ -48,7 +48,11 @@ export class UploadedProducers {
   }
 
   snapshot(): Buffer {
-    this.#states.expire(expiryMs(this.#clock))
+    const nowMs = expiryMs(this.#clock)
+    this.#states.expire(nowMs)
+    // Each segment carries the whole snapshot, and a day of short-lived producers would make that larger than its records.
+    // The 10,000 that have written last are never packed. Of the others, only those that may still retry are needed.
+    this.#states.expirePacked(nowMs, RETRY_MS)
     return joinedProducers(this.#states)
   }
 

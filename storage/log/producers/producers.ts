@@ -305,6 +305,10 @@ export class ProducerStates implements LogProducers {
       if (state.currentTxnFirstOffset >= 0 || nowMs - state.lastTimestamp < expirationMs) continue
       this.#states.delete(state.producerId)
     }
+    this.expirePacked(nowMs, expirationMs)
+  }
+
+  expirePacked(nowMs: TimestampMs, expirationMs: number): void {
     this.#packed?.removeWhere(({ timestamp }) => nowMs - timestamp >= expirationMs)
     this.#count()
   }

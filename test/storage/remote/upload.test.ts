@@ -2,6 +2,8 @@
 
 import { test } from 'tap'
 import { buildMarker } from '../../../protocol/cluster/marker.ts'
+import { PRODUCER_ENTRY_BYTES } from '../../../protocol/cluster/producer-snapshot.ts'
+import { setBaseOffset } from '../../../protocol/records/batch.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import { MemoryFiles } from '../../../storage/files/files-memory.ts'
 import { Limiter } from '../../../storage/files/limiter.ts'
@@ -11,6 +13,7 @@ import { newObjectId } from '../../../storage/remote/keys.ts'
 import { LocalPart } from '../../../storage/remote/local-part.ts'
 import { readExtents, readIndex } from '../../../storage/remote/segment-index.ts'
 import { SegmentUpload, type UploadOptions } from '../../../storage/remote/upload.ts'
+import { UploadedProducers } from '../../../storage/remote/uploaded-producers.ts'
 import { MemoryStore } from '../../../storage/store/memory-store.ts'
 import { RealTurnsClock } from '../../harness/clock.ts'
 import { seededRandom } from '../../harness/random.ts'
@@ -161,4 +164,19 @@ test('the part of a segment that is not uploaded has its size once it is measure
   t.strictSame(sizes(), [0])
   await part.measure(20)
   t.strictSame(sizes(), [Buffer.concat(batches.slice(20)).length])
+})
+
+test('of very many producers, a segment carries the latest, and all that may still retry', async t => {
+  const clock = new RealTurnsClock(START)
+  const sizeAfter = (idleMs: number): number => {
+    const producers = UploadedProducers.of({ clock, producerIdExpirationMs: 86_400_000 }, 0, null)
+    for (let producerId = 0; producerId < 45_000; producerId++) {
+      const records = [{ timestamp: START - idleMs, key: null, value: null }]
+      const batch = buildBatch({ producerId, producerEpoch: 0, baseSequence: 0, records })
+      setBaseOffset(batch, 0, producerId)
+      producers.update(batch, 0)
+    }
+    return Math.floor(producers.snapshot().length / PRODUCER_ENTRY_BYTES)
+  }
+  t.strictSame([sizeAfter(60_000), sizeAfter(3_600_000)], [45_000, 15_000])
 })
