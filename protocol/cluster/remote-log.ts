@@ -1,6 +1,6 @@
 // The part of a partition's log that is in the object store. Its segments follow each other without gap or overlap. The
 // newest are named here, and the others in lists, which are objects themselves. So the text that the metadata log holds
-// for a partition stays small, and one request finds any segment.
+// for a partition stays small.
 
 import type { TimeBounds } from '../records/time-bounds.ts'
 import type { LeaderEpoch, Offset, TimestampMs } from '../types.ts'
@@ -101,8 +101,17 @@ function rangeRow(of: RemoteRange): RangeRow {
   return [of.baseOffset, of.endOffset, of.maxTimestamp, of.sizeInBytes, of.sequence, of.id]
 }
 
-function rangeIn([baseOffset, endOffset, maxTimestamp, sizeInBytes, sequence, id]: SegmentRow | ListRow): RemoteRange {
-  return { baseOffset, endOffset, maxTimestamp, sizeInBytes, sequence, id }
+function listIn([baseOffset, endOffset, maxTimestamp, sizeInBytes, sequence, id, count, bounds]: ListRow): RemoteList {
+  return {
+    baseOffset,
+    endOffset,
+    maxTimestamp,
+    sizeInBytes,
+    sequence,
+    id,
+    count,
+    ...(bounds && { timeBounds: bounds })
+  }
 }
 
 function boundsColumn({ timeBounds }: RemoteRange): [] | [TimeBounds] {
@@ -113,8 +122,11 @@ export function segmentRow(segment: RemoteSegment): SegmentRow {
   return [...rangeRow(segment), segment.objects, segment.uploaderEpoch, ...boundsColumn(segment)]
 }
 
+/** Without a spread, which would take most of the time of reading a list. */
 export function segmentIn(row: SegmentRow): RemoteSegment {
-  return { ...rangeIn(row), objects: row[6], uploaderEpoch: row[7], ...(row[8] && { timeBounds: row[8] }) }
+  const [baseOffset, endOffset, maxTimestamp, sizeInBytes, sequence, id, objects, uploaderEpoch, timeBounds] = row
+  if (!timeBounds) return { baseOffset, endOffset, maxTimestamp, sizeInBytes, sequence, id, objects, uploaderEpoch }
+  return { baseOffset, endOffset, maxTimestamp, sizeInBytes, sequence, id, objects, uploaderEpoch, timeBounds }
 }
 
 export function formatRemoteLog(log: RemoteLog): string {
@@ -124,6 +136,5 @@ export function formatRemoteLog(log: RemoteLog): string {
 
 export function parseRemoteLog(text: string): RemoteLog {
   const stored: Omit<RemoteLog, 'lists' | 'segments'> & { lists: ListRow[]; segments: SegmentRow[] } = JSON.parse(text)
-  const lists = stored.lists.map(row => ({ ...rangeIn(row), count: row[6], ...(row[7] && { timeBounds: row[7] }) }))
-  return { ...stored, lists, segments: stored.segments.map(segmentIn) }
+  return { ...stored, lists: stored.lists.map(listIn), segments: stored.segments.map(segmentIn) }
 }

@@ -1,42 +1,52 @@
 // Finds objects that no remote log names: those of expired segments, of uploads that were never committed,
 // and of writes that the store made after they had failed. An object is written for one sequence of its remote log. If
 // the log has reached that sequence and does not name the object, it never will, whoever leads.
-import type { RemoteLog, RemoteSegment } from '../../protocol/cluster/remote-log.ts'
-import type { ObjectStore } from '../store/store.ts'
-import { dataKeys, indexKey, parseObjectName } from './keys.ts'
-import { segmentsOf } from './segment-lists.ts'
+import { isList, type RemoteLog, type RemoteSegment, rangesOf } from '../../protocol/cluster/remote-log.ts'
+import type { Offset } from '../../protocol/types.ts'
+import { dataKeys, indexKey } from './keys.ts'
+import { type ListedObject, objectsIn, type Place } from './listings.ts'
+import { type ListPart, readList, segmentsOf } from './segment-lists.ts'
 
-export interface Garbage {
-  readonly keys: string[]
-  /** Whether there are objects for the next sequence. They become garbage with the next change of the log. */
-  readonly hasUnfinished: boolean
+/** At two uploads a minute, these cover more than moldau.remote.sweep.interval.ms. */
+const RECENT_SEGMENTS = 1000
+
+export function isGarbageOf(log: RemoteLog, unnamed: ListedObject): boolean {
+  return unnamed.sequence <= log.sequence
 }
 
-/** Objects whose names moldau does not write are left alone. */
-export async function garbageIn(store: ObjectStore, folder: string, log: RemoteLog): Promise<Garbage> {
+/**
+ * The objects that `log` does not name, a page at a time. Garbage arises at the two ends of a log, so only those are
+ * listed, and the cost does not grow with its length. A failed upload that no sweep has found while it was recent is
+ * found when its offsets have expired.
+ */
+export async function* unnamedObjects(place: Place, log: RemoteLog): AsyncGenerator<ListedObject[]> {
+  const firstOffset = rangesOf(log)[0]?.baseOffset ?? 0
+  const recentOffset = await startOfRecent(place, rangesOf(log), RECENT_SEGMENTS)
+  const from = recentOffset > firstOffset ? recentOffset : 0
   const named = new Set(log.lists.map(each => each.id))
-  for await (const segments of segmentsOf(store, folder, log)) for (const { id } of segments) named.add(id)
-  const keys: string[] = []
-  let hasUnfinished = false
-  for await (const page of store.list(folder)) {
-    for (const { name } of page) {
-      const object = parseObjectName(name)
-      if (object === null || named.has(object.id)) continue
-      if (object.sequence <= log.sequence) keys.push(folder + name)
-      else hasUnfinished = true
-    }
+  for await (const segments of segmentsOf(place.store, place.folder, log, from))
+    for (const { id } of segments) named.add(id)
+  for await (const objects of from > 0 && firstOffset > 0 ? objectsIn(place) : []) {
+    const expired = objects.filter(each => each.baseOffset < firstOffset)
+    if (expired.length === 0) break
+    yield expired
   }
-  return { keys, hasUnfinished }
+  for await (const objects of objectsIn(place, from)) yield objects.filter(each => !named.has(each.id))
+}
+
+/** The base offset of the segment that is `count` from the end; 0 if there are fewer. */
+async function startOfRecent(place: Place, parts: readonly ListPart[], count: number): Promise<Offset> {
+  let left = count
+  for (const part of parts.toReversed()) {
+    const size = isList(part) ? part.count : 1
+    if (size === left) return part.baseOffset
+    if (isList(part) && size > left)
+      return await startOfRecent(place, await readList(place.store, place.folder, part), left)
+    left -= size
+  }
+  return 0
 }
 
 export function keysOf(folder: string, segments: readonly RemoteSegment[]): string[] {
   return segments.flatMap(each => [indexKey(folder, each), ...dataKeys(folder, each)])
-}
-
-export async function namesIn(store: ObjectStore, folder: string): Promise<{ folders: string[]; objects: string[] }> {
-  const found = { folders: [] as string[], objects: [] as string[] }
-  for await (const page of store.list(folder)) {
-    for (const { name, sizeInBytes } of page) (sizeInBytes === null ? found.folders : found.objects).push(name)
-  }
-  return found
 }

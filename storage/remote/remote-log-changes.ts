@@ -3,6 +3,7 @@
 // replica begins its log from it.
 import assert from 'node:assert/strict'
 import {
+  hasSegments,
   newestExpired,
   type RemoteList,
   type RemoteLog,
@@ -13,7 +14,7 @@ import { isFailure } from '../../protocol/failure.ts'
 import type { Offset, Uuid } from '../../protocol/types.ts'
 import type { ObjectStore } from '../store/store.ts'
 import { newObjectId } from './keys.ts'
-import { listOf, readList, writeList } from './segment-lists.ts'
+import { type ListPart, ListWriter, listOf, readList, segmentsOf } from './segment-lists.ts'
 
 export interface ListLimits {
   readonly inlineMax: number
@@ -63,7 +64,7 @@ export async function withSegments(
   const listed = all.length > (place.limits ?? LIMITS).inlineMax ? all.slice(0, -1) : []
   return checkRemoteLog({
     sequence,
-    startOffset: log.segments.length > 0 ? log.startOffset : added[0]!.baseOffset,
+    startOffset: hasSegments(log) ? log.startOffset : added[0]!.baseOffset,
     endOffset: added.at(-1)!.endOffset,
     lastEpoch: newest.lastEpoch,
     uploadedMs: newest.uploadedMs,
@@ -71,6 +72,37 @@ export async function withSegments(
     segments: all.slice(listed.length),
     ...(log.expired && { expired: log.expired })
   })
+}
+
+/** Like `withSegments`, for any number of segments, which come in pages. `count` is their number. */
+export async function withPagesOfSegments(
+  place: ListPlace,
+  log: RemoteLog,
+  added: { readonly count: number; readonly pages: AsyncIterable<readonly RemoteSegment[]> },
+  newest: Pick<RemoteLog, 'lastEpoch' | 'uploadedMs'>
+): Promise<RemoteLog> {
+  assert.equal(log.segments.length, 0, 'the new lists follow those of the log')
+  const { store, folder, random, limits = LIMITS } = place
+  const sequence = log.sequence + 1
+  const listSegments = Math.max(limits.listSegments, added.count / limits.listsMax)
+  const lists = [...log.lists]
+  const rest: RemoteSegment[] = []
+  let writer: ListWriter | null = null
+  for await (const segments of added.pages) {
+    if (rest.length >= limits.listSegments) {
+      writer ??= new ListWriter({ sequence, id: newObjectId(random) })
+      writer.add(rest.splice(0))
+    }
+    if (writer !== null && writer.count >= listSegments) {
+      lists.push(await writer.write(store, folder))
+      writer = null
+    }
+    rest.push(...segments)
+  }
+  if (writer !== null) lists.push(await writer.write(store, folder))
+  const startOffset = hasSegments(log) ? log.startOffset : (lists[0]?.baseOffset ?? 0)
+  const bounded = { ...log, startOffset, lists: await listsWith(place, sequence, lists, []) }
+  return await withSegments(place, bounded, rest, newest)
 }
 
 /** A list as it will be: existing lists that are joined, and new segments after them. */
@@ -103,12 +135,13 @@ async function written(place: ListPlace, sequence: number, lists: readonly Plann
   const { store, folder, random } = place
   const result: RemoteList[] = []
   for (const planned of lists) {
-    const isKept = planned.lists.length === 1 && planned.segments.length === 0
-    const earlier = isKept ? [] : await Promise.all(planned.lists.map(each => readList(store, folder, each)))
-    const content = [...earlier.flat(), ...planned.segments]
-    result.push(
-      isKept ? planned.lists[0]! : await writeList(store, folder, { sequence, id: newObjectId(random) }, content)
-    )
+    if (planned.lists.length === 1 && planned.segments.length === 0) {
+      result.push(planned.lists[0]!)
+      continue
+    }
+    const writer = new ListWriter({ sequence, id: newObjectId(random) })
+    for await (const segments of segmentsOf(store, folder, planned)) writer.add(segments)
+    result.push(await writer.write(store, folder))
   }
   return result
 }
@@ -127,7 +160,8 @@ function plan(lists: readonly RemoteList[], segments: readonly RemoteSegment[], 
   for (let from = 0; from < segments.length; from += limits.listSegments) {
     planned.push({ lists: [], segments: segments.slice(from, from + limits.listSegments) })
     if ((pairs().at(-1) ?? Number.POSITIVE_INFINITY) <= limits.listSegments) join(planned.length - 2)
-    if (planned.length <= limits.listsMax) continue
+  }
+  while (planned.length > limits.listsMax) {
     // The newest list is left out, because it is written again whenever segments are added.
     const counts = pairs().slice(0, -1)
     join(counts.indexOf(Math.min(...counts)))
@@ -136,13 +170,23 @@ function plan(lists: readonly RemoteList[], segments: readonly RemoteSegment[], 
 }
 
 /** The list that has segments on both sides of `offset`, or may have. */
-export function listAround(log: RemoteLog, offset: Offset): RemoteList | undefined {
+function listAround(log: RemoteLog, offset: Offset): RemoteList | undefined {
   return log.lists.find(each => each.baseOffset < offset && offset < each.endOffset)
 }
 
-/** Returns the remote log of the next sequence, which begins at `startOffset`. `around` are the segments of
- *  `listAround(log, startOffset)`. */
-export function withStart(log: RemoteLog, startOffset: Offset, around: readonly RemoteSegment[]): RemoteLog {
+/** The parts of the list that has `offset` inside it. The part with that offset is a segment. */
+export async function partsAround(
+  store: ObjectStore,
+  folder: string,
+  log: RemoteLog,
+  offset: Offset
+): Promise<ListPart[]> {
+  const list = listAround(log, offset)
+  return list === undefined ? [] : await readList(store, folder, list, offset)
+}
+
+/** Returns the remote log of the next sequence, which begins at `startOffset`. `around` is from `partsAround`. */
+export function withStart(log: RemoteLog, startOffset: Offset, around: readonly ListPart[]): RemoteLog {
   assert(startOffset >= log.startOffset)
   const isKept = (range: { endOffset: Offset }): boolean => range.endOffset > startOffset
   const cut = listAround(log, startOffset)

@@ -1,9 +1,11 @@
 // An object store in a directory, which may be a network mount that several brokers share. An object is a file. It is
 // written under another name, synced, and renamed. No operation is synchronous, because a mount can hang.
+import type { Dir, Dirent } from 'node:fs'
 import fs from 'node:fs/promises'
 import path from 'node:path'
 import { closeToOthers, DIRECTORY_MODE, FILE_MODE } from '../files/private-directory.ts'
 import { type DirectoryAddress, urlOf } from './address.ts'
+import { ascending } from './ascending.ts'
 import { batchesOf, type CallOptions, Calls, partsOfKey, storeFailure } from './calls.ts'
 import { withThread } from './pool-share.ts'
 import type { ByteRange, ObjectStore, StoreEntry } from './store.ts'
@@ -21,6 +23,7 @@ const TEMPORARY = '.moldau-temporary'
 const ABANDONED_MS = 3_600_000
 /** The files of one step of a listing or deletion. Each step has the whole time limit, and lets other calls in. */
 const STEP_FILES = 200
+const STEP_NAMES = 4096
 const RENAME_ATTEMPTS = 8
 
 export class DirectoryStore implements ObjectStore {
@@ -65,24 +68,40 @@ export class DirectoryStore implements ObjectStore {
     })
   }
 
-  async *list(folder: string): AsyncGenerator<readonly StoreEntry[]> {
+  async *list(folder: string, after = ''): AsyncGenerator<readonly StoreEntry[]> {
     const what = `list ${folder || 'its content'}`
     const directory = () => this.#pathOf(folder === '' ? [] : partsOfKey(folder.slice(0, -1)))
-    const names = await this.#run(what, async () => {
-      const found = (await unlessMissing(fs.readdir(directory()))) ?? []
-      await this.#checkRoot()
-      return found.filter(name => folder !== '' || name !== TEMPORARY)
-    })
-    for (const some of batchesOf(names, STEP_FILES)) {
-      yield await this.#run(what, async () => {
-        const entries: StoreEntry[] = []
-        for (const name of some) {
-          const stat = await unlessMissing(fs.stat(path.join(directory(), name)))
-          if (stat !== null) entries.push({ name, sizeInBytes: stat.isDirectory() ? null : stat.size })
-        }
-        if (entries.length < some.length) await this.#checkRoot()
-        return entries
-      })
+    for await (const names of ascending(() => this.#namesIn(what, directory), after)) {
+      const visible = names.filter(each => folder !== '' || each.name !== TEMPORARY)
+      for (const some of batchesOf(visible, STEP_FILES)) {
+        yield await this.#run(what, async () => {
+          const entries: StoreEntry[] = []
+          for (const { name } of some) {
+            const stat = await unlessMissing(fs.stat(path.join(directory(), name)))
+            if (stat !== null) entries.push({ name, sizeInBytes: stat.isDirectory() ? null : stat.size })
+          }
+          if (entries.length < some.length) await this.#checkRoot()
+          return entries
+        })
+      }
+    }
+  }
+
+  async *#namesIn(what: string, directory: () => string): AsyncGenerator<readonly Dirent[]> {
+    const opened = await this.#run(what, () => unlessMissing(fs.opendir(directory(), { bufferSize: STEP_NAMES })))
+    try {
+      for (let count = STEP_NAMES; count === STEP_NAMES;) {
+        const entries = await this.#run(what, async () => {
+          const found = opened === null ? [] : await nextEntries(opened)
+          if (found.length < STEP_NAMES) await this.#checkRoot()
+          return found
+        })
+        count = entries.length
+        yield entries
+      }
+    } finally {
+      // On a mount that hangs, this waits for the last read.
+      opened?.close().catch(() => {})
     }
   }
 
@@ -177,6 +196,16 @@ export class DirectoryStore implements ObjectStore {
       if (stat !== null && clock.nowMs() - stat.mtimeMs > ABANDONED_MS) await fs.unlink(file).catch(() => {})
     }
   }
+}
+
+async function nextEntries(directory: Dir): Promise<Dirent[]> {
+  const entries: Dirent[] = []
+  while (entries.length < STEP_NAMES) {
+    const entry = await unlessMissing(directory.read())
+    if (entry === null) break
+    entries.push(entry)
+  }
+  return entries
 }
 
 async function writePieces(

@@ -166,12 +166,12 @@ export class MemoryStore implements ObjectStore {
     })
   }
 
-  async *list(folder: string): AsyncGenerator<readonly StoreEntry[]> {
+  async *list(folder: string, startAfter = ''): AsyncGenerator<readonly StoreEntry[]> {
     const pageSize = this.#o.pageSize ?? 1000
-    for (let after = ''; ;) {
+    for (let after = startAfter; ;) {
       const page = await this.#request('list', folder, () => this.#entries(folder, after).slice(0, pageSize))
       const last = page.at(-1)
-      // Reversed, because callers must not rely on an order.
+      // Reversed, because callers must not rely on the order within a page.
       yield page.map(([, entry]) => entry).reverse()
       if (last === undefined || page.length < pageSize) return
       after = last[0]

@@ -27,9 +27,10 @@ export interface ObjectStore {
   put(key: string, pieces: readonly Buffer[]): Promise<void>
   /** Null if there is no such object. The result is shorter than `range` only if the object ends earlier. */
   get(key: string, range?: ByteRange): Promise<Buffer | null>
-  /** The objects and folders directly inside `folder`, which ends with `/` or is empty. They come in pages, in any order,
-   *  and include everything that was put before the call and is not deleted. A folder may be empty. */
-  list(folder: string): AsyncIterable<readonly StoreEntry[]>
+  /** The objects and folders directly inside `folder`, which ends with `/` or is empty. They come in pages, and include
+   *  everything that was put before the call and is not deleted. A folder may be empty. Names up to `after` may be left
+   *  out. The pages usually ascend by name, but a server may use any order. */
+  list(folder: string, after?: string): AsyncIterable<readonly StoreEntry[]>
   /** Takes any number of keys. A missing object is no failure. A broker calls this only in broker/features/tiering/deletion.ts. */
   deleteObjects(keys: readonly string[]): Promise<void>
   /** Ends the calls in progress with ERR_CLOSED. */

@@ -114,7 +114,7 @@ function send(mock: MockS3, key: string, { headers }: SeenRequest, response: Ser
 
 function listing({ objects, pageSize }: MockS3, { searchParams }: URL): string {
   const prefix = searchParams.get('prefix') ?? ''
-  const after = searchParams.get('continuation-token')?.slice('+/= &'.length) ?? ''
+  const after = searchParams.get('continuation-token')?.slice('+/= &'.length) ?? searchParams.get('start-after') ?? ''
   const inside = [...objects.keys()].filter(key => key.startsWith(prefix))
   const names = inside.map(key => key.slice(0, key.indexOf('/', prefix.length) + 1 || undefined))
   const rest = [...new Set(names)].filter(name => name > after).sort()

@@ -33,7 +33,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
   {
     name: 'unfinished-uploads-are-deleted',
     file: 'storage/remote/garbage.js',
-    find: 'object.sequence <= log.sequence',
+    find: 'unnamed.sequence <= log.sequence',
     replace: 'true',
     tests: ['test/storage/remote/remote-log-changes.test.ts']
   },

@@ -1,32 +1,49 @@
-// Checks that the objects that the retained snapshots need still exist. Snapshots share most of them, so each folder is listed once,
-// and no records are read.
+// Checks that the objects that the retained snapshots need still exist. No records are read. A snapshot continues the one
+// before it, so a folder is listed for the oldest snapshot, and each later one costs only what it adds.
 
 import type { Problem } from '../../../protocol/calls/store.ts'
-import { isList, rangesOf } from '../../../protocol/cluster/remote-log.ts'
-import { isFailure } from '../../../protocol/failure.ts'
-import type { Uuid } from '../../../protocol/types.ts'
-import { severalAtOnce } from '../../../storage/files/limiter.ts'
-import { MissingObject } from '../../../storage/remote/documents.ts'
-import { dataKeys, indexKey } from '../../../storage/remote/keys.ts'
-import { readList } from '../../../storage/remote/segment-lists.ts'
+import type { RemoteLog, RemoteSegment } from '../../../protocol/cluster/remote-log.ts'
+import { isFailure, type MoldauError } from '../../../protocol/failure.ts'
+import type { Offset, Uuid } from '../../../protocol/types.ts'
+import { type Limiter, severalAtOnce } from '../../../storage/files/limiter.ts'
+import { MissingObject, noneIfCorrupt } from '../../../storage/remote/documents.ts'
+import { keysOf } from '../../../storage/remote/garbage.ts'
+import { compareWithListing, hasObject } from '../../../storage/remote/listings.ts'
+import { isNamedBy, type ListPart, segmentsOf } from '../../../storage/remote/segment-lists.ts'
+import { batchesOf } from '../../../storage/store/calls.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import type { Job } from './jobs.ts'
-import { snapshotsUpTo } from './restore/chosen-snapshot.ts'
-import { entriesIn, folderOf } from './stored/folders.ts'
+import { type ChosenSnapshot, packsOf, snapshotsUpTo } from './restore/chosen-snapshot.ts'
+import { folderOf } from './stored/folders.ts'
 import {
+  type BackupSnapshot,
   packsFolder,
   purgedTopicIds,
   readSnapshot,
   type SavedPartition,
   type SnapshotName,
   savedEntry,
+  seriesFolder,
   snapshotKey
 } from './stored/snapshots.ts'
 
 const SNAPSHOTS_AT_ONCE = 4
-const PARTITIONS_AT_ONCE = 8
+const PARTITIONS_AT_ONCE = 16
 
-type Fault = Omit<Problem, 'partition'>
+export type Fault = Omit<Problem, 'partition'>
+
+/** The list or segment with the highest offsets among those that have a fault. It is the last of them to expire. */
+interface FaultyPart {
+  readonly part: ListPart
+  readonly fault: Fault
+}
+
+/** The entry of a folder in the last snapshot that needs its segments. */
+interface CheckedEntry {
+  readonly sequence: number
+  readonly listIds: readonly string[]
+  readonly faulty: FaultyPart | null
+}
 
 /** The snapshots from which one partition, or without `topicId` anything, cannot be restored, with the first cause. */
 interface Damage extends Problem {
@@ -36,23 +53,31 @@ interface Damage extends Problem {
 
 export class HistoryCheck {
   readonly #store: ObjectStore
-  readonly #listings = new Map<string, Promise<Map<string, number | null>>>()
-  readonly #lists = new Map<string, ReturnType<typeof readList>>()
-  /** For each folder, the result for the entry and offsets that were checked last. */
-  readonly #lastChecks = new Map<string, { readonly of: string; readonly fault: Fault | null }>()
+  readonly #job: Job
+  readonly #listings: Limiter
+  /** The other fields are of this series of snapshots. */
+  #series = ''
+  #packs: ChosenSnapshot['packs'] = new Map()
+  readonly #entries = new Map<string, CheckedEntry>()
   readonly #damages = new Map<string, Damage>()
 
-  constructor(store: ObjectStore) {
+  constructor(store: ObjectStore, job: Job, listings: Limiter) {
+    this.#listings = listings
     this.#store = store
+    this.#job = job
   }
 
-  async problemsOf(names: readonly SnapshotName[], job: Job): Promise<Problem[]> {
+  /** `names` are oldest first. */
+  async problemsOf(names: readonly SnapshotName[]): Promise<Problem[]> {
     let count = 0
-    await severalAtOnce(SNAPSHOTS_AT_ONCE, names, name => {
-      job.check()
-      job.reached(`checking snapshot ${++count} of ${names.length}`)
-      return this.#checkSnapshot(name)
-    })
+    for (const some of batchesOf(names, SNAPSHOTS_AT_ONCE)) {
+      const snapshots = await Promise.all(some.map(name => orFault(() => readSnapshot(this.#store, name))))
+      for (const [index, snapshot] of snapshots.entries()) {
+        this.#job.reached(`checking snapshot ${++count} of ${names.length}`)
+        if ('message' in snapshot) this.#note(some[index]!, { ...snapshot, topicId: null, partition: null })
+        else await this.#checkSnapshot(snapshot)
+      }
+    }
     if (this.#damages.size === 0) return []
     // Snapshots may have expired meanwhile, and topics may have been purged.
     const retained = new Set((await snapshotsUpTo(this.#store, undefined, () => true)).map(snapshotKey))
@@ -64,15 +89,19 @@ export class HistoryCheck {
     })
   }
 
-  async #checkSnapshot(name: SnapshotName): Promise<void> {
-    const snapshot = await orFault(() => readSnapshot(this.#store, name))
-    if ('message' in snapshot) return this.#note(name, { ...snapshot, topicId: null, partition: null })
+  async #checkSnapshot(snapshot: BackupSnapshot): Promise<void> {
+    const { name } = snapshot
+    if (this.#series !== seriesFolder(name)) {
+      this.#series = seriesFolder(name)
+      this.#packs = await packsOf(this.#store, name)
+      this.#entries.clear()
+    }
     const topics = new Map(snapshot.cluster.topics.map(each => [each.topicId, each.name]))
     await severalAtOnce(PARTITIONS_AT_ONCE, [...snapshot.partitions.values()], async saved => {
       const { topicId, partition } = saved
       const topic = topics.get(topicId)
       if (topic === undefined) return
-      const fault = (await this.#faultOfTail(name, saved)) ?? (await orFault(() => this.#faultOfEntry(saved)))
+      const fault = this.#faultOfTail(name, saved) ?? (await this.#faultOfEntry(saved))
       if (fault !== null) this.#note(name, { ...fault, topicId, partition: `${topic}-${partition}` })
     })
   }
@@ -84,55 +113,64 @@ export class HistoryCheck {
     this.#damages.set(key, damage)
   }
 
-  async #faultOfTail(name: SnapshotName, { tail }: SavedPartition): Promise<Fault | null> {
-    const folder = packsFolder(name)
-    const sizes = await this.#listing(folder)
-    const piece = tail.find(({ pack, position, length }) => (sizes.get(folder + pack) ?? 0) < position + length)
+  #faultOfTail(name: SnapshotName, { tail }: SavedPartition): Fault | null {
+    const piece = tail.find(({ pack, position, length }) => (this.#packs.get(pack) ?? 0) < position + length)
     if (piece === undefined) return null
-    const key = folder + piece.pack
-    return sizes.has(key) ? { kind: 'size', message: `${key} in ${this.#store.url} is too short` } : this.#missing(key)
+    const key = packsFolder(name) + piece.pack
+    if (!this.#packs.has(piece.pack)) return faultOf(new MissingObject(this.#store, key))
+    return { kind: 'size', message: `${key} in ${this.#store.url} is too short` }
   }
 
   async #faultOfEntry(saved: SavedPartition): Promise<Fault | null> {
     const { kind, startOffset, tailOffset } = saved
     if (kind === null || startOffset >= tailOffset) return null
     const folder = folderOf(kind, saved)
-    const of = [saved.entries[kind], startOffset, tailOffset].join()
-    const last = this.#lastChecks.get(folder)
-    if (last?.of === of) return last.fault
-    const sizes = await this.#listing(folder)
-    const isNeeded = (each: { baseOffset: number; endOffset: number }): boolean =>
-      each.endOffset > startOffset && each.baseOffset < tailOffset
-    let absent: string | undefined
-    for (const range of rangesOf(savedEntry(saved, kind)).filter(isNeeded)) {
-      const segments = isList(range)
-        ? await remembered(this.#lists, folder + range.id, () => readList(this.#store, folder, range))
-        : [range]
-      const keys = segments.filter(isNeeded).flatMap(each => [indexKey(folder, each), ...dataKeys(folder, each)])
-      absent ??= keys.find(key => !sizes.has(key))
+    const entry = savedEntry(saved, kind)
+    const last = this.#entries.get(folder)
+    const checkAll = () => this.#listings.run(() => this.#faultInListing(folder, entry, startOffset))
+    let faulty = last?.faulty ?? null
+    if (faulty !== null) {
+      const isNeeded = faulty.part.endOffset > startOffset && (await isNamedBy(this.#store, folder, entry, faulty.part))
+      if (!isNeeded) faulty = await checkAll()
+    } else if (last === undefined || !(await this.#hasAdditions(folder, entry, last).catch(noneIfCorrupt))) {
+      faulty = await checkAll()
     }
-    const fault = absent === undefined ? null : this.#missing(absent)
-    this.#lastChecks.set(folder, { of, fault })
-    return fault
+    this.#entries.set(folder, { sequence: entry.sequence, listIds: entry.lists.map(each => each.id), faulty })
+    return faulty?.fault ?? null
   }
 
-  #missing(key: string): Fault {
-    return { kind: 'missing', message: `${key} in ${this.#store.url} is missing` }
+  /** Whether the store has all that was written for the entry since the last one. */
+  async #hasAdditions(folder: string, entry: RemoteLog, last: CheckedEntry): Promise<boolean> {
+    const lists = entry.lists.filter(each => !last.listIds.includes(each.id))
+    for await (const segments of segmentsOf(this.#store, folder, { lists, segments: entry.segments })) {
+      const added = segments.filter(each => each.sequence > last.sequence)
+      for (const key of keysOf(folder, added)) if (!(await hasObject(this.#store, key))) return false
+    }
+    return true
   }
 
-  #listing(folder: string): Promise<Map<string, number | null>> {
-    return remembered(this.#listings, folder, async () => {
-      const entries = await entriesIn(this.#store, folder)
-      return new Map(entries.map(each => [folder + each.name, each.sizeInBytes]))
+  #faultInListing(folder: string, entry: RemoteLog, startOffset: Offset): Promise<FaultyPart | null> {
+    return compareWithListing({ store: this.#store, folder }, entry, 0, async comparisons => {
+      let faulty: FaultyPart | null = null
+      const note = (part: ListPart, error: MoldauError): void => {
+        if (part.endOffset > Math.max(startOffset, faulty?.part.endOffset ?? 0))
+          faulty = { part, fault: faultOf(error) }
+      }
+      for await (const { segments, objects, unreadable } of comparisons) {
+        this.#job.check()
+        const keys = new Set(objects.map(each => each.key))
+        const missingOf = (segment: RemoteSegment) => keysOf(folder, [segment]).find(key => !keys.has(key))
+        const incomplete = segments.findLast(missingOf)
+        if (incomplete !== undefined) note(incomplete, new MissingObject(this.#store, missingOf(incomplete)!))
+        for (const { list, error } of unreadable) note(list, error)
+      }
+      return faulty
     })
   }
 }
 
-/** A failure is not remembered. */
-function remembered<T>(results: Map<string, Promise<T>>, key: string, read: () => Promise<T>): Promise<T> {
-  const result = results.get(key)?.catch(read) ?? read()
-  results.set(key, result)
-  return result
+export function faultOf(error: MoldauError): Fault {
+  return { kind: error instanceof MissingObject ? 'missing' : 'damaged', message: error.message }
 }
 
 /** Reads a second time before it blames the object, because bytes may also be damaged on their way. */
@@ -141,7 +179,7 @@ async function orFault<T>(read: () => Promise<T>): Promise<T | Fault> {
     return await read().catch(read)
   } catch (error) {
     if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
-    return { kind: error instanceof MissingObject ? 'missing' : 'damaged', message: error.message }
+    return faultOf(error)
   }
 }
 

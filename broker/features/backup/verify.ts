@@ -2,7 +2,7 @@
 // a fault counts only if the entry still names the object afterwards.
 
 import { lateAfterMs, type Problem, type VerifyReport } from '../../../protocol/calls/store.ts'
-import { isList, type RemoteLog, type RemoteSegment, rangesOf } from '../../../protocol/cluster/remote-log.ts'
+import type { RemoteLog, RemoteSegment } from '../../../protocol/cluster/remote-log.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Uuid } from '../../../protocol/types.ts'
 import {
@@ -12,11 +12,18 @@ import {
   resourceOf
 } from '../../../replication/metadata/store-state.ts'
 import { Limiter, severalAtOnce } from '../../../storage/files/limiter.ts'
-import { MissingObject } from '../../../storage/remote/documents.ts'
+import { isGarbageOf } from '../../../storage/remote/garbage.ts'
 import { dataKey } from '../../../storage/remote/keys.ts'
+import {
+  type Comparison,
+  compareWithListing,
+  isInUnreadable,
+  type ListedObject,
+  objectsIn
+} from '../../../storage/remote/listings.ts'
 import { readPacked } from '../../../storage/remote/packs.ts'
 import { readIndex, sizeOfObject } from '../../../storage/remote/segment-index.ts'
-import { readList } from '../../../storage/remote/segment-lists.ts'
+import { isNamedBy, type ListPart } from '../../../storage/remote/segment-lists.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import { uncoveredTopics } from './coverage.ts'
 import type { Job } from './jobs.ts'
@@ -32,18 +39,31 @@ import {
 } from './restore/chosen-snapshot.ts'
 import { CLUSTER } from './stored/cluster.ts'
 import { entryOf, folderOf, KINDS, type Kind, partitionsIn, topicIdsIn } from './stored/folders.ts'
-import { type ListedObject, objectsIn, readObject } from './stored/objects.ts'
+import { readObject } from './stored/objects.ts'
 import { ALIVE } from './stored/sign-of-life.ts'
 import { listSnapshots, packsFolder, snapshotKey } from './stored/snapshots.ts'
 import { listVersions, readNewest, versionKey } from './stored/versions.ts'
-import { HistoryCheck } from './verify-history.ts'
+import { type Fault, faultOf, HistoryCheck } from './verify-history.ts'
 
 const AT_ONCE = 8
 const PROBLEMS_MAX = 1000
 const REMEDY = '; moldau store backup --full replaces it'
 
-type Fault = Omit<Problem, 'partition'>
 type Place = PartitionId & { readonly kind: Kind }
+
+interface Leftovers {
+  objects: number
+  sizeInBytes: number
+}
+
+interface CheckedFolder {
+  segments: number
+  sizeInBytes: number
+  readonly leftovers: Leftovers
+  /** The lists, and at most PROBLEMS_MAX segments. */
+  readonly faulty: { readonly part: ListPart; readonly faults: readonly Fault[] }[]
+  moreFaults: number
+}
 
 export async function verifyStore(o: BackupParts, readsAll: boolean, job: Job): Promise<VerifyReport> {
   const { access, state } = o.tiering
@@ -59,7 +79,9 @@ class Verification {
   readonly #job: Job
   /** Limits the data objects in memory. */
   readonly #reads = new Limiter(AT_ONCE)
+  /** At most PROBLEMS_MAX for the present objects of partitions, and the first one of each partition. */
   readonly #problems: Problem[] = []
+  #moreProblems = 0
   /** Those with records in the store. */
   readonly #partitions = new Set<string>()
   readonly #totals = { segments: 0, sizeInBytes: 0 }
@@ -95,7 +117,7 @@ class Verification {
       cuts: snapshots,
       uncovered: uncoveredTopics(this.#o),
       problems: problems.slice(0, PROBLEMS_MAX),
-      moreProblems: Math.max(0, problems.length - PROBLEMS_MAX),
+      moreProblems: this.#moreProblems + Math.max(0, problems.length - PROBLEMS_MAX),
       leftovers: this.#leftovers
     }
   }
@@ -175,7 +197,11 @@ class Verification {
     const claim = this.#o.tiering.access.claim!
     const history = await snapshotsUpTo(this.#store, undefined, each => isInHistory(each, claim))
     const reported = new Set(this.#problems.filter(each => each.kind !== 'backup').map(each => each.partition))
-    for (const problem of await new HistoryCheck(this.#store).problemsOf(history, this.#job))
+    for (const problem of await new HistoryCheck(
+      this.#store,
+      this.#job,
+      this.#o.tiering.copyLimit.comparisons
+    ).problemsOf(history.reverse()))
       if (!reported.has(problem.partition)) this.#problems.push(problem)
   }
 
@@ -219,49 +245,62 @@ class Verification {
     const { metadata, tiering } = this.#o
     const folder = folderOf(place.kind, place)
     const log = entryOf(metadata.image, place.kind, place)
-    const objects = await objectsIn(this.#store, folder)
     const name = metadata.image.topicsById.get(place.topicId)?.name
-    if (name === undefined) return this.#countLeftovers(isRestoring(metadata.image) ? [] : objects)
-    const sizes = new Map(objects.map(each => [each.key, each.sizeInBytes]))
-    const { segments, faults } = await this.#segmentsOf(folder, log)
-    const isWhole = faults.size === 0
-    await severalAtOnce(AT_ONCE, segments, async segment => {
-      const found = await this.#faultsOf(folder, segment, sizes)
-      if (found.length > 0) faults.set(segment.id, found)
-    })
-    const named = new Set([...log.lists, ...segments].map(each => each.id))
-    if (isWhole) this.#countLeftovers(objects.filter(each => each.sequence <= log.sequence && !named.has(each.id)))
-    if (segments.length > 0) this.#partitions.add(resourceOf(place))
-    this.#totals.segments += segments.length
-    for (const each of segments) this.#totals.sizeInBytes += each.sizeInBytes
-    if (faults.size === 0) return
-    await tiering.state.catchUp()
+    if (name === undefined) {
+      for await (const objects of isRestoring(metadata.image) ? [] : objectsIn({ store: this.#store, folder })) {
+        this.#job.check()
+        addLeftovers(this.#leftovers, objects)
+      }
+      return
+    }
+    const checked = await tiering.copyLimit.comparisons.run(() =>
+      compareWithListing({ store: this.#store, folder }, log, 0, each => this.#checkFolder(folder, log, each))
+    )
+    if (checked.faulty.length > 0) await tiering.state.catchUp()
     if (!metadata.image.topicsById.has(place.topicId)) return
-    const remedy = place.kind === 'compacted' ? REMEDY : ''
     const current = entryOf(metadata.image, place.kind, place)
-    for (const { id } of [...current.lists, ...(await this.#segmentsOf(folder, current)).segments])
-      for (const fault of faults.get(id) ?? [])
-        this.#problems.push({ ...fault, message: fault.message + remedy, partition: `${name}-${place.partition}` })
+    const faults: Fault[] = []
+    for (const { part, faults: ofPart } of checked.faulty) {
+      if (await isNamedBy(this.#store, folder, current, part)) faults.push(...ofPart)
+      // The list was replaced during the check, and its segments are still to be checked.
+      else if ('count' in part && part.endOffset > current.startOffset) return await this.#checkPartition(place)
+    }
+    if (checked.segments > 0) this.#partitions.add(resourceOf(place))
+    this.#totals.segments += checked.segments
+    this.#totals.sizeInBytes += checked.sizeInBytes
+    this.#leftovers.objects += checked.leftovers.objects
+    this.#leftovers.sizeInBytes += checked.leftovers.sizeInBytes
+    const remedy = place.kind === 'compacted' ? REMEDY : ''
+    const shown = faults.slice(0, Math.max(1, PROBLEMS_MAX - this.#problems.length))
+    for (const fault of shown)
+      this.#problems.push({ ...fault, message: fault.message + remedy, partition: `${name}-${place.partition}` })
+    this.#moreProblems += faults.length - shown.length + checked.moreFaults
   }
 
-  #countLeftovers(objects: readonly ListedObject[]): void {
-    this.#leftovers.objects += objects.length
-    for (const each of objects) this.#leftovers.sizeInBytes += each.sizeInBytes
-  }
-
-  /** `faults` has the lists that cannot be read, by their ids. */
-  async #segmentsOf(
-    folder: string,
-    log: RemoteLog
-  ): Promise<{ segments: RemoteSegment[]; faults: Map<string, Fault[]> }> {
-    const faults = new Map<string, Fault[]>()
-    const segments = await severalAtOnce(AT_ONCE, rangesOf(log), async range => {
-      if (!isList(range)) return [range]
-      const read = await this.#read(() => readList(this.#store, folder, range))
-      if ('fault' in read) faults.set(range.id, [read.fault])
-      return 'fault' in read ? [] : read.value
-    })
-    return { segments: segments.flat(), faults }
+  async #checkFolder(folder: string, log: RemoteLog, comparisons: AsyncIterable<Comparison>): Promise<CheckedFolder> {
+    const leftovers = { objects: 0, sizeInBytes: 0 }
+    const checked: CheckedFolder = { segments: 0, sizeInBytes: 0, leftovers, faulty: [], moreFaults: 0 }
+    let lists: Comparison['unreadable'] = []
+    for await (const { segments, objects, unreadable } of comparisons) {
+      this.#job.check()
+      lists = unreadable
+      const sizes = new Map(objects.map(each => [each.key, each.sizeInBytes]))
+      await severalAtOnce(AT_ONCE, segments, async segment => {
+        const faults = await this.#faultsOf(folder, segment, sizes)
+        if (checked.faulty.length >= PROBLEMS_MAX) checked.moreFaults += faults.length
+        else if (faults.length > 0) checked.faulty.push({ part: segment, faults })
+        checked.segments++
+        checked.sizeInBytes += segment.sizeInBytes
+      })
+      const named = new Set([...log.lists, ...segments].map(each => each.id))
+      const unnamed = objects.filter(each => !named.has(each.id) && !isInUnreadable(unreadable, each))
+      addLeftovers(
+        leftovers,
+        unnamed.filter(each => isGarbageOf(log, each))
+      )
+    }
+    for (const { list, error } of lists) checked.faulty.push({ part: list, faults: [faultOf(error)] })
+    return checked
   }
 
   async #faultsOf(folder: string, segment: RemoteSegment, sizes: ReadonlyMap<string, number>): Promise<Fault[]> {
@@ -294,9 +333,13 @@ class Verification {
         return { value: await this.#reads.run(read) }
       } catch (error) {
         if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
-        const kind = error instanceof MissingObject ? 'missing' : 'damaged'
-        if (attempt === 2) return { fault: { kind, message: error.message } }
+        if (attempt === 2) return { fault: faultOf(error) }
       }
     }
   }
+}
+
+function addLeftovers(leftovers: Leftovers, objects: readonly ListedObject[]): void {
+  leftovers.objects += objects.length
+  for (const each of objects) leftovers.sizeInBytes += each.sizeInBytes
 }

@@ -1,10 +1,12 @@
-// Limits what one broker uploads: the rate (KIP-956), the partitions that are worked on, and the objects in memory.
+// Limits what one broker uploads: the rate (KIP-956), the partitions that are worked on, and the objects and listings in memory.
 import { Limiter } from '../../../storage/files/limiter.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import { ByteLimit } from '../../quotas/replication.ts'
 import type { Clock } from '../../runtime/clock.ts'
 
 const COPIERS = 'remote.log.manager.copier.thread.pool.size'
+const SWEEPS_AT_ONCE = 4
+const COMPARISONS_AT_ONCE = 16
 /** The time of a smaller request says little about the link. */
 const MEASURED_BYTES_MIN = 256 * 1024
 const MEASUREMENT_VALID_MS = 10 * 60_000
@@ -14,6 +16,10 @@ export class CopyLimit {
   readonly objects = new Limiter(() => this.#objectsAtOnce)
   readonly uploads = new Limiter(() => this.#config.get(COPIERS))
   readonly deletions = new Limiter(() => this.#config.get('remote.log.manager.expiration.thread.pool.size'))
+  /** Apart from the deletions, because an upload waits for the expiry before it. */
+  readonly sweeps = new Limiter(SWEEPS_AT_ONCE)
+  /** For restores and verifications. Each comparison of a folder holds a few megabytes, however many commands run. */
+  readonly comparisons = new Limiter(COMPARISONS_AT_ONCE)
   /** Grows while any upload reads records, or waits for the rate. */
   activity = 0
   readonly #config: BrokerConfig

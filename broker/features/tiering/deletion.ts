@@ -5,6 +5,7 @@ import type { Uuid } from '../../../protocol/types.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import { existsOrIsSoftDeleted } from '../../../replication/metadata/soft-deleted-topics.ts'
 import { storeDeletionOf } from '../../../replication/metadata/store-deletions.ts'
+import { isIndexKey } from '../../../storage/remote/keys.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 import type { StoreAccess } from './ports.ts'
 
@@ -33,8 +34,7 @@ export async function deleteFromStore(
 ): Promise<void> {
   if (keys.length === 0 || !(await stillHolds(reason, keys))) return
   // Indexes go first, so that a segment with an index is whole at any time.
-  const isIndex = (key: string): boolean => key.endsWith('.index')
-  for (const part of [keys.filter(isIndex), keys.filter(key => !isIndex(key))]) {
+  for (const part of [keys.filter(isIndexKey), keys.filter(key => !isIndexKey(key))]) {
     if (part.length > 0) await store.deleteObjects(part)
   }
 }

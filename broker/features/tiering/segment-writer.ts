@@ -1,14 +1,16 @@
 // Writes the folder of one partition in the store, during one leadership of this broker: the remote log of a tiered
 // partition, or the copy of any other one. The order is always the same: upload, confirm the owner, commit the entry,
-// and only then delete what the entry does not name. The caller takes one step at a time.
+// and only then delete what the entry does not name. The caller takes one step at a time, but a sweep may
+// run beside them.
 import assert from 'node:assert/strict'
 import { formatRemoteLog, type RemoteLog, type RemoteSegment, rangesOf } from '../../../protocol/cluster/remote-log.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { LeaderEpoch, Offset } from '../../../protocol/types.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
 import { lastSnapshotNumber, type PartitionId, resourceOf } from '../../../replication/metadata/store-state.ts'
-import { garbageIn } from '../../../storage/remote/garbage.ts'
+import { isGarbageOf, unnamedObjects } from '../../../storage/remote/garbage.ts'
 import { newObjectId, parseObjectName } from '../../../storage/remote/keys.ts'
+import { objectsIn } from '../../../storage/remote/listings.ts'
 import { type ListLimits, withSegments } from '../../../storage/remote/remote-log-changes.ts'
 import { SegmentUpload } from '../../../storage/remote/upload.ts'
 import type { ObjectStore } from '../../../storage/store/store.ts'
@@ -162,14 +164,30 @@ export class SegmentWriter {
     return lastSnapshotNumber(this.#parts.metadata.image) > 0
   }
 
-  /** Deletes all garbage in the folder, or makes it garbage for the history. Returns false if another sweep is needed. */
-  async sweep(store: ObjectStore, committed: RemoteLog): Promise<boolean> {
-    const { keys, hasUnfinished } = await garbageIn(store, this.folder, committed)
-    await this.delete(store, committed, keys)
-    if (this.#unfinished?.options.name.sequence === committed.sequence + 1) return false
-    // No upload of this leader is under way, so they are of an attempt that has failed. The next sequence makes them garbage.
-    if (hasUnfinished) await this.commit(committed, { ...committed, sequence: committed.sequence + 1 })
-    return !hasUnfinished
+  /** Deletes the garbage in the folder, unless the history does. Returns the ids of the objects that were written for
+   *  the next sequence, other than those of this writer's present upload. */
+  async sweep(store: ObjectStore, committed: RemoteLog): Promise<Set<string>> {
+    const place = { store, folder: this.folder }
+    const deletes = !this.#keepsHistory
+    const uncommitted = new Set<string>()
+    for await (const objects of deletes ? unnamedObjects(place, committed) : objectsIn(place, committed.endOffset)) {
+      this.checkLed()
+      for (const { id, sequence } of objects) if (sequence === committed.sequence + 1) uncommitted.add(id)
+      const keys = objects.filter(each => isGarbageOf(committed, each)).map(each => each.key)
+      if (deletes) await this.delete(store, committed, keys)
+    }
+    uncommitted.delete(this.#unfinished?.options.name.id ?? '')
+    return uncommitted
+  }
+
+  /** Whether an upload is under way, or will be resumed. */
+  get isUploading(): boolean {
+    return this.#unfinished !== null
+  }
+
+  /** Turns what failed attempts have written for the next sequence into garbage. */
+  async skipSequence(committed: RemoteLog): Promise<void> {
+    await this.commit(committed, { ...committed, sequence: committed.sequence + 1 })
   }
 
   /** Deletes objects that `committed` does not name. */

@@ -88,8 +88,8 @@ export class SimStore {
         return delivered(client.put(key, pieces))
       },
       get: (key, range) => delivered(client.get(key, range)),
-      async *list(folder) {
-        const pages = client.list(folder)
+      async *list(folder, after) {
+        const pages = client.list(folder, after)
         for (let page = await delivered(pages.next()); !page.done; page = await delivered(pages.next()))
           yield page.value
       },

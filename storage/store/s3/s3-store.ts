@@ -65,14 +65,20 @@ export class S3Store implements ObjectStore {
     }))
   }
 
-  async *list(folder: string): AsyncGenerator<readonly StoreEntry[]> {
+  async *list(folder: string, after = ''): AsyncGenerator<readonly StoreEntry[]> {
     const prefix = this.#prefix + folder
+    const start: Record<string, string> = after === '' ? {} : { 'start-after': prefix + after }
     let token: string | null = null
     do {
       const from: string | null = token
       const page: Page = await this.#send(`list ${folder || 'its content'}`, () => ({
         method: 'GET',
-        query: { 'list-type': '2', delimiter: '/', prefix, ...(from !== null && { 'continuation-token': from }) },
+        query: {
+          'list-type': '2',
+          delimiter: '/',
+          prefix,
+          ...(from === null ? start : { 'continuation-token': from })
+        },
         read: ({ status, body }) => (status === 200 ? pageIn(body.toString(), prefix, from) : undefined)
       }))
       yield page.entries
@@ -149,7 +155,9 @@ function pageIn(xml: string, prefix: string, usedToken: string | null): Page | u
   const add = (key: string, sizeInBytes: number | null): void => {
     if (!key.startsWith(prefix)) throw storeFailure('the listing has keys that were not asked for')
     // Consoles make an empty object with the name of each folder.
-    if (key.length > prefix.length) entries.push({ name: key.slice(prefix.length).replace(/\/$/, ''), sizeInBytes })
+    if (key.length === prefix.length) return
+    // A slice of the page would keep the whole page in memory.
+    entries.push({ name: Buffer.from(key.slice(prefix.length).replace(/\/$/, '')).toString(), sizeInBytes })
   }
   for (const each of elementsOf(xml, 'Contents')) {
     const key = textOf(each, 'Key')

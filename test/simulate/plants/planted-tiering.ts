@@ -41,7 +41,7 @@ const BUGS: readonly Plant[] = [
   {
     name: 'tiering: the objects of failed uploads are never deleted (KAFKA-17428)',
     expected: ['store-settles'],
-    changes: one(UPLOADS, '!this.remote.isLed || !this.remote.mayHaveGarbage', 'true'),
+    changes: one(UPLOADS, 'if (this.remote.mayHaveGarbage)', 'if (false)'),
     kinds: ['store-late-writes', 'store-lost-answers']
   },
   {

@@ -8,11 +8,19 @@ import {
   type RemoteSegment,
   remoteBytesOf
 } from '../../../protocol/cluster/remote-log.ts'
-import { garbageIn } from '../../../storage/remote/garbage.ts'
-import { dataKey, indexKey, listKey, newObjectId, parseObjectName } from '../../../storage/remote/keys.ts'
-import { listAround, withSegments, withStart } from '../../../storage/remote/remote-log-changes.ts'
-import { readList, segmentsOf } from '../../../storage/remote/segment-lists.ts'
+import { isGarbageOf, keysOf, unnamedObjects } from '../../../storage/remote/garbage.ts'
+import { indexKey, listKey, newObjectId, parseObjectName } from '../../../storage/remote/keys.ts'
+import { compareWithListing } from '../../../storage/remote/listings.ts'
+import {
+  partsAround,
+  withPagesOfSegments,
+  withSegments,
+  withStart
+} from '../../../storage/remote/remote-log-changes.ts'
+import { forgetPages, readList, segmentAt, segmentsOf } from '../../../storage/remote/segment-lists.ts'
+import { batchesOf } from '../../../storage/store/calls.ts'
 import { MemoryStore } from '../../../storage/store/memory-store.ts'
+import type { ObjectStore } from '../../../storage/store/store.ts'
 import { type SeededRandom, seededRandom } from '../../harness/random.ts'
 
 const folder = 'topics/t/0/'
@@ -39,6 +47,25 @@ async function allOf(store: MemoryStore, log: RemoteLog): Promise<RemoteSegment[
   return all
 }
 
+async function garbageIn(store: MemoryStore, log: RemoteLog): Promise<string[]> {
+  const unnamed = (await Array.fromAsync(unnamedObjects({ store, folder }, log))).flat()
+  return unnamed.flatMap(each => (isGarbageOf(log, each) ? each.key : [])).sort()
+}
+
+/** A log with three lists of several pages each, and without the objects of its segments. */
+async function largeLog(count: number) {
+  const random = seededRandom()
+  const store = new MemoryStore({ clock, random })
+  const place = { store, folder, random, limits: { inlineMax: 12, listSegments: 1000, listsMax: 3 } }
+  const model = segmentsAfter(NO_REMOTE_LOG, count, random)
+  async function* pages() {
+    yield* batchesOf(model, 700)
+  }
+  const log = await withPagesOfSegments(place, NO_REMOTE_LOG, { count, pages: pages() }, NEWEST)
+  await store.deleteObjects(await garbageIn(store, log))
+  return { random, store, model, log }
+}
+
 test('a remote log has the segments of its model, also after its garbage is deleted', async t => {
   for (let seed = 1; seed <= 20; seed++) {
     const random = seededRandom(seed)
@@ -54,13 +81,12 @@ test('a remote log has the segments of its model, also after its garbage is dele
         model.push(...added)
       } else {
         const start = log.startOffset + random.below(1 + ((log.endOffset - log.startOffset + 3) >> random.below(4)))
-        const cut = listAround(log, start)
-        log = withStart(log, start, cut ? await readList(store, folder, cut) : [])
+        log = withStart(log, start, await partsAround(store, folder, log, start))
         model = model.filter(each => each.endOffset > start)
       }
       log = parseRemoteLog(formatRemoteLog(log))
       mostLists = Math.max(mostLists, log.lists.length)
-      await store.deleteObjects((await garbageIn(store, folder, log)).keys)
+      await store.deleteObjects(await garbageIn(store, log))
     }
     const bytes = model.reduce((sum, each) => sum + each.sizeInBytes, 0)
     t.strictSame(
@@ -85,10 +111,83 @@ test('garbage is what was written for this sequence or an earlier one, and is no
   const [lost] = segmentsAfter(NO_REMOTE_LOG, 1, random)
   const [named] = segmentsAfter(NO_REMOTE_LOG, 1, random)
   const log = await withSegments({ store, folder, random }, NO_REMOTE_LOG, [named!], NEWEST)
-  const keysOf = (segment: RemoteSegment): string[] => [dataKey(folder, segment, 0), indexKey(folder, segment)]
-  for (const key of [...keysOf(lost!), ...keysOf(named!), `${folder}notes.txt`]) await store.put(key, [])
-  const found = await garbageIn(store, folder, log)
-  t.strictSame([found.keys.sort(), found.hasUnfinished], [keysOf(lost!).sort(), false])
-  t.strictSame(await garbageIn(store, folder, NO_REMOTE_LOG), { keys: [], hasUnfinished: true })
-  t.strictSame(parseObjectName(indexKey('', named!)), { kind: 'index', sequence: 1, id: named!.id, segment: named })
+  for (const key of [...keysOf(folder, [lost!, named!]), `${folder}notes.txt`]) await store.put(key, [])
+  t.strictSame(await garbageIn(store, log), keysOf(folder, [lost!]).sort())
+  t.strictSame(await garbageIn(store, NO_REMOTE_LOG), [])
+  t.strictSame(parseObjectName(indexKey('', named!)), {
+    kind: 'index',
+    baseOffset: 0,
+    sequence: 1,
+    id: named!.id,
+    segment: named
+  })
+})
+
+test('a large list is one JSON document, and is read and trimmed in pages', async t => {
+  const { random, store, model, ...large } = await largeLog(45_000)
+  let { log } = large
+  const json = `${store.objects.get(listKey(folder, log.lists[0]!))}`.replace(/^.*\n/, '')
+  t.equal(JSON.parse(json).segments.length, log.lists[0]!.count, 'as the last release reads it')
+  t.ok(log.lists[0]!.count > 15_000 && (await readList(store, folder, log.lists[0]!)).length < 3000)
+  for (let step = 0; step < 12; step++) {
+    const start = log.startOffset + random.below(step % 2 === 0 ? 20_000 : 10)
+    log = withStart(log, start, await partsAround(store, folder, log, start))
+    const left = model.filter(each => each.endOffset > start)
+    const wanted = left[random.below(left.length)]!
+    t.strictSame(
+      [(await allOf(store, log)).map(each => each.id).join(), remoteBytesOf(log)],
+      [left.map(each => each.id).join(), left.reduce((sum, each) => sum + each.sizeInBytes, 0)]
+    )
+    t.strictSame(await segmentAt(store, folder, log, wanted.endOffset - 1), wanted)
+  }
+})
+
+test('a wrong bit anywhere in a large list is a failure, and never a wrong segment', async t => {
+  const { random, store, log } = await largeLog(6000)
+  const [list] = log.lists
+  const bytes = store.objects.get(listKey(folder, list!))!
+  const read = () => Array.fromAsync(segmentsOf(store, folder, { lists: [list!], segments: [] }))
+  const positions = [7, 20, 30, 50, bytes.length - 1, ...Array.from({ length: 20 }, () => random.below(bytes.length))]
+  for (const position of positions) {
+    forgetPages(store, folder, list!)
+    bytes[position]! ^= 1
+    await t.rejects(read(), { code: 'ERR_REMOTE_CORRUPT' }, `byte ${position}`)
+    bytes[position]! ^= 1
+  }
+  await read()
+  bytes[bytes.length - 10]! ^= 1
+  await t.rejects(read(), { code: 'ERR_REMOTE_CORRUPT' }, 'also after its pages are known')
+})
+
+test('a sweep finds the garbage at both ends of a long log, and does not list its middle', async t => {
+  const { store, model, ...large } = await largeLog(8000)
+  const start = model[700]!.baseOffset
+  const log = withStart(large.log, start, await partsAround(store, folder, large.log, start))
+  const failed = [model.at(-1000)!, model.at(-1)!].map(each => ({ ...each, id: 'f'.repeat(16) }))
+  for (const key of keysOf(folder, [...model, ...failed])) store.objects.set(key, Buffer.alloc(1))
+  const before = store.requests.list
+  t.strictSame(await garbageIn(store, log), keysOf(folder, [...model.slice(0, 700), ...failed]).sort())
+  t.equal(store.requests.list - before, 6)
+})
+
+test('a comparison has each segment with its objects, in whatever order the server lists', async t => {
+  const { store, model, log, random } = await largeLog(3000)
+  const missing = [model[0]!, ...model.slice(900, 2100), model.at(-1)!].map(each => indexKey(folder, each))
+  for (const key of keysOf(folder, model)) store.objects.set(key, Buffer.alloc(1))
+  await store.deleteObjects(missing)
+  const entries = (await Array.fromAsync(store.list(folder))).flat()
+  const shuffled = entries.map(entry => ({ entry, place: random.below(1e9) })).sort((a, b) => a.place - b.place)
+  async function* list() {
+    for (const page of batchesOf(shuffled, 1000)) yield page.map(each => each.entry)
+  }
+  const unordered = { url: store.url, get: store.get.bind(store), list } as unknown as ObjectStore
+  for (const each of [store, unordered]) {
+    const found = await compareWithListing({ store: each, folder }, log, 0, async comparisons =>
+      (await Array.fromAsync(comparisons)).flatMap(({ segments, objects }) => {
+        const keys = new Set(objects.map(object => object.key))
+        return keysOf(folder, segments).filter(key => !keys.has(key))
+      })
+    )
+    t.strictSame(found, missing)
+  }
 })

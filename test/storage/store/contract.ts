@@ -3,9 +3,10 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import type { ObjectStore } from '../../../storage/store/store.ts'
 
-export async function listed(store: ObjectStore, folder: string): Promise<string[]> {
+export async function listed(store: ObjectStore, folder: string, after?: string): Promise<string[]> {
   const lines: string[] = []
-  for await (const page of store.list(folder)) lines.push(...page.map(each => `${each.name} ${each.sizeInBytes}`))
+  for await (const page of store.list(folder, after))
+    lines.push(...page.map(each => `${each.name} ${each.sizeInBytes}`))
   return lines.sort()
 }
 
@@ -40,6 +41,8 @@ export async function checkContract(store: ObjectStore, manyKeys: number): Promi
   for (let from = 0; from < manyKeys; from += 25)
     await Promise.all(names.slice(from, from + 25).map(name => store.put(`many/${name}`, [Buffer.from('xy')])))
   assert.deepEqual(await listed(store, 'many/'), names.map(name => `${name} 2`).sort())
+  const later = (await listed(store, 'many/', 'k2')).filter(line => line > 'k2 2')
+  assert.deepEqual(later, names.flatMap(name => (name > 'k2' ? `${name} 2` : [])).sort())
   await store.deleteObjects([])
   await store.deleteObjects(['a/none'])
   await store.deleteObjects(['ab'])

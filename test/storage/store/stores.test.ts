@@ -4,6 +4,8 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import { type Test, test } from 'tap'
 import type { OpenOptions } from '../../../broker/features/tiering/access/open-store.ts'
+import { ascending } from '../../../storage/store/ascending.ts'
+import { batchesOf } from '../../../storage/store/calls.ts'
 import { MemoryStore } from '../../../storage/store/memory-store.ts'
 import { RealTurnsClock, SimulatedClock } from '../../harness/clock.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
@@ -110,4 +112,21 @@ test('calls on a hanging mount end in time and leave threads for others', {
   t.equal(await store.get('none'), null, 'it works again when the mount does')
   fs.unlinkSync(pipe)
   fs.closeSync(writer)
+})
+
+test('a listing in any order is sorted in several passes', async t => {
+  const random = seededRandom()
+  const names = [...new Set(Array.from({ length: 500 }, () => String(random.below(1000))))]
+  async function* list() {
+    yield* batchesOf(
+      names.map(name => ({ name })),
+      7
+    )
+  }
+  const parts = await Array.fromAsync(ascending(list, '3', 20))
+  t.strictSame(
+    parts.flat().map(each => each.name),
+    names.filter(name => name > '3').sort()
+  )
+  t.ok(parts.every(each => each.length < 40))
 })

@@ -22,7 +22,7 @@ import {
 } from '../../../../replication/metadata/store-state.ts'
 import { severalAtOnce } from '../../../../storage/files/limiter.ts'
 import { expiryMs, latestMs } from '../../../../storage/files/storage-clock.ts'
-import { namesIn } from '../../../../storage/remote/garbage.ts'
+import { isIndexKey } from '../../../../storage/remote/keys.ts'
 import { mayHaveRecordsOf, packWithout } from '../../../../storage/remote/packs.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import { deleteFromStore } from '../../tiering/deletion.ts'
@@ -191,8 +191,17 @@ export class DeletedTopics {
   }
 }
 
+/** A page at a time. An index comes in the page of its data objects or an earlier one, although its name follows theirs. */
 async function* keysBelow(store: ObjectStore, folder: string): AsyncGenerator<string[]> {
-  const { folders, objects } = await namesIn(store, folder)
-  for (const name of folders) yield* keysBelow(store, `${folder}${name}/`)
-  yield objects.map(name => folder + name)
+  let waiting: string[] = []
+  for await (const page of store.list(folder)) {
+    const keys: string[] = []
+    for (const { name, sizeInBytes } of page) {
+      if (sizeInBytes === null) yield* keysBelow(store, `${folder}${name}/`)
+      else keys.push(folder + name)
+    }
+    yield [...waiting, ...keys.filter(isIndexKey)]
+    waiting = keys.filter(key => !isIndexKey(key))
+  }
+  yield waiting
 }

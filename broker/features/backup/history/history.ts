@@ -6,7 +6,8 @@ import type { TimestampMs } from '../../../../protocol/types.ts'
 import { HISTORY, lastSnapshotNumber, OF_CLUSTER } from '../../../../replication/metadata/store-state.ts'
 import { severalAtOnce } from '../../../../storage/files/limiter.ts'
 import { expiryMs, latestMs } from '../../../../storage/files/storage-clock.ts'
-import { garbageIn, namesIn } from '../../../../storage/remote/garbage.ts'
+import { isGarbageOf, unnamedObjects } from '../../../../storage/remote/garbage.ts'
+import { namesIn } from '../../../../storage/remote/listings.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import type { BrokerConfig } from '../../../config/config.ts'
 import { deleteFromStore } from '../../tiering/deletion.ts'
@@ -135,7 +136,7 @@ export class History {
     )
   }
 
-  /** Lists a folder if its entry has dropped objects, and otherwise once in the history's length, for failed uploads. */
+  /** Sweeps a folder if its entry has dropped objects, and otherwise once in the history's length, for failed uploads. */
   async #sweepFolders(store: ObjectStore, snapshot: BackupSnapshot): Promise<void> {
     const { clock, config, metadata } = this.#o
     if (
@@ -146,7 +147,7 @@ export class History {
       this.#sweptAllMs = clock.monotonicMs()
     }
     const swept = new Map<string, string>()
-    let keys: string[] = []
+    const keys: string[] = []
     const partitions = [...snapshot.partitions.values()].filter(each => metadata.image.topicsById.has(each.topicId))
     await severalAtOnce(FOLDERS_AT_ONCE, partitions, async saved => {
       for (const kind of KINDS.filter(each => saved.entries[each] !== null)) {
@@ -155,14 +156,16 @@ export class History {
         const [first] = rangesOf(entry)
         const beginning = [first?.id ?? entry.sequence, first?.baseOffset, ...entry.lists.map(each => each.id)].join()
         try {
-          const garbage = this.#swept.get(folder) === beginning ? [] : (await garbageIn(store, folder, entry)).keys
-          keys = keys.concat(garbage)
+          const isSwept = this.#swept.get(folder) === beginning
+          for await (const objects of isSwept ? [] : unnamedObjects({ store, folder }, entry)) {
+            for (const each of objects) if (isGarbageOf(entry, each)) keys.push(each.key)
+            if (keys.length >= KEYS_AT_ONCE) await this.#delete(store, keys.splice(0))
+          }
           swept.set(folder, beginning)
         } catch (error) {
           // Without its list, nothing in the folder is known to be garbage. `moldau store verify` names the list.
           if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
         }
-        if (keys.length >= KEYS_AT_ONCE) await this.#delete(store, keys.splice(0))
       }
     })
     await this.#delete(store, keys)

@@ -4,12 +4,13 @@
 import assert from 'node:assert/strict'
 import type { RemoteSegment } from '../../../../protocol/cluster/remote-log.ts'
 import type { Offset } from '../../../../protocol/types.ts'
+import type { ListedObject } from '../../../../storage/remote/listings.ts'
 import type { Bounds } from '../stored/cluster.ts'
-import type { ListedObject } from '../stored/objects.ts'
+import type { Run } from './runs.ts'
 
 export interface Chain {
   /** Oldest first, without gap or overlap. */
-  readonly segments: readonly RemoteSegment[]
+  readonly runs: readonly Run[]
   readonly startOffset: Offset
   readonly endOffset: Offset
   /** Offsets that the store had at the time of the back-up, and lacks. */
@@ -19,7 +20,7 @@ export interface Chain {
 export const NO_BOUNDS: Bounds = [0, 0, 0]
 
 /** Newest first. Of two attempts for one sequence, the one with more records. */
-function byAge(a: RemoteSegment, b: RemoteSegment): number {
+export function byAge({ last: a }: Run, { last: b }: Run): number {
   return (
     b.uploaderEpoch - a.uploaderEpoch ||
     b.sequence - a.sequence ||
@@ -28,43 +29,46 @@ function byAge(a: RemoteSegment, b: RemoteSegment): number {
   )
 }
 
-/** The segments whose index and data objects all exist, newest first. */
+/** The segments whose index and data objects all exist, in the order of the objects. */
 export function wholeSegments(objects: readonly ListedObject[]): RemoteSegment[] {
   const data = new Map<string, { count: number; bytes: number }>()
   for (const { kind, id, sizeInBytes } of objects) {
+    if (kind !== 'data') continue
     const { count, bytes } = data.get(id) ?? { count: 0, bytes: 0 }
-    if (kind === 'data') data.set(id, { count: count + 1, bytes: bytes + sizeInBytes })
+    data.set(id, { count: count + 1, bytes: bytes + sizeInBytes })
   }
   const isWhole = ({ id, objects, sizeInBytes }: RemoteSegment): boolean =>
     data.get(id)?.count === objects && data.get(id)!.bytes >= sizeInBytes
-  return objects.flatMap(each => (each.kind === 'index' && isWhole(each.segment) ? [each.segment] : [])).sort(byAge)
+  return objects.flatMap(each => (each.kind === 'index' && isWhole(each.segment) ? [each.segment] : []))
 }
 
-/** `whole` is newest first. */
-export function chainOf(whole: readonly RemoteSegment[], [sequence, start, end]: Bounds): Chain {
-  // What an entry without segments has left behind is garbage, whatever its offsets are.
-  const usable = whole.filter(each => each.sequence > sequence || (start < end && each.endOffset > start))
-  const byEnd = new Map<Offset, RemoteSegment[]>()
-  for (const each of usable) byEnd.set(each.endOffset, [...(byEnd.get(each.endOffset) ?? []), each])
-  const segments: RemoteSegment[] = []
+/** What an entry without segments has left behind is garbage, whatever its offsets are. */
+export function isUsable(segment: RemoteSegment, [sequence, start, end]: Bounds): boolean {
+  return segment.sequence > sequence || (start < end && segment.endOffset > start)
+}
+
+/** `usable` is newest first. */
+export function chainOf(usable: readonly Run[], [sequence, start, end]: Bounds): Chain {
+  const byEnd = Map.groupBy(usable, each => each.last.endOffset)
+  const runs: Run[] = []
   for (let next = usable[0]; next !== undefined;) {
-    const { baseOffset, sequence: before } = next
-    segments.push(next)
-    next = baseOffset > start ? byEnd.get(baseOffset)?.find(each => each.sequence < before) : undefined
+    const { baseOffset, sequence: before } = next.first
+    runs.push(next)
+    next = baseOffset > start ? byEnd.get(baseOffset)?.find(each => each.last.sequence < before) : undefined
   }
-  segments.reverse()
-  const first = segments[0]
-  const last = segments.at(-1)
-  if (!first || !last) return { segments, startOffset: end, endOffset: end, lost: start < end ? [[start, end]] : [] }
+  runs.reverse()
+  const first = runs[0]?.first
+  const last = runs.at(-1)?.last
+  if (!first || !last) return { runs, startOffset: end, endOffset: end, lost: start < end ? [[start, end]] : [] }
   const lost: Chain['lost'][number][] = []
-  const hasOlder = usable.some(each => each.endOffset < first.baseOffset && each.sequence < first.sequence)
+  const hasOlder = usable.some(each => each.first.endOffset < first.baseOffset && each.first.sequence < first.sequence)
   if (first.baseOffset > start && (hasOlder || start < end)) lost.push([start, first.baseOffset])
   if (last.endOffset < end && last.sequence <= sequence) lost.push([last.endOffset, end])
   // After an unclean election, a compacted partition may end below its earlier start.
   const startOffset = start < first.endOffset ? Math.max(start, first.baseOffset) : first.baseOffset
   assert(
-    segments.every((each, at) => at === 0 || each.baseOffset === segments[at - 1]!.endOffset),
+    runs.every((each, at) => at === 0 || each.first.baseOffset === runs[at - 1]!.last.endOffset),
     'the chain has no gap and no overlap, whatever the store has'
   )
-  return { segments, startOffset, endOffset: last.endOffset, lost }
+  return { runs, startOffset, endOffset: last.endOffset, lost }
 }

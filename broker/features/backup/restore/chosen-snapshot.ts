@@ -4,6 +4,9 @@ import type { TimestampMs } from '../../../../protocol/types.ts'
 import { STORE_STATE } from '../../../../replication/metadata/feature-state.ts'
 import type { MetadataImage } from '../../../../replication/metadata/image.ts'
 import { HISTORY, OF_CLUSTER, restoreOf } from '../../../../replication/metadata/store-state.ts'
+import { severalAtOnce } from '../../../../storage/files/limiter.ts'
+import { noneIfCorrupt } from '../../../../storage/remote/documents.ts'
+import { hasObject } from '../../../../storage/remote/listings.ts'
 import type { PackExtent } from '../../../../storage/remote/packs.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import { entriesIn } from '../stored/folders.ts'
@@ -18,6 +21,8 @@ import {
   type SnapshotName,
   snapshotKey
 } from '../stored/snapshots.ts'
+
+const PACKS_AT_ONCE = 16
 
 export interface ChosenSnapshot extends BackupSnapshot {
   /** The sizes of the packs that the store has, by their names. */
@@ -72,12 +77,12 @@ export function choiceOfRestore(image: MetadataImage): RestoreChoice {
 }
 
 export async function openSnapshot(store: ObjectStore, name: SnapshotName): Promise<ChosenSnapshot> {
-  const snapshot = await readSnapshot(store, name).catch(error => {
-    // Bytes may also be damaged on their way.
-    if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
-    return readSnapshot(store, name)
-  })
-  return { ...snapshot, packs: await packsOf(store, name) }
+  return { ...(await readTwice(store, name)), packs: await packsOf(store, name) }
+}
+
+/** Bytes may also be damaged on their way. */
+export async function readTwice(store: ObjectStore, name: SnapshotName): Promise<BackupSnapshot> {
+  return (await readSnapshot(store, name).catch(noneIfCorrupt)) ?? (await readSnapshot(store, name))
 }
 
 export async function packsOf(store: ObjectStore, series: Series): Promise<ChosenSnapshot['packs']> {
@@ -101,10 +106,18 @@ export async function firstReadable(
   return { snapshot: null, damages }
 }
 
-/** Whether the snapshot can be read, and all its packs exist with their sizes. */
+/** Whether the snapshot can be read, and all its packs exist with their sizes. The next snapshot waits for this, so the
+ *  packs of the whole history are not listed. */
 export async function isWhole(store: ObjectStore, name: SnapshotName): Promise<boolean> {
-  const { snapshot } = await firstReadable(store, [name])
-  return snapshot !== null && [...extentsOfSnapshot(snapshot)].every(each => hasExtent(snapshot, each))
+  const snapshot = await readTwice(store, name).catch(noneIfCorrupt)
+  if (snapshot === null) return false
+  const sizes = new Map<string, number>()
+  for (const { pack, position, length } of extentsOfSnapshot(snapshot))
+    sizes.set(pack, Math.max(sizes.get(pack) ?? 0, position + length))
+  const found = await severalAtOnce(PACKS_AT_ONCE, [...sizes], ([pack, size]) =>
+    hasObject(store, packsFolder(name) + pack, size)
+  )
+  return !found.includes(false)
 }
 
 export function hasExtent({ packs }: Pick<ChosenSnapshot, 'packs'>, { pack, position, length }: PackExtent): boolean {

@@ -10,7 +10,7 @@ import { restoredOf, restoreOf } from '../../../../replication/metadata/store-st
 import { Limiter } from '../../../../storage/files/limiter.ts'
 import type { Log } from '../../../../storage/log/log.ts'
 import { type Chunk, readExtents, readIndex, type SegmentIndex } from '../../../../storage/remote/segment-index.ts'
-import { segmentsOf } from '../../../../storage/remote/segment-lists.ts'
+import { segmentAt, segmentsOf } from '../../../../storage/remote/segment-lists.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import type { Partition } from '../../../partitions/partition/partition.ts'
 import type { Attempt, Preparation } from '../../../partitions/preparations.ts'
@@ -101,16 +101,15 @@ export class Filling implements Preparation {
       startOffset: copy.startOffset,
       acceptsLosses: copy.acceptsLosses ?? this.#restore?.acceptsLosses ?? false
     }
-    const segments: RemoteSegment[] = []
-    for await (const some of segmentsOf(store, folder, copy)) segments.push(...some)
-    for (const segment of this.#lacksBatches(partition, copy) ? segments : [])
-      if (segment.endOffset > partition.logEndOffset) await this.#appendSegment(task, segment)
+    const lacksBatches = this.#lacksBatches(partition, copy)
+    for await (const segments of lacksBatches ? segmentsOf(store, folder, copy, partition.logEndOffset) : [])
+      for (const segment of segments) await this.#appendSegment(task, segment)
     await attempt.change(async log => {
       if (log.logEndOffset < copy.startOffset) await log.truncateFullyAndStartAt(copy.startOffset)
       log.advanceLogStartOffset(copy.startOffset)
       await log.recordLogStart()
     })
-    await this.#endTransactions(task, copy, segments)
+    await this.#endTransactions(task, copy)
     if (task.acceptsLosses && partition.logEndOffset < (copy.fillsUpTo ?? 0)) this.#filled.add(partition)
     this.#o.logger.info({ ...partition.topicPartition, end: partition.logEndOffset }, 'partition-restored')
   }
@@ -136,15 +135,16 @@ export class Filling implements Preparation {
     }
   }
 
-  async #endTransactions(task: Task, copy: Copy, segments: readonly RemoteSegment[]): Promise<void> {
+  async #endTransactions(task: Task, copy: Copy): Promise<void> {
     const { attempt, store, folder } = task
     const nowMs = this.#o.dataClock.nowMs()
-    const indexes = new Map<RemoteSegment, SegmentIndex | null>()
+    const indexes = new Map<string, SegmentIndex | null>()
     const markers: Buffer[] = []
     for (const { currentTxnFirstOffset: first, ...producer } of openTransactions(attempt.partition.log, copy)) {
-      const segment = segments.find(each => each.endOffset > first) ?? segments.at(-1)!
-      if (!indexes.has(segment)) indexes.set(segment, await this.#read(task, () => readIndex(store, folder, segment)))
-      const index = indexes.get(segment)
+      const segment = (await segmentAt(store, folder, copy, first)) ?? copy.segments.at(-1)!
+      if (!indexes.has(segment.id))
+        indexes.set(segment.id, await this.#read(task, () => readIndex(store, folder, segment)))
+      const index = indexes.get(segment.id)
       const commits = index != null && !isAbortedAt(index, producer.producerId, first)
       markers.push(buildMarker({ ...producer, commits }, nowMs))
     }

@@ -1,26 +1,22 @@
 // Finds what a store has of one partition: the segments and the tail that a snapshot names, or the segments of a listing.
-import {
-  NO_REMOTE_LOG,
-  type RemoteList,
-  type RemoteLog,
-  type RemoteSegment
-} from '../../../../protocol/cluster/remote-log.ts'
-import { isFailure } from '../../../../protocol/failure.ts'
+import { NO_REMOTE_LOG, type RemoteLog, type RemoteSegment } from '../../../../protocol/cluster/remote-log.ts'
 import type { LeaderEpoch, Offset, TimestampMs } from '../../../../protocol/types.ts'
 import { type PartitionId, resourceOf } from '../../../../replication/metadata/store-state.ts'
+import { noneIfCorrupt } from '../../../../storage/remote/documents.ts'
 import { readExtents, readIndex, type SegmentIndex } from '../../../../storage/remote/segment-index.ts'
-import { readList } from '../../../../storage/remote/segment-lists.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import type { Bounds } from '../stored/cluster.ts'
 import { folderOf, type Kind } from '../stored/folders.ts'
-import { objectsIn } from '../stored/objects.ts'
 import { type SavedPartition, savedEntry } from '../stored/snapshots.ts'
-import { type Chain, chainOf, NO_BOUNDS, wholeSegments } from './chain.ts'
+import { byAge, type Chain, chainOf, NO_BOUNDS } from './chain.ts'
 import { type ChosenSnapshot, hasExtent } from './chosen-snapshot.ts'
+import { FolderScan, type Scanned, type ScanOptions } from './folder-scan.ts'
+import type { Run } from './runs.ts'
 import { type FoundTail, newestOf, packedPiece } from './tails.ts'
 
 /** What seems lost may have been replaced by a running cluster, or damaged on its way. */
 const ATTEMPTS = 3
+const EMPTY_FOLDER: Scanned = { runs: [], sequence: 0, uploaderEpoch: 0, areListsReadable: false }
 
 export interface FoundPartition extends Chain {
   /** The highest among all objects of the folder. */
@@ -30,6 +26,10 @@ export interface FoundPartition extends Chain {
   readonly newest: Newest | null
   /** The records after `endOffset`. */
   readonly tail: FoundTail | null
+  /** Reads the segments of the runs. Null if the partition was not looked for. */
+  readonly scan: FolderScan | null
+  /** The snapshot's entry, if its lists can be read and the chain has their segments from `startOffset` on. */
+  readonly intactEntry: RemoteLog | null
 }
 
 interface Newest {
@@ -41,7 +41,7 @@ interface Newest {
   readonly batchesEnd: Offset
 }
 
-export interface PartitionSearch {
+export interface PartitionSearch extends Pick<ScanOptions, 'job' | 'limiter' | 'hasExpired'> {
   readonly store: ObjectStore
   readonly kind: Kind
   readonly id: PartitionId
@@ -57,79 +57,54 @@ export const NOTHING: FoundPartition = {
   sequence: 0,
   uploaderEpoch: 0,
   newest: null,
-  tail: null
+  tail: null,
+  scan: null,
+  intactEntry: null
 }
 
-export async function findPartition({
-  store,
-  kind,
-  id,
-  isListed,
-  snapshot,
-  later
-}: PartitionSearch): Promise<FoundPartition> {
+export async function findPartition(search: PartitionSearch): Promise<FoundPartition> {
+  const { store, kind, id, isListed, snapshot, later, job, limiter, hasExpired } = search
   const folder = folderOf(kind, id)
   const inSnapshot = snapshot?.partitions.get(resourceOf(id))
   const saved = inSnapshot?.kind === kind ? inSnapshot : undefined
   const entry = saved ? savedEntry(saved, kind) : NO_REMOTE_LOG
   const ofSnapshot: Bounds = saved ? [entry.sequence, saved.startOffset, saved.tailOffset] : NO_BOUNDS
   const bounds = later !== null && later.bounds[0] > entry.sequence ? later.bounds : ofSnapshot
-  const isNamed = await namedBy(store, folder, entry)
+  const indexOf = (segment: RemoteSegment) => lastIndex(store, folder, segment, kind).catch(noneIfCorrupt)
   const isLater = (each: RemoteSegment): boolean =>
     later !== null && each.sequence > entry.sequence && each.uploaderEpoch < later.epochLimit
+  // After `moldau store claim`, a folder may have uploads of a clone, or of a time that old disks lack. They are older
+  // than the snapshot, which does not name them.
+  const isDoubtful = async (each: RemoteSegment): Promise<boolean> => {
+    if (snapshot === null || snapshot.name.generation === 1) return false
+    if (each.sequence <= bounds[0] && each.endOffset === bounds[2]) return false
+    return ((await indexOf(each))?.uploadedMs ?? Infinity) < snapshot.name.takenMs
+  }
   for (let attempt = 1; ; attempt++) {
-    const objects = isListed ? await objectsIn(store, folder) : []
-    const whole = wholeSegments(objects).filter(each => isNamed(each) || isLater(each))
-    const indexOf = (last: RemoteSegment) => lastIndex(store, folder, last, kind)
-    const isKnown = (each: RemoteSegment): boolean =>
-      isNamed(each) || (each.sequence <= bounds[0] && each.endOffset === bounds[2])
-    const ordered = snapshot ? await withAbandonedLast(whole, snapshot, isKnown, indexOf) : whole
-    const chain = await readableChain(ordered, usable => chainOf(usable, bounds), indexOf)
+    const scan = new FolderScan({ store, folder, job, limiter, entry, bounds, hasExpired, isLater, isDoubtful })
+    const scanned = isListed ? await scan.findRuns() : EMPTY_FOLDER
+    const chain = await readableChain(scan, scanned.runs, bounds, indexOf)
     if (chain.lost.length > 0 && attempt < ATTEMPTS) continue
-    const sequence = objects.reduce((max, each) => Math.max(max, each.sequence), bounds[0])
-    const uploaderEpoch = Math.max(whole[0]?.uploaderEpoch ?? 0, saved?.leaderEpoch ?? 0)
-    const found = { ...chain, sequence, uploaderEpoch, tail: null }
+    const namedEnd = chain.runs.findLast(each => each.origin === 'named')?.last.endOffset ?? 0
+    const isIntact = scanned.areListsReadable && namedEnd > (entry.lists.at(-1)?.endOffset ?? Infinity)
+    const found = {
+      ...chain,
+      sequence: Math.max(scanned.sequence, bounds[0]),
+      uploaderEpoch: Math.max(scanned.uploaderEpoch, saved?.leaderEpoch ?? 0),
+      tail: null,
+      scan,
+      intactEntry: isIntact && chain.startOffset >= entry.startOffset ? entry : null
+    }
     return snapshot && saved ? withTail(found, snapshot, saved) : found
   }
 }
 
-/** After `moldau store claim`, a folder may have uploads of a clone, or of a time that old disks lack. They are older than
- *  the snapshot, which does not name them. So is an upload that was under way, and a later segment may need that one. */
-async function withAbandonedLast(
-  whole: readonly RemoteSegment[],
-  { name }: ChosenSnapshot,
-  isKnown: (segment: RemoteSegment) => boolean,
-  indexOf: (segment: RemoteSegment) => Promise<SegmentIndex | null>
-): Promise<readonly RemoteSegment[]> {
-  if (name.generation === 1) return whole
-  const doubtful = new Set<RemoteSegment>()
-  for (const each of whole) {
-    if (!isKnown(each) && ((await indexOf(each))?.uploadedMs ?? Infinity) < name.takenMs) doubtful.add(each)
-  }
-  const others = whole.filter(each => !doubtful.has(each))
-  const reach = others[0]?.baseOffset ?? 0
-  return [...others, ...[...doubtful].filter(each => each.endOffset <= reach)]
-}
-
-/** In the place of a list that cannot be read, every older segment in its range counts. */
-async function namedBy(
-  store: ObjectStore,
-  folder: string,
-  entry: RemoteLog
-): Promise<(segment: RemoteSegment) => boolean> {
-  const ids = new Set(entry.segments.map(each => each.id))
-  const unread: RemoteList[] = []
-  for (const list of entry.lists) {
-    try {
-      for (const { id } of await readList(store, folder, list)) ids.add(id)
-    } catch (error) {
-      if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
-      unread.push(list)
-    }
-  }
-  return ({ id, sequence, baseOffset, endOffset }) =>
-    ids.has(id) ||
-    unread.some(list => sequence <= list.sequence && list.baseOffset <= baseOffset && endOffset <= list.endOffset)
+/** The newest first. A doubtful upload may have been under way during the snapshot, and a later segment may need it. */
+function inOrderOfChoice(runs: readonly Run[]): Run[] {
+  const ordered = runs.toSorted(byAge)
+  const others = ordered.filter(each => each.origin !== 'doubtful')
+  const reach = others[0]?.last.baseOffset ?? 0
+  return [...others, ...ordered.filter(each => each.origin === 'doubtful' && each.last.endOffset <= reach)]
 }
 
 function withTail(found: FoundPartition, snapshot: ChosenSnapshot, saved: SavedPartition): FoundPartition {
@@ -152,16 +127,19 @@ function withTail(found: FoundPartition, snapshot: ChosenSnapshot, saved: SavedP
 
 /** A replica begins its log from the last segment, so a chain cannot end with a damaged one. */
 async function readableChain(
-  whole: readonly RemoteSegment[],
-  chainIn: (usable: readonly RemoteSegment[]) => Chain,
+  scan: FolderScan,
+  runs: readonly Run[],
+  bounds: Bounds,
   indexOf: (last: RemoteSegment) => Promise<SegmentIndex | null>
 ): Promise<Chain & Pick<FoundPartition, 'newest'>> {
-  const wanted = chainIn(whole)
-  for (let usable = whole, chain = wanted; ; chain = chainIn(usable)) {
-    const last = chain.segments.at(-1)
-    const index = last && (await indexOf(last))
+  let usable = inOrderOfChoice(runs)
+  const wanted = chainOf(usable, bounds)
+  for (let chain = wanted; ; chain = chainOf(usable, bounds)) {
+    const last = chain.runs.at(-1)
+    const index = last && (await indexOf(last.last))
     if (index === null) {
-      usable = usable.filter(each => each !== last)
+      scan.excluded.add(last!.last.id)
+      usable = last!.count === 1 ? usable.filter(each => each !== last) : inOrderOfChoice((await scan.findRuns()).runs)
       continue
     }
     const from = last ? chain.endOffset : wanted.startOffset
@@ -174,19 +152,14 @@ async function readableChain(
   }
 }
 
-/** Null if it is damaged, or the producer snapshot that a tiered partition needs is. */
+/** Also checks the producer snapshot, which a tiered partition needs. */
 async function lastIndex(
   store: ObjectStore,
   folder: string,
   segment: RemoteSegment,
   kind: Kind
-): Promise<SegmentIndex | null> {
-  try {
-    const index = await readIndex(store, folder, segment)
-    if (kind === 'tiered') await readExtents(store, folder, segment, [index.producers])
-    return index
-  } catch (error) {
-    if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
-    return null
-  }
+): Promise<SegmentIndex> {
+  const index = await readIndex(store, folder, segment)
+  if (kind === 'tiered') await readExtents(store, folder, segment, [index.producers])
+  return index
 }

@@ -1,11 +1,11 @@
 // Continues a topic of one snapshot with the snapshots after it. They have records that the topic has lost since, and show up to
 // where each group has read without being overtaken by the start of the log.
 import type { PartitionRange } from '../../../../protocol/calls/replacement.ts'
-import { isFailure } from '../../../../protocol/failure.ts'
 import type { Offset, Uuid } from '../../../../protocol/types.ts'
 import type { MetadataImage } from '../../../../replication/metadata/image.ts'
 import { resourceOf } from '../../../../replication/metadata/store-state.ts'
 import { severalAtOnce } from '../../../../storage/files/limiter.ts'
+import { noneIfCorrupt } from '../../../../storage/remote/documents.ts'
 import { readExtents, readIndex } from '../../../../storage/remote/segment-index.ts'
 import { segmentsOf } from '../../../../storage/remote/segment-lists.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
@@ -13,17 +13,19 @@ import type { Job } from '../jobs.ts'
 import { folderOf } from '../stored/folders.ts'
 import type { SavedGroup } from '../stored/groups.ts'
 import { readSnapshot, type SavedPartition, type SnapshotName, savedEntry } from '../stored/snapshots.ts'
-import { type ChosenSnapshot, hasExtent, ownSnapshots, packsOf } from './chosen-snapshot.ts'
+import { type ChosenSnapshot, hasExtent, ownSnapshots, packsOf, readTwice } from './chosen-snapshot.ts'
 import { type FoundPartition, NOTHING } from './found-partition.ts'
 import { type FoundTopic, policiesOf } from './source.ts'
 import { packedPiece, type TailPiece } from './tails.ts'
 
 const AT_ONCE = 8
 
-/** One topic in one snapshot. */
+export type SavedOffsets = Pick<SavedPartition, 'partition' | 'kind' | 'startOffset' | 'endOffset' | 'openFrom'>
+
+/** One topic in one snapshot. The entries and tails of a day's snapshots would not fit into memory. */
 export interface LaterSnapshot extends Pick<ChosenSnapshot, 'name' | 'packs'> {
   readonly compacts: boolean
-  readonly partitions: readonly (SavedPartition | undefined)[]
+  readonly partitions: readonly (SavedOffsets | undefined)[]
   readonly groups: readonly SavedGroup[]
 }
 
@@ -47,9 +49,12 @@ export async function snapshotsAfter(
     const snapshot = await readSnapshot(store, name).catch(noneIfCorrupt)
     const topic = snapshot?.cluster.topics.find(each => each.topicId === topicId)
     if (!snapshot || !topic) return []
-    const partitions = Array.from({ length: topic.partitionCount }, (_, partition) =>
-      snapshot.partitions.get(resourceOf({ topicId, partition }))
-    )
+    const partitions = Array.from({ length: topic.partitionCount }, (_, partition) => {
+      const saved = snapshot.partitions.get(resourceOf({ topicId, partition }))
+      if (saved === undefined) return undefined
+      const { kind, startOffset, endOffset, openFrom } = saved
+      return { partition, kind, startOffset, endOffset, openFrom }
+    })
     const compacts = policiesOf(topic, snapshot.cluster).includes('compact')
     return [{ name, packs, compacts, partitions, groups: groupsOfTopic(snapshot.groups, topicId) }]
   })
@@ -89,45 +94,63 @@ export function lastCertainOffsets(
 
 /** The later records keep their offsets. `gaps` were written and deleted between two snapshots. */
 export async function withLaterRecords(
-  store: ObjectStore,
+  { store, job }: Omit<Search, 'image'>,
   topic: FoundTopic,
   snapshots: readonly LaterSnapshot[]
 ): Promise<{ found: FoundTopic; gaps: PartitionRange[] }> {
+  const { topicId } = topic
   const partitionCount = snapshots.at(-1)?.partitions.length ?? topic.partitionCount
-  const indexes = Array.from({ length: partitionCount }, (_, partition) => partition)
-  const all = await severalAtOnce(AT_ONCE, indexes, partition =>
-    continuePartition(store, partition, topic.partitions[partition] ?? NOTHING, snapshots)
-  )
-  const found = { ...topic, partitionCount, partitions: all.map(each => each.found) }
-  return { found, gaps: all.flatMap(each => each.gaps) }
+  const partitions = Array.from({ length: partitionCount }, (_, partition) => topic.partitions[partition] ?? NOTHING)
+  const gaps: PartitionRange[] = []
+  const wasCompacted = snapshots.some(each => each.compacts)
+  for (const [at, snapshot] of snapshots.entries()) {
+    const needed = [...partitions.keys()].filter(partition => {
+      const saved = snapshot.partitions[partition]
+      if (!saved?.kind) return false
+      // A later snapshot has the same records in fewer pieces.
+      const next = wasCompacted ? undefined : nextWithRecords(snapshots, at, partition)
+      return next === undefined || next.startOffset > Math.max(endOf(partitions[partition]!), saved.startOffset)
+    })
+    if (needed.length === 0) continue
+    job.reached(`reading the snapshot of ${new Date(snapshot.name.takenMs).toISOString()}`)
+    const whole = await readTwice(store, snapshot.name)
+    await severalAtOnce(AT_ONCE, needed, async partition => {
+      const saved = whole.partitions.get(resourceOf({ topicId, partition }))!
+      partitions[partition] = await continuePartition(store, partitions[partition]!, snapshot, saved, gaps)
+    })
+  }
+  return { found: { ...topic, partitionCount, partitions }, gaps: gaps.sort((a, b) => a.partition - b.partition) }
+}
+
+function nextWithRecords(snapshots: readonly LaterSnapshot[], at: number, partition: number): SavedOffsets | undefined {
+  for (let next = at + 1; next < snapshots.length; next++) {
+    const saved = snapshots[next]!.partitions[partition]
+    if (saved?.kind) return saved
+  }
+  return undefined
+}
+
+function endOf({ tail, endOffset }: FoundPartition): Offset {
+  return tail?.pieces.at(-1)?.endOffset ?? endOffset
 }
 
 /** A lost object makes a gap only below the start of a later snapshot, where the topic itself has no records either. */
 async function continuePartition(
   store: ObjectStore,
-  partition: number,
   found: FoundPartition,
-  snapshots: readonly LaterSnapshot[]
-): Promise<{ found: FoundPartition; gaps: PartitionRange[] }> {
-  const gaps: PartitionRange[] = []
-  let { tail } = found
-  const covering = snapshots.filter(each => each.partitions[partition]?.kind)
-  const wasCompacted = snapshots.some(each => each.compacts)
-  for (const [at, snapshot] of covering.entries()) {
-    const saved = snapshot.partitions[partition]!
-    const end = tail?.pieces.at(-1)?.endOffset ?? found.endOffset
-    const next = covering[at + 1]
-    // A later snapshot has the same records in fewer pieces.
-    if (next && !wasCompacted && next.partitions[partition]!.startOffset <= Math.max(end, saved.startOffset)) continue
-    const pieces = await piecesFrom(store, snapshot, saved, Math.max(end, saved.startOffset)).catch(noneIfCorrupt)
-    if (!pieces?.length) continue
-    if (saved.startOffset > end) {
-      gaps.push({ partition, from: end, to: saved.startOffset })
-      pieces[0] = { ...pieces[0]!, followsGap: true }
-    }
-    tail = { snapshot: snapshot.name, from: found.endOffset, pieces: [...(tail?.pieces ?? []), ...pieces] }
+  snapshot: LaterSnapshot,
+  saved: SavedPartition,
+  gaps: PartitionRange[]
+): Promise<FoundPartition> {
+  const end = endOf(found)
+  const pieces = await piecesFrom(store, snapshot, saved, Math.max(end, saved.startOffset)).catch(noneIfCorrupt)
+  if (!pieces?.length) return found
+  if (saved.startOffset > end) {
+    gaps.push({ partition: saved.partition, from: end, to: saved.startOffset })
+    pieces[0] = { ...pieces[0]!, followsGap: true }
   }
-  return { found: { ...found, tail }, gaps }
+  const all = [...(found.tail?.pieces ?? []), ...pieces]
+  return { ...found, tail: { snapshot: snapshot.name, from: found.endOffset, pieces: all } }
 }
 
 async function piecesFrom(
@@ -139,9 +162,9 @@ async function piecesFrom(
   const pieces: TailPiece[] = []
   const folder = folderOf(saved.kind!, saved)
   for await (const segments of from < saved.tailOffset
-    ? segmentsOf(store, folder, savedEntry(saved, saved.kind!))
+    ? segmentsOf(store, folder, savedEntry(saved, saved.kind!), from)
     : []) {
-    for (const segment of segments.filter(each => each.endOffset > from)) {
+    for (const segment of segments) {
       for (const chunk of (await readIndex(store, folder, segment)).chunks)
         pieces.push({ ...chunk, read: async source => (await readExtents(source, folder, segment, [chunk]))[0]! })
     }
@@ -151,9 +174,4 @@ async function piecesFrom(
     pieces.push(packedPiece(snapshot.name, piece))
   }
   return pieces.filter(each => each.endOffset > from)
-}
-
-function noneIfCorrupt(error: unknown): null {
-  if (isFailure(error, 'ERR_REMOTE_CORRUPT')) return null
-  throw error
 }

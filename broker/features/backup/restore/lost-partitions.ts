@@ -5,6 +5,8 @@ import { isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import { resourceOf, storeEntry } from '../../../../replication/metadata/store-state.ts'
 import { Limiter } from '../../../../storage/files/limiter.ts'
+import { keysOf } from '../../../../storage/remote/garbage.ts'
+import { hasObject } from '../../../../storage/remote/listings.ts'
 import { checkRemoteLog, withSegments } from '../../../../storage/remote/remote-log-changes.ts'
 import { readIndex } from '../../../../storage/remote/segment-index.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
@@ -15,7 +17,6 @@ import { BACKUP_ENABLE, BACKUP_INTERVAL, coverageOf } from '../coverage.ts'
 import type { BackupParts } from '../parts.ts'
 import { commitEntry } from '../stored/entry-commit.ts'
 import { type Copy, entryOf, folderOf, type Kind } from '../stored/folders.ts'
-import { objectsIn } from '../stored/objects.ts'
 import { type BackupSnapshot, HAS_TAIL, savedEntry } from '../stored/snapshots.ts'
 import { firstReadable, ownSnapshots } from './chosen-snapshot.ts'
 import { appendOffsets, holdsPositions } from './lost-offsets.ts'
@@ -172,6 +173,6 @@ export class LostPartitions implements Preparation {
 
 /** A copy with an earlier claim may be in another store. */
 async function isInStore(store: ObjectStore, folder: string, { segments }: Copy): Promise<boolean> {
-  const ids = new Set(segments.map(each => each.id))
-  return (await objectsIn(store, folder)).some(each => ids.has(each.id))
+  for (const key of keysOf(folder, segments)) if (await hasObject(store, key)) return true
+  return false
 }

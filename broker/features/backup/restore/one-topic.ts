@@ -12,9 +12,15 @@ import { changeDeletion } from '../history/deleted-topics.ts'
 import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
 import type { SavedCluster } from '../stored/cluster.ts'
-import { purgedTopicIds, readSection, readSnapshotDocument, type SavedPartition } from '../stored/snapshots.ts'
+import { purgedTopicIds, readSection, readSnapshotDocument } from '../stored/snapshots.ts'
 import { type ChosenSnapshot, isInHistory, openSnapshot, snapshotsUpTo } from './chosen-snapshot.ts'
-import { groupsOfTopic, lastCertainOffsets, snapshotsAfter, withLaterRecords } from './later-snapshots.ts'
+import {
+  groupsOfTopic,
+  lastCertainOffsets,
+  type SavedOffsets,
+  snapshotsAfter,
+  withLaterRecords
+} from './later-snapshots.ts'
 import { LOSS_REFUSAL, planRestore } from './plan.ts'
 import { type FoundTopic, findTopics } from './source.ts'
 import { createTopic, refuse } from './steps.ts'
@@ -29,7 +35,7 @@ export async function restoreTopic(
   isPreview: boolean,
   job: Job
 ): Promise<TopicRestoreReport> {
-  const { tiering, metadata, config, clock, dataClock, random } = o
+  const { tiering, metadata, config, clock, random } = o
   const { as: name, keepsExpired, acceptsLosses } = options
   if (!tiering.access.isNamed)
     throw new MoldauError('ERR_CONFIG', 'this cluster has no object store; see moldau.remote.store')
@@ -41,14 +47,14 @@ export async function restoreTopic(
   const follows = options.takesLater !== undefined && image.topicsByName.get(finalName(name))?.topicId === originalId
   const later = follows ? await snapshotsAfter({ store, image, job }, snapshot.name, originalId) : []
   const joined = options.takesLater === 'records' ? later : []
-  const { found, gaps } = await withLaterRecords(store, source.found, joined)
+  const { found, gaps } = await withLaterRecords({ store, job }, source.found, joined)
   const last =
     joined.at(-1)?.partitions ?? [...snapshot.partitions.values()].filter(each => each.topicId === originalId)
   const topicId = random.uuid()
   const target = {
     image: metadata.image,
     broker: (key: string) => config.textOf(key),
-    nowMs: expiryMs(dataClock),
+    nowMs: source.nowMs,
     keepsExpired
   }
   const saved = lastCertainOffsets(found, groupsOfTopic(snapshot.groups, originalId), later).map(group => ({
@@ -94,7 +100,7 @@ export async function restoreTopic(
   return report
 }
 
-function undecidedIn(saved: SavedPartition | undefined): PartitionRange[] {
+function undecidedIn(saved: SavedOffsets | undefined): PartitionRange[] {
   return saved?.openFrom === undefined
     ? []
     : [{ partition: saved.partition, from: saved.openFrom, to: saved.endOffset }]
@@ -107,6 +113,8 @@ interface Source {
   readonly found: FoundTopic
   /** Why a later snapshot cannot be read, or null. */
   readonly damage: string | null
+  /** The time for which retention is forecast. */
+  readonly nowMs: TimestampMs
 }
 
 /** Running clients create a deleted topic again. Unless a time is given, such a topic is passed over if it was never
@@ -145,9 +153,11 @@ async function sourceOf(
   const { snapshot, damage } = await snapshotWith(o, store, options, job, passed)
   const topics = snapshot.cluster.topics.filter(each => each.name === options.topic)
   const cluster = { ...snapshot.cluster, topics, resources: [] }
-  const [found] = await findTopics({ store, cluster, snapshot, job, laterUploads: null })
+  const nowMs = expiryMs(o.dataClock)
+  const limiter = o.tiering.copyLimit.comparisons
+  const [found] = await findTopics({ store, cluster, snapshot, job, limiter, laterUploads: null, nowMs })
   if (found === undefined) throw new MoldauError('ERR_REQUEST_FAILED', `topic ${options.topic} was purged`)
-  return { snapshot, cluster, found, damage }
+  return { snapshot, cluster, found, damage, nowMs }
 }
 
 /** The newest readable snapshot up to the wanted time that has a topic of the name, other than those in `passed`. */

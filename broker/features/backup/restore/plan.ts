@@ -196,7 +196,7 @@ function coverageOf(
   partition: number,
   { nowMs, keptMs }: { nowMs: TimestampMs; keptMs: number }
 ): PartitionCoverage {
-  const { segments, newest, tail, startOffset } = found
+  const { runs, newest, tail, startOffset } = found
   const endOffset =
     tail?.pieces.at(-1)?.endOffset ??
     (kind === 'compacted' ? Math.max(startOffset, newest?.batchesEnd ?? 0) : found.endOffset)
@@ -206,7 +206,7 @@ function coverageOf(
     sizeInBytes: length,
     maxTimestamp: maxTimestamp < 0 ? tail.snapshot.takenMs : maxTimestamp
   }))
-  const ranges = [...segments, ...(ofTail ?? [])]
+  const ranges = [...runs.map(each => ({ ...each, baseOffset: each.first.baseOffset })), ...(ofTail ?? [])]
   return {
     partition,
     startOffset,

@@ -222,12 +222,14 @@ class Restore {
     }
     const laterUploads = cutMs === null ? { takenMs: version.takenMs, epochLimit } : null
     const { groups, damages } = await readGroups(store, cutMs === null ? saved.versions : new Map(), snapshot)
-    const found = await findTopics({ store, cluster, snapshot, job: this.#job, laterUploads })
+    const nowMs = expiryMs(dataClock)
+    const limiter = this.#o.tiering.copyLimit.comparisons
+    const found = await findTopics({ store, cluster, snapshot, job: this.#job, limiter, laterUploads, nowMs })
     const { keepsExpired, acceptsLosses } = this.#options
     const target = {
       image: metadata.image,
       broker: (key: string) => config.textOf(key),
-      nowMs: expiryMs(dataClock),
+      nowMs,
       keepsExpired,
       firstEpoch: firstEpochAfter(saved.newest)
     }

@@ -1,7 +1,8 @@
 // Finds the topics that a store has of a cluster, with their partitions. Nothing is written.
+import { hasExpiredAt, keptMsOf } from '../../../../protocol/retention-forecast.ts'
 import type { LeaderEpoch, TimestampMs, Uuid } from '../../../../protocol/types.ts'
 import { isTiered } from '../../../../replication/controller/object-store/tiering-checks.ts'
-import { severalAtOnce } from '../../../../storage/files/limiter.ts'
+import { type Limiter, severalAtOnce } from '../../../../storage/files/limiter.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import type { Job } from '../jobs.ts'
 import type { SavedCluster, SavedTopic } from '../stored/cluster.ts'
@@ -12,7 +13,7 @@ import type { ChosenSnapshot } from './chosen-snapshot.ts'
 import { type FoundPartition, findPartition, NOTHING } from './found-partition.ts'
 
 const TOPICS_AT_ONCE = 4
-const PARTITIONS_AT_ONCE = 4
+const PARTITIONS_AT_ONCE = 16
 
 export interface FoundTopic extends SavedTopic {
   /** The settings that were saved do not lead to `kind`. */
@@ -28,6 +29,10 @@ export interface Search {
   readonly cluster: SavedCluster
   readonly snapshot: ChosenSnapshot | null
   readonly job: Job
+  /** Limits the folders that are listed at once. */
+  readonly limiter: Limiter
+  /** The time for which the plan forecasts retention. */
+  readonly nowMs: TimestampMs
   /** Null for the snapshot alone. */
   readonly laterUploads: {
     /** When `cluster` was saved. */
@@ -120,8 +125,9 @@ async function findPartitions(
   kind: Kind,
   isListed: boolean
 ): Promise<FoundPartition[]> {
-  const { store, job, snapshot, laterUploads } = search
+  const { store, job, limiter, snapshot, laterUploads, cluster, nowMs } = search
   const { topicId } = topic
+  const keptMs = keptMsOf(key => (key === 'cleanup.policy' ? 'delete' : (topic.settings[key] ?? cluster.defaults[key])))
   const listed = new Set(isListed ? await partitionsIn(store, kind, topicId) : [])
   const count = [...(laterUploads ? listed : [])].reduce((max, each) => Math.max(max, each + 1), topic.partitionCount)
   const indexes = Array.from({ length: count }, (_, partition) => partition)
@@ -137,7 +143,10 @@ async function findPartitions(
       id: { topicId, partition },
       isListed: listed.has(partition),
       snapshot,
-      later
+      later,
+      job,
+      limiter,
+      hasExpired: timestamp => hasExpiredAt(nowMs, timestamp, keptMs)
     })
   })
 }

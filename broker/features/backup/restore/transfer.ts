@@ -1,19 +1,30 @@
 // Makes the entries of a topic that is to be restored. If the source is another store or another topic, the segments are
 // copied first, and checked on the way.
-import { formatRemoteLog, NO_REMOTE_LOG, type RemoteSegment } from '../../../../protocol/cluster/remote-log.ts'
+import {
+  formatRemoteLog,
+  NO_REMOTE_LOG,
+  type RemoteLog,
+  type RemoteSegment
+} from '../../../../protocol/cluster/remote-log.ts'
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { RestoredEntry, RestoredTopic } from '../../../../replication/controller/restore.ts'
 import { Limiter, severalAtOnce } from '../../../../storage/files/limiter.ts'
 import { encodeDocument } from '../../../../storage/remote/documents.ts'
 import { dataKey, dataKeys, indexKey } from '../../../../storage/remote/keys.ts'
-import { checkRemoteLog, withSegments } from '../../../../storage/remote/remote-log-changes.ts'
+import { hasEntries, hasObject } from '../../../../storage/remote/listings.ts'
+import {
+  checkRemoteLog,
+  partsAround,
+  withPagesOfSegments,
+  withSegments,
+  withStart
+} from '../../../../storage/remote/remote-log-changes.ts'
 import { INDEX, readIndex } from '../../../../storage/remote/segment-index.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
 import { type Copy, ENTRIES, folderOf, type Kind } from '../stored/folders.ts'
-import { objectsIn, readObject } from '../stored/objects.ts'
-import { wholeSegments } from './chain.ts'
+import { readObject } from '../stored/objects.ts'
 import type { FoundPartition } from './found-partition.ts'
 import type { FoundTopic } from './source.ts'
 import { newestOf, type TailTarget, writeTail } from './tails.ts'
@@ -42,6 +53,8 @@ export class Transfer {
   readonly #parts: BackupParts
   readonly #o: TransferOptions
   readonly #objects = new Limiter(OBJECTS_AT_ONCE)
+  /** Each has a list in memory. */
+  readonly #partitions = new Limiter(AT_ONCE)
 
   constructor(parts: BackupParts, o: TransferOptions) {
     this.#parts = parts
@@ -56,7 +69,8 @@ export class Transfer {
     return await severalAtOnce(AT_ONCE, used, async ([partition, found]) => {
       const of = { topic: target.name, topicId: target.topicId, partition }
       const place = { of, folder: folderOf(kind, of), sourceFolder: folderOf(kind, { topicId, partition }) }
-      return { partition, name: ENTRIES[kind], value: formatRemoteLog(await this.#entryOf(kind, place, found, target)) }
+      const entry = await this.#partitions.run(() => this.#entryOf(kind, place, found, target))
+      return { partition, name: ENTRIES[kind], value: formatRemoteLog(entry) }
     })
   }
 
@@ -67,8 +81,8 @@ export class Transfer {
     const { sequence, startOffset, endOffset } = found
     const { folder } = place
     job.check()
-    if (source !== store || folder !== place.sourceFolder) await this.#copyAll(place, found.segments)
-    const target = { ...place, source, store, acceptsLosses, last: found.segments.at(-1) }
+    const earlier = await this.#logOfSegments(place, found)
+    const target = { ...place, source, store, acceptsLosses, last: earlier.segments.at(-1) }
     const tail =
       found.tail &&
       (await writeTail(this.#parts, found.tail, {
@@ -84,23 +98,55 @@ export class Transfer {
       ...(acceptsLosses && { acceptsLosses })
     }
     if (newest === null) return { ...NO_REMOTE_LOG, sequence: sequence + 1, startOffset, endOffset, ...filling }
-    const segments = tail ? [...found.segments, tail.segment] : found.segments
-    const log = await withSegments({ store, folder, random }, { ...NO_REMOTE_LOG, sequence }, segments, newest)
+    const log = tail
+      ? await withSegments({ store, folder, random }, { ...earlier, sequence }, [tail.segment], newestOf(tail))
+      : earlier
     return { ...checkRemoteLog({ ...log, startOffset }), ...filling }
   }
 
-  async #copyAll(place: Place, segments: readonly RemoteSegment[]): Promise<void> {
-    if (segments.length === 0) return
-    const copied = new Set(wholeSegments(await objectsIn(this.#o.own, place.folder)).map(each => each.id))
-    const missing = segments.filter(each => !copied.has(each.id))
-    await severalAtOnce(AT_ONCE, missing, async segment => {
-      try {
-        await this.#copy(place, segment)
-      } catch (error) {
-        if (!this.#o.acceptsLosses || !isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
-        await this.#copyUnchecked(place, segment)
-      }
+  /** The remote log without the tail. If the objects stay in their place, so do the lists of the snapshot. */
+  async #logOfSegments(place: Place, found: FoundPartition): Promise<RemoteLog> {
+    const { source, own: store } = this.#o
+    const { folder } = place
+    const { sequence, startOffset, runs, scan, newest } = found
+    if (scan === null || newest === null) return { ...NO_REMOTE_LOG, sequence }
+    const isInPlace = source === store && folder === place.sourceFolder
+    const entry = isInPlace ? found.intactEntry : null
+    const trimmed = entry && withStart(entry, startOffset, await partsAround(store, folder, entry, startOffset))
+    const lists = trimmed?.lists ?? []
+    const base = {
+      ...NO_REMOTE_LOG,
+      sequence,
+      startOffset,
+      lists,
+      ...(trimmed?.expired && { expired: trimmed.expired })
+    }
+    const count = runs.reduce((sum, each) => sum + each.count, 0) - lists.reduce((sum, each) => sum + each.count, 0)
+    return await scan.withSegmentsOf(runs, lists.at(-1)?.endOffset ?? 0, pages => {
+      const added = { count, pages: isInPlace ? pages : this.#copied(place, pages) }
+      return withPagesOfSegments({ store, folder, random: this.#parts.random }, base, added, newest)
     })
+  }
+
+  /** Passes each page on when its segments are copied. An interrupted restore may have copied some. */
+  async *#copied(
+    place: Place,
+    pages: AsyncIterable<readonly RemoteSegment[]>
+  ): AsyncGenerator<readonly RemoteSegment[]> {
+    const { own, acceptsLosses } = this.#o
+    const isResumed = await hasEntries(own, place.folder)
+    for await (const segments of pages) {
+      await severalAtOnce(AT_ONCE, segments, async segment => {
+        if (isResumed && (await hasObject(own, indexKey(place.folder, segment)))) return
+        try {
+          await this.#copy(place, segment)
+        } catch (error) {
+          if (!acceptsLosses || !isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
+          await this.#copyUnchecked(place, segment)
+        }
+      })
+      yield segments
+    }
   }
 
   async #copy({ of, folder, sourceFolder }: Place, segment: RemoteSegment): Promise<void> {

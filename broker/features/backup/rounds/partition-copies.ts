@@ -9,8 +9,7 @@ import { isRestoring, lastSnapshotNumber } from '../../../../replication/metadat
 import { holdCompaction, isComplete } from '../../../../storage/cleaner/holds.ts'
 import { Limiter, severalAtOnce } from '../../../../storage/files/limiter.ts'
 import { LocalPart } from '../../../../storage/remote/local-part.ts'
-import { listAround, withStart } from '../../../../storage/remote/remote-log-changes.ts'
-import { readList } from '../../../../storage/remote/segment-lists.ts'
+import { partsAround, withStart } from '../../../../storage/remote/remote-log-changes.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import type { Partition } from '../../../partitions/partition/partition.ts'
 import type { Timer } from '../../../runtime/clock.ts'
@@ -64,19 +63,14 @@ export class PartitionCopies {
 
   /** While backups are turned off, the round only deletes. Rounds must not overlap. */
   async round(): Promise<void> {
-    const { metadata, tiering } = this.#o
+    const { metadata } = this.#o
     this.#forgetEnded()
     const failures = this.#isEnabled
       ? await this.#copyAll(async led => !this.#isDue(led) && (await this.#hasSmallTail(led)))
       : []
     await this.#suspectGarbage().catch(error => failures.push(error))
     const untidy = [...this.#led.values()].filter(each => each.isUntidy && lastSnapshotNumber(metadata.image) === 0)
-    const sweepFailures = await failuresOf(untidy, led =>
-      led.lock.run(async () => {
-        const store = await tiering.access.openForWriting()
-        led.isUntidy = !(await led.writer.sweep(store, this.#copyOf(led.writer.partition)))
-      })
-    )
+    const sweepFailures = await failuresOf(untidy, led => led.lock.run(() => this.#sweep(led)))
     if (failures.length + sweepFailures.length > 0) throw failures[0] ?? sweepFailures[0]
   }
 
@@ -214,7 +208,7 @@ export class PartitionCopies {
       const hasOnlyGrown =
         next.startOffset === copy.startOffset && [...copy.lists, ...copy.segments].every(each => named.has(each.id))
       led.isUntidy = wasUntidy || !hasOnlyGrown
-      const hasUploaded = next.segments.at(-1)?.sequence === copy.sequence + 1
+      const hasUploaded = endsWithUpload(next, copy)
       if (hasUploaded) led.pendingSinceMs = null
       isBehind = hasUploaded && next.endOffset < wantedEnd
     }
@@ -273,8 +267,16 @@ export class PartitionCopies {
     )
     const grown = step === 'trim' ? copy : await withUpload(copy, copy.endOffset)
     if (startOffset === grown.startOffset) return grown
-    const list = listAround(grown, startOffset)
-    return { ...withStart(grown, startOffset, list ? await readList(store, folder, list) : []), sequence }
+    return { ...withStart(grown, startOffset, await partsAround(store, folder, grown, startOffset)), sequence }
+  }
+
+  async #sweep(led: Led): Promise<void> {
+    const { writer } = led
+    const copy = this.#copyOf(writer.partition)
+    const uncommitted = await writer.sweep(await this.#o.tiering.access.openForWriting(), copy)
+    if (writer.isUploading) return
+    if (uncommitted.size > 0) await writer.skipSequence(copy)
+    else led.isUntidy = false
   }
 
   /** From time to time, notes all folders of this broker for a sweep. */
@@ -300,6 +302,10 @@ async function failuresOf(all: readonly Led[], work: (led: Led) => Promise<void>
     })
   )
   return failures
+}
+
+function endsWithUpload(next: Copy, previous: Copy): boolean {
+  return next.segments.at(-1)?.sequence === previous.sequence + 1
 }
 
 function endUpload(led: Led): void {

@@ -10,8 +10,8 @@ import {
   resourceOf,
   storeEntry
 } from '../../../../replication/metadata/store-state.ts'
-import { namesIn } from '../../../../storage/remote/garbage.ts'
 import { TOPICS_FOLDER } from '../../../../storage/remote/keys.ts'
+import { namesIn } from '../../../../storage/remote/listings.ts'
 import type { ObjectStore, StoreEntry } from '../../../../storage/store/store.ts'
 
 export type Kind = 'tiered' | 'compacted'

@@ -1,20 +1,9 @@
-// Lists the objects of a partition, and reads whole data objects.
+// Reads whole data objects.
 import { crc32c } from '../../../../protocol/records/crc32c.ts'
 import { damaged, MissingObject } from '../../../../storage/remote/documents.ts'
-import { dataKey, type ObjectName, parseObjectName } from '../../../../storage/remote/keys.ts'
+import { dataKey } from '../../../../storage/remote/keys.ts'
 import { extentsOf, type SegmentIndex, sizeOfObject } from '../../../../storage/remote/segment-index.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
-import { entriesIn } from './folders.ts'
-
-export type ListedObject = ObjectName & { readonly key: string; readonly sizeInBytes: number }
-
-/** Leaves out what moldau has not written. */
-export async function objectsIn(store: ObjectStore, folder: string): Promise<ListedObject[]> {
-  return (await entriesIn(store, folder)).flatMap(({ name, sizeInBytes }) => {
-    const parsed = parseObjectName(name)
-    return parsed === null || sizeInBytes === null ? [] : { ...parsed, key: folder + name, sizeInBytes }
-  })
-}
 
 /** Throws ERR_REMOTE_CORRUPT unless every byte is as it was written. */
 export async function readObject(

@@ -6,7 +6,6 @@ import type { MetadataImage } from '../../../../replication/metadata/image.ts'
 import { partitionsAmong, remoteLogOf } from '../../../../replication/metadata/store-state.ts'
 import { Limiter, severalAtOnce } from '../../../../storage/files/limiter.ts'
 import { damaged, MissingObject } from '../../../../storage/remote/documents.ts'
-import { namesIn } from '../../../../storage/remote/garbage.ts'
 import {
   BACKUP_FOLDER,
   dataKeys,
@@ -14,8 +13,8 @@ import {
   SNAPSHOTS_FOLDER,
   TOPICS_FOLDER
 } from '../../../../storage/remote/keys.ts'
+import { compareWithListing, hasEntries, namesIn } from '../../../../storage/remote/listings.ts'
 import { readIndex, sizeOfObject } from '../../../../storage/remote/segment-index.ts'
-import { segmentsOf } from '../../../../storage/remote/segment-lists.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import { deleteFromStore } from '../deletion.ts'
 
@@ -39,7 +38,7 @@ export async function probe(store: ObjectStore, name: string, isInUse: (name: st
 
 export async function hasClusterData(store: ObjectStore): Promise<boolean> {
   for (const folder of [TOPICS_FOLDER, BACKUP_FOLDER, SNAPSHOTS_FOLDER])
-    for await (const page of store.list(folder)) if (page.length > 0) return true
+    if (await hasEntries(store, folder)) return true
   return false
 }
 
@@ -70,16 +69,22 @@ async function checkObjects(
   log: RemoteLog,
   reads: { readonly limiter: Limiter; left: number }
 ): Promise<void> {
-  const sizes = new Map<string, number | null>()
-  for await (const page of store.list(folder)) for (const each of page) sizes.set(folder + each.name, each.sizeInBytes)
-  const check = async (segment: RemoteSegment): Promise<void> => {
+  const check = async (segment: RemoteSegment, sizes: ReadonlyMap<string, number>): Promise<void> => {
     const index = reads.left-- <= 0 ? null : await readIndex(store, folder, segment)
     for (const [object, key] of dataKeys(folder, segment).entries()) {
       const expected = index ? sizeOfObject(index, object) : sizes.get(key)
-      if (!sizes.has(key)) throw new MissingObject(store, key)
       if (sizes.get(key) !== expected) throw damaged(store, key, `has ${sizes.get(key)} bytes instead of ${expected}`)
     }
   }
-  for await (const segments of segmentsOf(store, folder, log))
-    await severalAtOnce(INDEXES_AT_ONCE, segments, each => reads.limiter.run(() => check(each)))
+  await compareWithListing({ store, folder }, log, 0, async comparisons => {
+    let missing: string | undefined
+    for await (const { segments, objects, unreadable } of comparisons) {
+      if (unreadable[0] !== undefined) throw unreadable[0].error
+      const sizes = new Map(objects.map(each => [each.key, each.sizeInBytes]))
+      missing ??= segments.flatMap(each => dataKeys(folder, each)).find(key => !sizes.has(key))
+      if (missing === undefined)
+        await severalAtOnce(INDEXES_AT_ONCE, segments, each => reads.limiter.run(() => check(each, sizes)))
+    }
+    if (missing !== undefined) throw new MissingObject(store, missing)
+  })
 }

@@ -45,13 +45,13 @@ export class WatchedStore implements ObjectStore {
     return bytes
   }
 
-  async *list(folder: string): AsyncGenerator<readonly StoreEntry[]> {
+  async *list(folder: string, after?: string): AsyncGenerator<readonly StoreEntry[]> {
     let pages: AsyncIterator<readonly StoreEntry[]> | null = null
     const { sent } = this.#watcher.counts
     sent.list++
     for (let isFirst = true; ; isFirst = false) {
       const next = await this.#watched('list', client => {
-        pages ??= client.list(folder)[Symbol.asyncIterator]()
+        pages ??= client.list(folder, after)[Symbol.asyncIterator]()
         return pages.next()
       })
       if (next.done) return

@@ -8,12 +8,13 @@ import {
   type RemoteSegment,
   rangesOf
 } from '../../../../protocol/cluster/remote-log.ts'
+import { MoldauError } from '../../../../protocol/failure.ts'
 import { firstIndexNotBefore } from '../../../../protocol/search.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import { type ChunkMap, chunkMapOf } from '../../../../storage/remote/chunk-map.ts'
 import { partitionFolder } from '../../../../storage/remote/keys.ts'
 import { readIndex } from '../../../../storage/remote/segment-index.ts'
-import { readList } from '../../../../storage/remote/segment-lists.ts'
+import { type ListPart, readList } from '../../../../storage/remote/segment-lists.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import type { ReadParts, TieredPartition } from './parts.ts'
 import type { StoreRequests } from './requests.ts'
@@ -64,11 +65,20 @@ export class Documents {
     return this.#entries.size === 0
   }
 
-  /** Rejects with ERR_REMOTE_STORE or ERR_REMOTE_CORRUPT, like `chunksOf`. */
-  async segmentsIn(partition: TieredPartition, range: RemoteList | RemoteSegment): Promise<readonly RemoteSegment[]> {
-    if (!isList(range)) return [range]
-    const read = (store: ObjectStore) => readList(store, folderOf(partition), range)
-    return await this.#get(partition, range, read, segments => segments.length)
+  /** Rejects with ERR_REMOTE_STORE or ERR_REMOTE_CORRUPT, like the other methods. */
+  partsOf(partition: TieredPartition, list: RemoteList): Promise<readonly ListPart[]> {
+    const read = (store: ObjectStore) => readList(store, folderOf(partition), list)
+    return this.#get(partition, list, read, parts => parts.length)
+  }
+
+  /** The segment of `range` that has `offset`. */
+  async segmentAt(partition: TieredPartition, range: ListPart, offset: Offset): Promise<RemoteSegment> {
+    if (!isList(range)) return range
+    const parts = await this.partsOf(partition, range)
+    const part = parts[indexAt(parts, offset)]
+    if (part === undefined || part.baseOffset > offset)
+      throw new MoldauError('ERR_REMOTE_CORRUPT', `the list ${range.id} has no segment with offset ${offset}`)
+    return await this.segmentAt(partition, part, offset)
   }
 
   chunksOf(partition: TieredPartition, segment: RemoteSegment): Promise<ChunkMap> {

@@ -3,7 +3,7 @@
 // only after a pause, however many readers ask for it.
 import { backoffMs } from '../../../../protocol/backoff.ts'
 import type { RemoteList, RemoteSegment } from '../../../../protocol/cluster/remote-log.ts'
-import { MoldauError } from '../../../../protocol/failure.ts'
+import type { MoldauError } from '../../../../protocol/failure.ts'
 import { memoryPool } from '../../../../protocol/memory-pool.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import type { ChunkMap, MappedChunk } from '../../../../storage/remote/chunk-map.ts'
@@ -148,10 +148,7 @@ export class Loader {
       if (outcome !== 'unchecked') return outcome === 'loaded'
       reads.rests.delete(offset)
     }
-    const segments = await this.documents.segmentsIn(reads.partition, range)
-    const segment = segments[indexAt(segments, offset)]
-    if (segment === undefined || segment.baseOffset > offset)
-      throw new MoldauError('ERR_REMOTE_CORRUPT', `the list ${range.id} has no segment with offset ${offset}`)
+    const segment = await this.documents.segmentAt(reads.partition, range, offset)
     const map = await this.documents.chunksOf(reads.partition, segment)
     const chunk = map.chunks[indexAt(map.chunks, offset)]!
     if (chunkAt(reads.chunks, offset) !== undefined) return true

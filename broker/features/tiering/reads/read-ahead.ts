@@ -1,6 +1,6 @@
 // Loads the chunks that a reader is going to ask for. The distance grows with the bytes that the reader has read in
 // sequence, so a look at a few records costs few requests. Neighbouring chunks share a request.
-import { type RemoteSegment, rangesOf } from '../../../../protocol/cluster/remote-log.ts'
+import type { RemoteSegment } from '../../../../protocol/cluster/remote-log.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import type { ChunkMap, MappedChunk } from '../../../../storage/remote/chunk-map.ts'
 import { type CachedChunk, chunkAt } from './chunk-cache.ts'
@@ -111,17 +111,12 @@ export class ReadAhead {
   async #segmentsFrom({ partition }: PartitionReads, from: Offset, bytes: number): Promise<RemoteSegment[]> {
     const { remote, log } = partition
     const found: RemoteSegment[] = []
-    if (rangeAt(remote, from) === undefined) return found
-    const ranges = rangesOf(remote)
-    let left = bytes
-    for (const range of ranges.slice(indexAt(ranges, from))) {
-      if (range.baseOffset >= log.localStartOffset) break
-      const segments = await this.#loader.documents.segmentsIn(partition, range)
-      for (const segment of segments.slice(indexAt(segments, from))) {
-        if (segment.baseOffset >= log.localStartOffset) return found
-        if (found.push(segment) > 1) left -= countedBytes(segment.sizeInBytes)
-        if (left <= 0) return found
-      }
+    for (let offset = from, left = bytes; left > 0;) {
+      const range = rangeAt(remote, offset)
+      if (range === undefined || offset >= log.localStartOffset) break
+      const segment = await this.#loader.documents.segmentAt(partition, range, offset)
+      if (found.push(segment) > 1) left -= countedBytes(segment.sizeInBytes)
+      offset = segment.endOffset
     }
     return found
   }

@@ -89,8 +89,8 @@ export async function isDeletionKnown(
 
 /** The expired records were appended before the first remaining segment was uploaded. */
 async function inferredBefore({ reads, partition }: Lookup, first: RemoteList | RemoteSegment): Promise<TimestampMs> {
-  const [segment] = await reads.documents.segmentsIn(partition, first)
-  const { uploadedMs } = await reads.documents.chunksOf(partition, segment!)
+  const segment = await reads.documents.segmentAt(partition, first, first.baseOffset)
+  const { uploadedMs } = await reads.documents.chunksOf(partition, segment)
   return newestAcceptedAt(uploadedMs, partition.log.config)
 }
 

@@ -64,12 +64,12 @@ async function whileUnchanged(lookup: Lookup, find: (search: Search) => Promise<
   }
 }
 
-/** The segments of a list, or the chunks of a segment. */
+/** The segments or pages of a list, or the chunks of a segment. */
 export async function partsOf(
   { reads, partition }: Lookup,
   range: RemoteList | RemoteSegment
 ): Promise<readonly Part[]> {
-  if ('count' in range) return await reads.documents.segmentsIn(partition, range)
+  if ('count' in range) return await reads.documents.partsOf(partition, range)
   return (await reads.documents.chunksOf(partition, range)).chunks
 }
 

@@ -1,16 +1,9 @@
 // Reads from the store what a replica needs to know about the end of a remote log. All of it is in the last segment.
-import {
-  hasSegments,
-  isList,
-  type RemoteLog,
-  type RemoteSegment,
-  rangesOf
-} from '../../../../protocol/cluster/remote-log.ts'
+import { hasSegments, type RemoteLog } from '../../../../protocol/cluster/remote-log.ts'
 import { Limiter } from '../../../../storage/files/limiter.ts'
 import type { RemoteEnd } from '../../../../storage/log/log.ts'
 import { partitionFolder } from '../../../../storage/remote/keys.ts'
 import { readExtents, readIndex, type SegmentIndex } from '../../../../storage/remote/segment-index.ts'
-import { readList } from '../../../../storage/remote/segment-lists.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import type { Partition } from '../../../partitions/partition/partition.ts'
 import type { RemoteCounts } from '../counts.ts'
@@ -69,8 +62,6 @@ export class RemoteEnds {
   }
 }
 
-async function readLastIndex(store: ObjectStore, folder: string, remote: RemoteLog): Promise<SegmentIndex> {
-  const last = rangesOf(remote).at(-1)!
-  const segment = isList(last) ? ((await readList(store, folder, last)).at(-1) as RemoteSegment) : last
-  return await readIndex(store, folder, segment)
+function readLastIndex(store: ObjectStore, folder: string, remote: RemoteLog): Promise<SegmentIndex> {
+  return readIndex(store, folder, remote.segments.at(-1)!)
 }

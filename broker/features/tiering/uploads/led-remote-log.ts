@@ -1,15 +1,21 @@
 // The remote log of a partition during one leadership of this broker, and the steps that change it. Steps run one after
-// another.
+// another, except for the sweep.
 import assert from 'node:assert/strict'
-import type { RemoteList, RemoteLog, RemoteSegment } from '../../../../protocol/cluster/remote-log.ts'
+import {
+  isList,
+  type RemoteList,
+  type RemoteLog,
+  type RemoteSegment,
+  rangesOf
+} from '../../../../protocol/cluster/remote-log.ts'
 import { isFailure } from '../../../../protocol/failure.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import { REMOTE_LOG } from '../../../../replication/metadata/store-state.ts'
 import { keysOf } from '../../../../storage/remote/garbage.ts'
 import { listKey, partitionFolder } from '../../../../storage/remote/keys.ts'
-import { listAround, withStart } from '../../../../storage/remote/remote-log-changes.ts'
+import { partsAround, withStart } from '../../../../storage/remote/remote-log-changes.ts'
 import { readExtents, readIndex } from '../../../../storage/remote/segment-index.ts'
-import { readList } from '../../../../storage/remote/segment-lists.ts'
+import { type ListPart, readList } from '../../../../storage/remote/segment-lists.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import type { Partition } from '../../../partitions/partition/partition.ts'
 import { partitionIdOf, SegmentWriter } from '../segment-writer.ts'
@@ -19,6 +25,8 @@ export class LedRemoteLog {
   /** The sequence up to which the folder is known to have no garbage; -1 if only a listing can tell. An earlier leader may
    *  have left some, and so does the controller when it empties the entry. */
   #sweptSequence = -1
+  /** A failed attempt has written objects for the sequence after this one. */
+  #failedAfterSequence = -1
   readonly #o: UploadParts
   readonly #partition: Partition
   readonly #folder: string
@@ -64,8 +72,8 @@ export class LedRemoteLog {
     this.#hasEnded = true
   }
 
-  async segmentsIn(list: RemoteList): Promise<RemoteSegment[]> {
-    return await readList(await this.#o.access.open(), this.#folder, list)
+  async partsOf(list: RemoteList, at: Offset): Promise<ListPart[]> {
+    return await readList(await this.#o.access.open(), this.#folder, list, at)
   }
 
   /** Appends this range of the local log, or its beginning, to `remote`, which must be current. */
@@ -109,22 +117,41 @@ export class LedRemoteLog {
   /** Removes the segments below `startOffset` from `remote`, which must be current, and deletes their objects. */
   async expire(remote: RemoteLog, startOffset: Offset): Promise<void> {
     assert(startOffset <= this.#partition.logStartOffset, 'only what is below the log start expires')
-    const cut = listAround(remote, startOffset)
-    const around = cut === undefined ? [] : await this.segmentsIn(cut)
+    const around = await partsAround(await this.#o.access.open(), this.#folder, remote, startOffset)
     const next = withStart(remote, startOffset, around)
     await this.#commit(remote, next)
     const isExpired = (range: { endOffset: Offset }): boolean => range.endOffset <= startOffset
-    if (remote.lists.some(isExpired)) this.suspectGarbage()
-    const keys = keysOf(this.#folder, [...around, ...remote.segments].filter(isExpired))
-    await this.#deleteOrLeave(next, keys)
+    const expired = [...around, ...rangesOf(remote)].filter(isExpired)
+    if (expired.some(isList)) this.suspectGarbage()
+    const segments = expired.filter((each): each is RemoteSegment => !isList(each))
+    await this.#deleteOrLeave(next, keysOf(this.#folder, segments))
   }
 
-  /** Deletes all garbage in the partition's folder. */
+  /** Deletes the garbage in the partition's folder. */
   async sweep(): Promise<void> {
     const store = await this.#o.access.openForWriting()
     const remote = this.current
-    const isTidy = await this.#writer.sweep(store, remote)
-    this.#sweptSequence = isTidy ? remote.sequence : -1
+    // The steps during the sweep carry this forward, or reset it.
+    this.#sweptSequence = this.#writer.isUploading ? -1 : remote.sequence
+    try {
+      const uncommitted = await this.#writer.sweep(store, remote)
+      for (const { id } of rangesOf(this.current)) uncommitted.delete(id)
+      if (uncommitted.size === 0) return
+      this.#failedAfterSequence = remote.sequence
+    } catch (error) {
+      // An upload may have replaced a list meanwhile.
+      const isOutdated = isFailure(error, 'ERR_REMOTE_CORRUPT') && this.current.sequence !== remote.sequence
+      this.suspectGarbage()
+      if (!isOutdated) throw error
+    }
+    this.suspectGarbage()
+  }
+
+  /** Lets the next sweep delete what the last one has found of failed attempts. */
+  async giveUpFailedAttempts(): Promise<void> {
+    const remote = this.current
+    if (remote.sequence === this.#failedAfterSequence && this.isLed && !this.#writer.isUploading)
+      await this.#writer.skipSequence(remote)
   }
 
   async #commit(from: RemoteLog, to: RemoteLog): Promise<void> {

@@ -1,12 +1,14 @@
 // The rounds of one partition during one leadership: retention of both tiers, uploads, and the deletion of objects.
 // Retention needs no request to the store, so it goes on while an upload waits for one (KAFKA-19952).
+// Sweeps run beside the rounds, so that no upload waits for a listing.
 
-import { type RemoteLog, type RemoteSegment, rangesOf } from '../../../../protocol/cluster/remote-log.ts'
+import { isList, type RemoteLog, rangesOf } from '../../../../protocol/cluster/remote-log.ts'
 import { isBug, isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import { expiryMs } from '../../../../storage/files/storage-clock.ts'
 import { LocalPart } from '../../../../storage/remote/local-part.ts'
 import { nextUploadEnd, type RetainedRange, retainedStart } from '../../../../storage/remote/rules.ts'
+import type { ListPart } from '../../../../storage/remote/segment-lists.ts'
 import type { Partition } from '../../../partitions/partition/partition.ts'
 import { Rounds } from '../../../runtime/rounds.ts'
 import type { UploadStatus } from '../ports.ts'
@@ -22,8 +24,11 @@ export class PartitionUploads {
   readonly #appendTimes: AppendTimes
   readonly #rounds: Rounds
   /** The first segment of the first list. While it is retained, the list need not be read. */
-  #oldest: RemoteSegment | null = null
+  #oldest: ListPart | null = null
   #sweptMs: number
+  #sweeping: Promise<void> | null = null
+  /** Of the last sweep. The rounds report it. */
+  #sweepFailure: unknown = null
   /** The records below this offset are uploaded whatever their age is. */
   #wantedEnd: Offset = 0
 
@@ -48,14 +53,15 @@ export class PartitionUploads {
   }
 
   /** Resolves when nothing is left to do, or a step has failed. Never rejects. */
-  round(): Promise<void> {
+  async round(): Promise<void> {
     const { clock, dataClock, config } = this.#o
     this.#appendTimes.note(this.#partition.logEndOffset, dataClock.nowMs())
     if (clock.monotonicMs() - this.#sweptMs >= config.get('moldau.remote.sweep.interval.ms')) {
       this.remote.suspectGarbage()
     }
     this.#retain(this.#oldest === null ? [] : [this.#oldest])
-    return this.#rounds.run()
+    await this.#rounds.run()
+    await this.#sweeping
   }
 
   /** Uploads all stable records if at least `bytes` are waiting. */
@@ -92,10 +98,10 @@ export class PartitionUploads {
   }
 
   async #work(): Promise<void> {
-    const { uploads, deletions } = this.#o.copyLimit
+    const { uploads, deletions, sweeps } = this.#o.copyLimit
     // Each part goes on if the other fails: a store that is full or refuses writes can still delete, and the reverse.
     const failures: unknown[] = []
-    const succeeds = (step: Promise<boolean>): Promise<boolean> =>
+    const succeeds = <T>(step: Promise<T>): Promise<T | false> =>
       step.catch(error => {
         failures.push(error)
         this.remote.suspectGarbage()
@@ -105,14 +111,15 @@ export class PartitionUploads {
       if (failures.length === 0) await succeeds(deletions.run(() => this.#expire()))
       isBusy = await succeeds(uploads.run(() => this.#upload()))
     }
-    // The second sweep deletes the unfinished uploads that the first has turned into garbage.
-    const sweep = (): Promise<boolean> => succeeds(deletions.run(() => this.#sweep()))
-    if (await sweep()) await sweep()
+    await succeeds(this.remote.giveUpFailedAttempts())
+    if (this.remote.mayHaveGarbage)
+      this.#sweeping ??= sweeps.run(() => this.#sweep()).finally(() => (this.#sweeping = null))
+    if (this.#sweepFailure !== null) failures.push(this.#sweepFailure)
     if (failures.length > 0) throw failures.find(isBug) ?? failures.find(each => !isOvertaken(each)) ?? failures[0]
   }
 
-  /** Raises the log start. `listed` are the first segments of the first list, as far as they are known. */
-  #retain(listed: readonly RemoteSegment[]): void {
+  /** Raises the log start. `listed` are the first parts of the first list, as far as they are known. */
+  #retain(listed: readonly ListPart[]): void {
     const partition = this.#partition
     if (!this.remote.isLed || !partition.log.config.tiering) return
     const remote = this.remote.current
@@ -128,21 +135,29 @@ export class PartitionUploads {
     if (!this.remote.isLed) return false
     await this.#local.measure(this.#pendingOffset(this.remote.current))
     this.#retain([])
-    for (let read = null; ;) {
-      const start = this.#partition.logStartOffset
-      const list = this.remote.current.lists.find(each => each.endOffset > start)
-      const isKnown = this.#oldest?.baseOffset === list?.baseOffset && (this.#oldest?.endOffset ?? 0) > start
-      if (list === undefined || isKnown || list.id === read) break
-      read = list.id
-      const segments = await this.remote.segmentsIn(list)
-      this.#retain(segments)
-      this.#oldest = segments.find(each => each.endOffset > this.#partition.logStartOffset) ?? null
-    }
+    await this.#retainInLists()
     const remote = this.remote.current
     const { logStartOffset } = this.#partition
     if (!this.remote.isLed || remote.segments.length === 0 || logStartOffset <= remote.startOffset) return false
     await this.remote.expire(remote, logStartOffset)
     return true
+  }
+
+  /** Raises the log start segment by segment within a list. */
+  async #retainInLists(): Promise<void> {
+    const { log } = this.#partition
+    if (log.config.retentionMs < 0 && log.config.retentionBytes < 0) return
+    for (let readAt = -1; readAt !== log.logStartOffset;) {
+      readAt = log.logStartOffset
+      const list = this.remote.current.lists.find(each => each.endOffset > readAt)
+      const isKnown = this.#oldest?.baseOffset === list?.baseOffset && (this.#oldest?.endOffset ?? 0) > readAt
+      if (list === undefined || isKnown) return
+      const parts = await this.remote.partsOf(list, readAt)
+      this.#retain(parts)
+      const oldest = parts.find(each => each.endOffset > log.logStartOffset)
+      this.#oldest = oldest === undefined || isList(oldest) ? null : oldest
+      if (this.#oldest !== null) return
+    }
   }
 
   /** Null if no upload is due. */
@@ -188,12 +203,15 @@ export class PartitionUploads {
     }
   }
 
-  /** Returns whether it has swept. */
-  async #sweep(): Promise<boolean> {
-    if (!this.remote.isLed || !this.remote.mayHaveGarbage) return false
-    await this.remote.sweep()
-    this.#sweptMs = this.#o.clock.monotonicMs()
-    return true
+  /** Never rejects. */
+  async #sweep(): Promise<void> {
+    try {
+      if (this.remote.isLed) await this.remote.sweep()
+      this.#sweptMs = this.#o.clock.monotonicMs()
+      this.#sweepFailure = null
+    } catch (error) {
+      this.#sweepFailure = error
+    }
   }
 
   #pendingOffset(remote: RemoteLog): Offset {
@@ -211,11 +229,11 @@ function bytesOf(ranges: readonly { sizeInBytes: number }[]): number {
 }
 
 /** The ranges of a remote log, in which `listed` stand for the beginning of the list that begins with them. */
-function withFirstSegments(remote: RemoteLog, listed: readonly RemoteSegment[]): RetainedRange[] {
+function withFirstSegments(remote: RemoteLog, listed: readonly ListPart[]): RetainedRange[] {
   return rangesOf(remote).flatMap<RetainedRange>(range => {
     if (!('count' in range) || range.baseOffset !== listed[0]?.baseOffset) return [range]
     const inside = listed.filter(each => each.endOffset <= range.endOffset)
-    if (inside.length === range.count) return inside
+    if (inside.at(-1)?.endOffset === range.endOffset) return inside
     return [...inside, { ...range, sizeInBytes: range.sizeInBytes - bytesOf(inside) }]
   })
 }

@@ -2,17 +2,19 @@
 import { test } from 'tap'
 import { oldestToKeep } from '../../../../broker/features/backup/history/history.ts'
 import { Jobs } from '../../../../broker/features/backup/jobs.ts'
-import { chainOf, NO_BOUNDS, wholeSegments } from '../../../../broker/features/backup/restore/chain.ts'
+import { byAge, chainOf, isUsable, NO_BOUNDS, wholeSegments } from '../../../../broker/features/backup/restore/chain.ts'
+import { ChainFilter, Runs } from '../../../../broker/features/backup/restore/runs.ts'
 import { type LogFacts, nextStep, stepWithSmallTail } from '../../../../broker/features/backup/rounds/copy-plan.ts'
 import { BackupSchedule } from '../../../../broker/features/backup/rounds/rounds.ts'
 import { type KeptPiece, planTail } from '../../../../broker/features/backup/snapshots/tail-plan.ts'
 import type { Bounds } from '../../../../broker/features/backup/stored/cluster.ts'
 import type { Copy } from '../../../../broker/features/backup/stored/folders.ts'
-import type { ListedObject } from '../../../../broker/features/backup/stored/objects.ts'
 import { createLogger } from '../../../../broker/runtime/logger.ts'
 import { NO_REMOTE_LOG, type RemoteSegment } from '../../../../protocol/cluster/remote-log.ts'
 import { MoldauError } from '../../../../protocol/failure.ts'
+import type { ListedObject } from '../../../../storage/remote/listings.ts'
 import { TestClock } from '../../../harness/clock.ts'
+import { seededRandom } from '../../../harness/random.ts'
 
 /** `BASE-END SEQUENCE EPOCH` */
 function segment(id: string): RemoteSegment {
@@ -23,19 +25,68 @@ function segment(id: string): RemoteSegment {
 /** A name that ends with `!` lacks its data. */
 function found(names: string[], bounds: Bounds = NO_BOUNDS) {
   const objects = names.map(segment).flatMap((each): ListedObject[] => {
-    const common = { id: each.id, sequence: each.sequence, key: '', sizeInBytes: 100 }
+    const common = { id: each.id, baseOffset: each.baseOffset, sequence: each.sequence, key: '', sizeInBytes: 100 }
     return [
       { ...common, kind: 'index', segment: each },
       ...(each.id.endsWith('!') ? [] : [{ ...common, kind: 'data' as const }])
     ]
   })
-  const { segments, startOffset, endOffset, lost } = chainOf(wholeSegments(objects), bounds)
-  return [
-    `${startOffset}-${endOffset}`,
-    ...segments.map(each => each.id),
-    ...lost.map(each => `lost ${each.join('-')}`)
-  ]
+  return chainAmong(wholeSegments(objects), bounds, 1).texts
 }
+
+/** With more `singleSegments` than segments, each run is one segment. */
+function chainAmong(whole: RemoteSegment[], bounds: Bounds, singleSegments: number) {
+  const usable = whole.filter(each => isUsable(each, bounds)).sort((a, b) => a.baseOffset - b.baseOffset)
+  const runs = new Runs({ startOffset: bounds[1], hasExpired: () => false, singleSegments })
+  for (const each of usable) runs.add(each, 'later')
+  const { startOffset, endOffset, lost, ...chain } = chainOf(runs.all.toSorted(byAge), bounds)
+  const filter = new ChainFilter(chain.runs, 0)
+  const ids = usable.filter(each => filter.takes(each)).map(each => each.id)
+  const texts = [`${startOffset}-${endOffset}`, ...ids, ...lost.map(each => `lost ${each.join('-')}`)]
+  return { texts, runs: runs.all.length, missingOffset: filter.missingOffset }
+}
+
+test('runs give the same chain as single segments, among failed attempts, other histories and gaps', t => {
+  const random = seededRandom()
+  let joined = 0
+  for (let round = 0; round < 3000; round++) {
+    const names = new Set<string>()
+    let offset = 0
+    let epoch = 0
+    for (let sequence = 1; sequence < 25; sequence++) {
+      if (random.below(6) === 0) names.add(`${offset}-${offset + 1 + random.below(6)} ${sequence} ${epoch} failed`)
+      if (random.below(12) === 0) {
+        offset = random.below(offset + 1)
+        epoch += random.below(2)
+      }
+      const end = offset + 1 + random.below(3)
+      if (random.below(25) > 0) names.add(`${offset}-${end} ${sequence} ${epoch}`)
+      offset = end
+    }
+    const start = random.below(10)
+    const bounds: Bounds = random.below(2) === 0 ? NO_BOUNDS : [random.below(25), start, start + random.below(40)]
+    const whole = [...names].map(segment)
+    const [single, inRuns] = [100, 1].map(count => chainAmong(whole, bounds, count))
+    joined += single!.runs - inRuns!.runs
+    if (inRuns!.missingOffset === null && inRuns!.texts.join() === single!.texts.join()) continue
+    t.strictSame(inRuns, single, `${[...names]} within ${bounds}`)
+    break
+  }
+  t.ok(joined > 10_000)
+  t.end()
+})
+
+test('the runs of a folder stay few, and one begins at the first segment that has not expired', t => {
+  const runsOf = (step: number) => {
+    const runs = new Runs({ startOffset: 0, hasExpired: timestamp => timestamp < 777 })
+    for (let offset = 0; offset < 20_000; offset += step)
+      runs.add({ ...segment(`${offset}-${offset + 1} ${offset + 1} 0`), maxTimestamp: offset }, 'named')
+    return runs.all.map(each => each.first.baseOffset)
+  }
+  t.strictSame([runsOf(1).length, runsOf(1).slice(0, 3)], [18, [0, 777, 19_984]])
+  t.ok(runsOf(2).length <= 4096, 'also with a gap after each segment')
+  t.end()
+})
 
 test('the chain is the newest upload with its predecessors', t => {
   t.strictSame(

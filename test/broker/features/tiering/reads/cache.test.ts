@@ -8,7 +8,7 @@ import { Holds, memoryPool } from '../../../../../protocol/memory-pool.ts'
 import { recordCount } from '../../../../../protocol/records/batch.ts'
 import type { Offset } from '../../../../../protocol/types.ts'
 import { listKey } from '../../../../../storage/remote/keys.ts'
-import { readList, writeList } from '../../../../../storage/remote/segment-lists.ts'
+import { ListWriter, segmentsIn } from '../../../../../storage/remote/segment-lists.ts'
 import { batchAt, evenSegments, offsetsIn, ROUND_TRIP_MS, readerOf, whenToRetry } from './generated.ts'
 
 const ALL = { upto: Number.POSITIVE_INFINITY, maxBytes: 1, minOneMessage: true }
@@ -190,8 +190,9 @@ test('a list that is replaced during a read is no failure', async t => {
   const partition = await partitionOf(evenSegments(5, 1))
   const folder = 'topics/id/0/'
   const list = partition.remote.lists[0]!
-  const segments = (await timed(readList(store, folder, list))).result
-  const successor = (await timed(writeList(store, folder, { sequence: 2, id: 'f'.repeat(16) }, segments))).result
+  const writer = new ListWriter({ sequence: 2, id: 'f'.repeat(16) })
+  writer.add((await timed(Array.fromAsync(segmentsIn(store, folder, list)))).result.flat())
+  const successor = (await timed(writer.write(store, folder))).result
   const reading = reads.readEitherTier(partition, 1, ALL)
   store.objects.delete(listKey(folder, list))
   partition.remote = { ...partition.remote, lists: [successor] }

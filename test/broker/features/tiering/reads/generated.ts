@@ -22,7 +22,7 @@ import type { Offset } from '../../../../../protocol/types.ts'
 import { encodeDocument } from '../../../../../storage/remote/documents.ts'
 import { dataKey, indexKey, newObjectId } from '../../../../../storage/remote/keys.ts'
 import { type Chunk, INDEX } from '../../../../../storage/remote/segment-index.ts'
-import { writeList } from '../../../../../storage/remote/segment-lists.ts'
+import { ListWriter } from '../../../../../storage/remote/segment-lists.ts'
 import { MemoryStore } from '../../../../../storage/store/memory-store.ts'
 import { SimulatedClock } from '../../../../harness/clock.ts'
 
@@ -103,8 +103,9 @@ export function readerOf(...set: string[]) {
       const segments = drafts.map((each, index) => write(store, folder, drafts[index - 1]?.endOffset ?? 0, each))
       const lists: RemoteList[] = []
       while (segments.length > SEGMENTS_IN_LIST) {
-        const name = { sequence: 1, id: newObjectId(systemRandom) }
-        lists.push(await writeList(store, folder, name, segments.splice(0, SEGMENTS_IN_LIST)))
+        const writer = new ListWriter({ sequence: 1, id: newObjectId(systemRandom) })
+        writer.add(segments.splice(0, SEGMENTS_IN_LIST))
+        lists.push(await writer.write(store, folder))
       }
       store.faults.latencyMs = ROUND_TRIP_MS
       partition.remote = { ...NO_REMOTE_LOG, sequence: 1, endOffset, lists, segments }

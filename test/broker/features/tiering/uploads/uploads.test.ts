@@ -163,3 +163,20 @@ test('a store that refuses deletions, or has lost a list, does not hold uploads 
   t.equal(cluster.remote.endOffset, 96)
   t.match(cluster.services.tiering.uploads.statusOf(cluster.leader)?.failure, /\.list in .* is missing/)
 })
+
+test('uploads go on while the listing of a sweep hangs', async t => {
+  const cluster = await TieredCluster.start(t)
+  await cluster.produce(5)
+  await cluster.uploadedTo(4)
+  const held = cluster.store.hold((kind, key) => kind === 'list' && key.startsWith('topics/'))
+  await cluster.killLeader()
+  await cluster.world.until(held.reached, 5000)
+  await cluster.produce(40)
+  await cluster.uploadedTo(44)
+  held.release()
+  await cluster.rounds()
+  t.strictSame(
+    [await cluster.differences(), cluster.services.tiering.uploads.statusOf(cluster.leader)?.failure],
+    [NO_DIFFERENCES, null]
+  )
+})
