@@ -227,6 +227,8 @@ export class Participant {
       await rests.takeIfDue()
     }
     reached(WAITS_FOR.save)
+    // Later snapshots reuse a section for as long as it is unchanged. In a pack with records, it would keep them too.
+    await packs.flush()
     const sections = new Sections(packs, previous?.sections)
     const saved = {
       partitions: await sections.addAll(partitions, rests),

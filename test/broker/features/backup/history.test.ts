@@ -169,15 +169,11 @@ test('a missing pack or snapshot is a loss, and the next back-up that is asked f
     'plain-0: objects are missing or corrupt, so offsets 0 to 1 are lost'
   ])
   shows(t, (await verify(site.remote, false)).problems, [
-    { kind: 'missing', partition: null, message: /the snapshot of .* cannot be restored/ },
     { kind: 'missing', partition: 'plain-0', message: /backup --full/ }
   ])
   await site.snapshot()
   t.strictSame((await drill.preview(bucket)).losses, [])
-  shows(t, (await verify(site.remote, true)).problems, [
-    { partition: null },
-    { partition: 'plain-0', message: /cannot be restored/ }
-  ])
+  shows(t, (await verify(site.remote, true)).problems, [{ partition: 'plain-0', message: /cannot be restored/ }])
   await site.lose()
   rmSync(bucket.path('cuts'), { recursive: true })
   await t.rejects(drill.restore(bucket), /add --accept-losses/)
