@@ -34,6 +34,7 @@ import {
   STEP_RECORDS,
   type Steps
 } from './compaction.ts'
+import { tombstonesHeldFrom } from './holds.ts'
 import type { OffsetMap } from './offset-map.ts'
 import { type FoundBatch, TransactionCompaction } from './transactions.ts'
 
@@ -138,6 +139,7 @@ class Round {
       get keepsTombstones() {
         return log.keepsTombstones
       },
+      heldFrom: tombstonesHeldFrom(log),
       onExpired: endOffset => {
         this.#removalEndOffset = endOffset
       }

@@ -148,13 +148,17 @@ export interface CompactionRules {
   readonly deleteRetentionMs: number
   /** Tombstones and markers stay after their delete horizon. */
   readonly keepsTombstones?: boolean
+  /** So do those from this offset on. */
+  readonly heldFrom?: Offset
   /** Called when a tombstone or a marker is removed after its delete horizon, with the end offset of its batch. */
   readonly onExpired?: (endOffset: Offset) => void
 }
 
 /** Decides whether a tombstone or a marker of this batch is removed, and reports it if so. */
-function expire(buffer: Buffer, at: number, { nowMs, keepsTombstones, onExpired }: CompactionRules): boolean {
-  const isExpired = !keepsTombstones && hasDeleteHorizon(buffer, at) && nowMs >= baseTimestamp(buffer, at)
+function expire(buffer: Buffer, at: number, rules: CompactionRules): boolean {
+  const { nowMs, keepsTombstones, heldFrom = Number.POSITIVE_INFINITY, onExpired } = rules
+  const isHeld = keepsTombstones || lastOffset(buffer, at) >= heldFrom
+  const isExpired = !isHeld && hasDeleteHorizon(buffer, at) && nowMs >= baseTimestamp(buffer, at)
   if (isExpired) onExpired?.(lastOffset(buffer, at) + 1)
   return isExpired
 }

@@ -17,8 +17,8 @@ export interface LogFacts {
   epochAt(offset: Offset): LeaderEpoch | undefined
 }
 
-/** `append-if-complete`: compaction may have removed a tombstone that the copy lacks, so an increment is right only if no
- *  record after the copy is gone. `trim`: only the start offset has moved. */
+/** `append-if-complete`: compaction may have removed a tombstone that the copy lacks, so an increment is right only if
+ *  the log shows that none is gone. `trim`: only the start offset has moved. */
 export type CopyStep = 'none' | 'drop' | 'trim' | 'append' | 'append-if-complete' | 'replace'
 
 /** A restore reads every increment with two requests. A large log may have more of them, since its full copy costs more. */

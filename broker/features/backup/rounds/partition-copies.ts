@@ -6,7 +6,7 @@ import { NO_REMOTE_LOG } from '../../../../protocol/cluster/remote-log.ts'
 import { isBug, MoldauError } from '../../../../protocol/failure.ts'
 import type { Offset } from '../../../../protocol/types.ts'
 import { isRestoring, lastSnapshotNumber } from '../../../../replication/metadata/store-state.ts'
-import { holdCompaction, isComplete } from '../../../../storage/cleaner/holds.ts'
+import { holdCompaction, holdTombstones, isComplete } from '../../../../storage/cleaner/holds.ts'
 import { Limiter, severalAtOnce } from '../../../../storage/files/limiter.ts'
 import { LocalPart } from '../../../../storage/remote/local-part.ts'
 import { partsAround, withStart } from '../../../../storage/remote/remote-log-changes.ts'
@@ -202,6 +202,8 @@ export class PartitionCopies {
       const next = await this.#whileHeld(led, async stamp => {
         const changed = await this.#nextCopy(store, led, copy, step, stamp)
         if (changed !== copy) await writer.commit(copy, changed)
+        if (stamp.compacts && partition.log.config.compacts && endsWithUpload(changed, copy))
+          holdTombstones(partition.log, changed.endOffset, () => this.#isContinuing(writer))
         return changed
       })
       const named = new Set([...next.lists, ...next.segments].map(each => each.id))
@@ -212,6 +214,17 @@ export class PartitionCopies {
       if (hasUploaded) led.pendingSinceMs = null
       isBehind = hasUploaded && next.endOffset < wantedEnd
     }
+  }
+
+  #isContinuing({ isLed, partition }: SegmentWriter): boolean {
+    const isCopied = coverageOf(this.#o, partition.topicPartition.topic).kind === 'compacted'
+    return (
+      isLed &&
+      isCopied &&
+      this.#isEnabled &&
+      this.#o.tiering.access.isNamed &&
+      this.#copyOf(partition).segments.length > 0
+    )
   }
 
   /** After a failure the log stays held for a while, so that the next round can go on with the same upload. */

@@ -8,7 +8,7 @@ import { deleteEach } from '../../../../clients/operations/topics.ts'
 import { remoteSegmentCount } from '../../../../protocol/cluster/remote-log.ts'
 import { longOnly } from '../../../form.ts'
 import { until } from '../../../harness/waiting.ts'
-import { Bucket, COMPACTED, Site, TIERED } from './fixture.ts'
+import { Bucket, COMPACTED, IN_PACKS, Site, TIERED } from './fixture.ts'
 
 const HISTORY = 'moldau.remote.backup.history.ms'
 const INTERVAL = 'moldau.remote.backup.interval.ms'
@@ -133,4 +133,54 @@ test('verify names missing, short and damaged objects, and counts leftovers', as
   )
   await site.set(ALL_BROKERS, { 'moldau.remote.sweep.interval.ms': '1' })
   await until(async () => !(await check(false)).problems.includes('null damaged'), 'the metadata is written again')
+})
+
+test('a table that is compacted between all snapshots gets increments, and loses no tombstone', async t => {
+  const bucket = new Bucket()
+  const site = await Site.start(t, bucket, { ...IN_PACKS, 'log.cleaner.backoff.ms': 5 })
+  const eager = { 'segment.ms': '1', 'delete.retention.ms': '0', 'min.cleanable.dirty.ratio': '0' }
+  await site.create('table', { ...COMPACTED, ...eager })
+  await site.write('table', 'gone=1')
+  for (const key of 'abcde') await site.write('table', `${key}=${'x'.repeat(900_000)}`)
+  await site.snapshot()
+  const full = site.copyOf('table').segments[0]!.id
+  await site.write('table', 'gone')
+  let count = 0
+  const compactUntil = (isDone: (records: string[]) => boolean, what: string) =>
+    until(async () => {
+      await site.write('table', `counter=${count++}`)
+      return isDone(await site.read('table'))
+    }, what)
+  // Without the hold, the first of these compactions would date the tombstone, and the second would remove it.
+  for (const _ of [1, 2, 3]) {
+    const value = `counter=${count}`
+    await compactUntil(records => !records.some(each => each.endsWith(value)), 'a compaction')
+  }
+  await site.snapshot()
+  t.equal(site.copyOf('table').segments[0]!.id, full)
+  const drill = await Site.start(t, new Bucket(), { 'log.cleaner.enable': false })
+  await drill.restore(bucket)
+  t.match(
+    (await drill.read('table')).findLast(each => each.includes('gone')),
+    /^6 gone$/
+  )
+  await compactUntil(records => !records.some(each => each.includes('gone')), 'the removal of the saved tombstone')
+})
+
+test('records that have expired leave the store, although a stopped group is in each snapshot', async t => {
+  const bucket = new Bucket()
+  const site = await Site.start(t, bucket, { ...IN_PACKS, 'moldau.remote.backup.interval.ms': -1 })
+  await site.create('payments')
+  await site.write('payments', 'card=secret')
+  await site.commit('audit', 'payments', 0)
+  await site.set(ALL_BROKERS, { [INTERVAL]: '40' })
+  await until(() => bucket.keysWith('secret').length > 0, 'a snapshot')
+  await applyTrim(site.remote, [{ topic: 'payments', partition: 0, from: 0, to: 1, end: 1 }])
+  await site.set(ALL_BROKERS, { [HISTORY]: '0' })
+  await until(() => bucket.keysWith('secret').length === 0, 'the deletion')
+  const drill = await Site.start(t, new Bucket())
+  await site.set(ALL_BROKERS, { [HISTORY]: '3600000' })
+  await site.backedUp()
+  await drill.restore(bucket)
+  t.strictSame(await drill.offsets('audit'), ['payments 0'])
 })
