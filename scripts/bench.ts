@@ -3,6 +3,7 @@
 // options. A first argument such as `goals` or `cluster` selects another benchmark.
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { benchAge } from './bench/age/command.ts'
 import { benchCluster } from './bench/cluster.ts'
 import { command } from './bench/command.ts'
 import { restartWithReno } from './bench/congestion-control.ts'
@@ -60,6 +61,7 @@ const COMMANDS = [
   { name: 'overload', run: benchOverload, what: 'measure three brokers with more load than they can handle' },
   { name: 'queues', run: benchQueues, what: 'measure moldau/queue with order, delays and retries' },
   { name: 'durable', run: benchDurable, what: 'compare moldau with NATS, Redis, BullMQ and pg-boss, all with fsync' },
+  { name: 'age', run: benchAge, what: 'measure the work on an object store with years of segments' },
   { name: 'half-broken', run: benchHalfBroken, what: 'measure three brokers of which one has partly failed' },
   { name: 'rented', run: benchRented, what: 'measure three brokers with simulated cloud latency' }
 ]
