@@ -82,7 +82,7 @@ const storeSettings = {
   ),
   'moldau.remote.sweep.interval.ms': long(
     21600000,
-    'How often the object store is listed, to delete the objects that failed uploads and deletions have left behind.',
+    'How often the object store is searched for the objects that failed uploads and deletions have left behind.',
     { ...LIVE, min: 1 }
   ),
   'moldau.remote.cache.bytes': long(
