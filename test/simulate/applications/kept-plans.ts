@@ -224,6 +224,22 @@ export const KEPT_PLANS: Readonly<Record<string, Plan>> = {
       { do: 'send', topic: 'payments', count: 1 }
     ]
   },
+  'the wait for a heartbeat between two records does not count towards the handlerTimeout': {
+    seed: 1,
+    brokers: 1,
+    partitions: 1,
+    settings: {},
+    services: {
+      billing: { consumer: { topics: ['orders'], options: { handlerTimeout: 20_000 }, handler: { usualMs: 1000 } } }
+    },
+    steps: [
+      { do: 'start', service: 'billing', slot: 0 },
+      { do: 'wait', ms: 10_000 },
+      { do: 'send', topic: 'orders', count: 200 },
+      { do: 'wait', ms: 1500 },
+      { do: 'outage', kind: 'restart-one', node: 1, ms: 129_000 }
+    ]
+  },
   'the pauses of a quota do not count towards the stallTimeout of a replay': {
     seed: 1,
     brokers: 1,

@@ -150,6 +150,7 @@ export class Task {
       await request
     } finally {
       this.isWaiting = false
+      this.#noteProgress()
     }
   }
 

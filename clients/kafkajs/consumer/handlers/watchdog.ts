@@ -23,7 +23,9 @@ export function checkHandlers({ running, settings, logger }: Runner, ofAll: Wait
     const { topic, partition, position, revokedMs } = each.task.partition
     const wait: Wait | undefined = revokedMs === undefined ? ofAll : { sinceMs: revokedMs, reason: 'rebalance' }
     each.task.stampProgress()
-    const silentMs = Math.round(nowMs - progressMs)
+    // A wait for the coordinator, or for the write of a dead letter, has deadlines of its own, and is not the handler's.
+    const isInHandler = each.task.hasCalledHandler && !each.task.isWaiting
+    const silentMs = isInHandler ? Math.round(nowMs - progressMs) : 0
     const handler = `The handler for offset ${position} of topic ${topic}, partition ${partition}`
     const details = { groupId, topic, partition, offset: String(position) }
     if (silentMs >= handlerTimeout) {
