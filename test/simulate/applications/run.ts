@@ -167,10 +167,13 @@ class Run {
 
   async #expect(promise: PromiseName, complain: () => string | undefined | Promise<string | undefined>): Promise<void> {
     const site = this.#site
-    const lastMs = site.nowMs + FINISH_MS
+    let lastMs = site.nowMs + FINISH_MS
     for (let complaint = await complain(); complaint !== undefined; complaint = await complain()) {
       if (site.nowMs > lastMs) site.fail(promise, complaint)
       await site.wait(POLL_MS)
+      const machines = this.#supervisors.flatMap(each => [...each.living].map(instance => instance.machine))
+      // A slow link gets up to ten times as long: 6 MB need 20 minutes at 5 KB/s.
+      if (machines.some(each => each.transfer.isExcused)) lastMs += 0.9 * POLL_MS
     }
   }
 }
