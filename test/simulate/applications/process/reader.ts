@@ -199,20 +199,27 @@ export class Reader implements Member {
       consumer.on(event, () => void instance.perform('listener'))
     consumer.on(events.CRASH, ({ payload }) => {
       this.endedMs = instance.site.nowMs
+      const blamesHandler = /^The handler for offset/.test(payload.error.message)
+      if (blamesHandler && !this.#mayHaveHung && !instance.service.mistake)
+        instance.site.fail('consumer-survives', `${this.name} has crashed with ${payload.error}`)
       if (!payload.restart && this.isRunning && !instance.machine.isDead) this.#crashed(payload.error)
     })
   }
 
+  get #mayHaveHung(): boolean {
+    const { site, times } = this.#instance
+    return Math.max(this.#longestWorkMs, site.nowMs - this.workingSinceMs) >= times.handlerMs
+  }
+
   #crashed(error: Error & { type?: string }): void {
     const instance = this.#instance
-    const { service, times, supervisor } = instance
+    const { service, supervisor } = instance
     const retries = [service.client?.retry, this.part.options?.retry] as (Client.RetryOptions | undefined)[]
     const hasDeclined = retries.some(each => String(each?.restartOnFailure) === 'declines')
-    const mayHaveHung = Math.max(this.#longestWorkMs, instance.site.nowMs - this.workingSinceMs) >= times.handlerMs
     // Of two processes with one id, the one that joins last stays.
     const hasSuccessor = supervisor.rivalsOf(instance).some(each => (each.reader?.joinedMs ?? 0) > instance.startedMs)
     const isReplaced = error.type === 'FENCED_INSTANCE_ID' && hasSuccessor
-    if (!service.mistake && !hasDeclined && !mayHaveHung && !isReplaced && !(this.#hasThrown && this.#receipts))
+    if (!service.mistake && !hasDeclined && !this.#mayHaveHung && !isReplaced && !(this.#hasThrown && this.#receipts))
       instance.site.fail('consumer-survives', `${this.name} has ended with ${error}`)
     instance.exit('its consumer has crashed')
   }
