@@ -26,12 +26,21 @@ export async function* unnamedObjects(place: Place, log: RemoteLog): AsyncGenera
   const named = new Set(log.lists.map(each => each.id))
   for await (const segments of segmentsOf(place.store, place.folder, log, from))
     for (const { id } of segments) named.add(id)
-  for await (const objects of from > 0 && firstOffset > 0 ? objectsIn(place) : []) {
-    const expired = objects.filter(each => each.baseOffset < firstOffset)
-    if (expired.length === 0) break
-    yield expired
-  }
+  if (from > 0 && firstOffset > 0) yield* objectsBelow(place, firstOffset)
   for await (const objects of objectsIn(place, from)) yield objects.filter(each => !named.has(each.id))
+}
+
+/** The listing ends early only if two pages have shown that the server lists in ascending order. */
+async function* objectsBelow(place: Place, offset: Offset): AsyncGenerator<ListedObject[]> {
+  let reached: Offset | null = null
+  let ascends = true
+  for await (const objects of objectsIn(place)) {
+    ascends &&= objects[0]!.baseOffset > (reached ?? -1)
+    yield objects.filter(each => each.baseOffset < offset)
+    const last = objects.at(-1)!.baseOffset
+    if (ascends && reached !== null && last >= offset) return
+    reached = last
+  }
 }
 
 /** The base offset of the segment that is `count` from the end; 0 if there are fewer. */
@@ -41,7 +50,7 @@ async function startOfRecent(place: Place, parts: readonly ListPart[], count: nu
     const size = isList(part) ? part.count : 1
     if (size === left) return part.baseOffset
     if (isList(part) && size > left)
-      return await startOfRecent(place, await readList(place.store, place.folder, part), left)
+      return await startOfRecent(place, await readList(place.store, place.folder, part, part.endOffset - 1), left)
     left -= size
   }
   return 0

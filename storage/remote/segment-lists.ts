@@ -44,7 +44,8 @@ function beginningOf({ id }: ListName): string {
 
 /**
  * The parts of a list that have not expired, oldest first. A small list or a page consists of segments. A large list
- * consists of pages, except that the first page and the one with the offset `at` are replaced by their segments.
+ * consists of pages, except that the page with the offset `at`, and one that has partly expired, are replaced by
+ * their segments.
  * Throws ERR_REMOTE_STORE or ERR_REMOTE_CORRUPT.
  */
 export async function readList(
@@ -58,7 +59,7 @@ export async function readList(
   const parts: ListPart[][] = []
   const found: readonly ListPart[] = isPage(list) ? [list] : await readPages(store, key, list)
   for (const part of found.filter(isRetained)) {
-    const isOpened = part.baseOffset <= list.baseOffset || (part.baseOffset <= at && at < part.endOffset)
+    const isOpened = part.baseOffset < list.baseOffset || (part.baseOffset <= at && at < part.endOffset)
     parts.push(isPage(part) && isOpened ? (await readPage(store, key, part)).filter(isRetained) : [part])
   }
   return parts.flat()
@@ -139,7 +140,7 @@ export async function* segmentsIn(
   list: RemoteList,
   from: Offset = 0
 ): AsyncGenerator<readonly RemoteSegment[]> {
-  yield* segmentsAmong(store, folder, await readList(store, folder, list), from)
+  yield* segmentsAmong(store, folder, await readList(store, folder, list, Math.max(from, list.baseOffset)), from)
 }
 
 /** Like `segmentsIn`, for a whole remote log. */

@@ -1,11 +1,9 @@
 // An object store in a directory, which may be a network mount that several brokers share. An object is a file. It is
 // written under another name, synced, and renamed. No operation is synchronous, because a mount can hang.
-import type { Dir, Dirent } from 'node:fs'
 import fs from 'node:fs/promises'
 import path from 'node:path'
 import { closeToOthers, DIRECTORY_MODE, FILE_MODE } from '../files/private-directory.ts'
 import { type DirectoryAddress, urlOf } from './address.ts'
-import { ascending } from './ascending.ts'
 import { batchesOf, type CallOptions, Calls, partsOfKey, storeFailure } from './calls.ts'
 import { withThread } from './pool-share.ts'
 import type { ByteRange, ObjectStore, StoreEntry } from './store.ts'
@@ -23,7 +21,8 @@ const TEMPORARY = '.moldau-temporary'
 const ABANDONED_MS = 3_600_000
 /** The files of one step of a listing or deletion. Each step has the whole time limit, and lets other calls in. */
 const STEP_FILES = 200
-const STEP_NAMES = 4096
+/** A listing holds this many names while its caller works, and then reads the directory again. */
+const NAMES_PER_PASS = 20_000
 const RENAME_ATTEMPTS = 8
 
 export class DirectoryStore implements ObjectStore {
@@ -71,38 +70,31 @@ export class DirectoryStore implements ObjectStore {
   async *list(folder: string, after = ''): AsyncGenerator<readonly StoreEntry[]> {
     const what = `list ${folder || 'its content'}`
     const directory = () => this.#pathOf(folder === '' ? [] : partsOfKey(folder.slice(0, -1)))
-    for await (const names of ascending(() => this.#namesIn(what, directory), after)) {
-      const visible = names.filter(each => folder !== '' || each.name !== TEMPORARY)
-      for (const some of batchesOf(visible, STEP_FILES)) {
-        yield await this.#run(what, async () => {
-          const entries: StoreEntry[] = []
-          for (const { name } of some) {
-            const stat = await unlessMissing(fs.stat(path.join(directory(), name)))
-            if (stat !== null) entries.push({ name, sizeInBytes: stat.isDirectory() ? null : stat.size })
-          }
-          if (entries.length < some.length) await this.#checkRoot()
-          return entries
-        })
-      }
+    for (let from: string | undefined = after; from !== undefined;) {
+      const last: string = from
+      // Unlike `opendir`, this makes no synchronous call for a file whose type a network mount does not report.
+      const names = await this.#run(what, async () => {
+        const next = ((await unlessMissing(fs.readdir(directory()))) ?? [])
+          .filter(name => name > last && (folder !== '' || name !== TEMPORARY))
+          .sort()
+          .slice(0, NAMES_PER_PASS)
+        await this.#checkRoot()
+        return next
+      })
+      for (const some of batchesOf(names, STEP_FILES))
+        yield await this.#run(what, () => this.#entriesOf(directory(), some))
+      from = names[NAMES_PER_PASS - 1]
     }
   }
 
-  async *#namesIn(what: string, directory: () => string): AsyncGenerator<readonly Dirent[]> {
-    const opened = await this.#run(what, () => unlessMissing(fs.opendir(directory(), { bufferSize: STEP_NAMES })))
-    try {
-      for (let count = STEP_NAMES; count === STEP_NAMES;) {
-        const entries = await this.#run(what, async () => {
-          const found = opened === null ? [] : await nextEntries(opened)
-          if (found.length < STEP_NAMES) await this.#checkRoot()
-          return found
-        })
-        count = entries.length
-        yield entries
-      }
-    } finally {
-      // On a mount that hangs, this waits for the last read.
-      opened?.close().catch(() => {})
+  async #entriesOf(directory: string, names: readonly string[]): Promise<StoreEntry[]> {
+    const entries: StoreEntry[] = []
+    for (const name of names) {
+      const stat = await unlessMissing(fs.stat(path.join(directory, name)))
+      if (stat !== null) entries.push({ name, sizeInBytes: stat.isDirectory() ? null : stat.size })
     }
+    if (entries.length < names.length) await this.#checkRoot()
+    return entries
   }
 
   async deleteObjects(keys: readonly string[]): Promise<void> {
@@ -196,16 +188,6 @@ export class DirectoryStore implements ObjectStore {
       if (stat !== null && clock.nowMs() - stat.mtimeMs > ABANDONED_MS) await fs.unlink(file).catch(() => {})
     }
   }
-}
-
-async function nextEntries(directory: Dir): Promise<Dirent[]> {
-  const entries: Dirent[] = []
-  while (entries.length < STEP_NAMES) {
-    const entry = await unlessMissing(directory.read())
-    if (entry === null) break
-    entries.push(entry)
-  }
-  return entries
 }
 
 async function writePieces(

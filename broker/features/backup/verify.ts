@@ -2,9 +2,9 @@
 // a fault counts only if the entry still names the object afterwards.
 
 import { lateAfterMs, type Problem, type VerifyReport } from '../../../protocol/calls/store.ts'
-import type { RemoteLog, RemoteSegment } from '../../../protocol/cluster/remote-log.ts'
+import { isList, type RemoteLog, type RemoteSegment } from '../../../protocol/cluster/remote-log.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
-import type { Uuid } from '../../../protocol/types.ts'
+import type { Offset, Uuid } from '../../../protocol/types.ts'
 import {
   isRestoring,
   type PartitionId,
@@ -51,12 +51,14 @@ const REMEDY = '; moldau store backup --full replaces it'
 
 type Place = PartitionId & { readonly kind: Kind }
 
+type OffsetRange = Pick<ListPart, 'baseOffset' | 'endOffset'>
+
 interface Leftovers {
   objects: number
   sizeInBytes: number
 }
 
-interface CheckedFolder {
+interface CheckedRange {
   segments: number
   sizeInBytes: number
   readonly leftovers: Leftovers
@@ -244,7 +246,6 @@ class Verification {
   async #checkPartition(place: Place): Promise<void> {
     const { metadata, tiering } = this.#o
     const folder = folderOf(place.kind, place)
-    const log = entryOf(metadata.image, place.kind, place)
     const name = metadata.image.topicsById.get(place.topicId)?.name
     if (name === undefined) {
       for await (const objects of isRestoring(metadata.image) ? [] : objectsIn({ store: this.#store, folder })) {
@@ -253,50 +254,70 @@ class Verification {
       }
       return
     }
-    const checked = await tiering.copyLimit.comparisons.run(() =>
-      compareWithListing({ store: this.#store, folder }, log, 0, each => this.#checkFolder(folder, log, each))
-    )
-    if (checked.faulty.length > 0) await tiering.state.catchUp()
-    if (!metadata.image.topicsById.has(place.topicId)) return
-    const current = entryOf(metadata.image, place.kind, place)
     const faults: Fault[] = []
-    for (const { part, faults: ofPart } of checked.faulty) {
-      if (await isNamedBy(this.#store, folder, current, part)) faults.push(...ofPart)
-      // The list was replaced during the check, and its segments are still to be checked.
-      else if ('count' in part && part.endOffset > current.startOffset) return await this.#checkPartition(place)
+    let moreFaults = 0
+    const ranges: OffsetRange[] = [{ baseOffset: 0, endOffset: Infinity }]
+    for (const range of ranges) {
+      const checked = await tiering.copyLimit.comparisons.run(() => {
+        const log = entryOf(metadata.image, place.kind, place)
+        return compareWithListing({ store: this.#store, folder }, log, range.baseOffset, comparisons =>
+          this.#checkRange(place, log, range.endOffset, comparisons)
+        )
+      })
+      if (checked.faulty.length > 0) await tiering.state.catchUp()
+      if (!metadata.image.topicsById.has(place.topicId)) return
+      const current = entryOf(metadata.image, place.kind, place)
+      for (const { part, faults: ofPart } of checked.faulty) {
+        if (await isNamedBy(this.#store, folder, current, part)) faults.push(...ofPart)
+        // The list was replaced during the check, and its segments are still to be checked.
+        else if (isList(part) && part.endOffset > current.startOffset)
+          ranges.push({ baseOffset: part.baseOffset, endOffset: Math.min(part.endOffset, range.endOffset) })
+      }
+      if (checked.segments > 0) this.#partitions.add(resourceOf(place))
+      this.#totals.segments += checked.segments
+      this.#totals.sizeInBytes += checked.sizeInBytes
+      this.#leftovers.objects += checked.leftovers.objects
+      this.#leftovers.sizeInBytes += checked.leftovers.sizeInBytes
+      if (faults.length > 0) moreFaults += checked.moreFaults
     }
-    if (checked.segments > 0) this.#partitions.add(resourceOf(place))
-    this.#totals.segments += checked.segments
-    this.#totals.sizeInBytes += checked.sizeInBytes
-    this.#leftovers.objects += checked.leftovers.objects
-    this.#leftovers.sizeInBytes += checked.leftovers.sizeInBytes
     const remedy = place.kind === 'compacted' ? REMEDY : ''
     const shown = faults.slice(0, Math.max(1, PROBLEMS_MAX - this.#problems.length))
     for (const fault of shown)
       this.#problems.push({ ...fault, message: fault.message + remedy, partition: `${name}-${place.partition}` })
-    this.#moreProblems += faults.length - shown.length + checked.moreFaults
+    this.#moreProblems += faults.length - shown.length + moreFaults
   }
 
-  async #checkFolder(folder: string, log: RemoteLog, comparisons: AsyncIterable<Comparison>): Promise<CheckedFolder> {
+  async #checkRange(
+    place: Place,
+    log: RemoteLog,
+    endOffset: Offset,
+    comparisons: AsyncIterable<Comparison>
+  ): Promise<CheckedRange> {
+    const folder = folderOf(place.kind, place)
+    const isInRange = ({ baseOffset }: Pick<OffsetRange, 'baseOffset'>): boolean =>
+      baseOffset < endOffset || endOffset === Infinity
     const leftovers = { objects: 0, sizeInBytes: 0 }
-    const checked: CheckedFolder = { segments: 0, sizeInBytes: 0, leftovers, faulty: [], moreFaults: 0 }
+    const checked: CheckedRange = { segments: 0, sizeInBytes: 0, leftovers, faulty: [], moreFaults: 0 }
     let lists: Comparison['unreadable'] = []
     for await (const { segments, objects, unreadable } of comparisons) {
       this.#job.check()
-      lists = unreadable
+      lists = unreadable.filter(each => isInRange(each.list))
       const sizes = new Map(objects.map(each => [each.key, each.sizeInBytes]))
-      await severalAtOnce(AT_ONCE, segments, async segment => {
+      await severalAtOnce(AT_ONCE, segments.filter(isInRange), async segment => {
         const faults = await this.#faultsOf(folder, segment, sizes)
-        if (checked.faulty.length >= PROBLEMS_MAX) checked.moreFaults += faults.length
-        else if (faults.length > 0) checked.faulty.push({ part: segment, faults })
         checked.segments++
         checked.sizeInBytes += segment.sizeInBytes
+        // Records that expire during the check must not crowd out the faults of the others.
+        if (faults.length === 0 || segment.endOffset <= entryOf(this.#o.metadata.image, place.kind, place).startOffset)
+          return
+        if (checked.faulty.length < PROBLEMS_MAX) checked.faulty.push({ part: segment, faults })
+        else checked.moreFaults += faults.length
       })
       const named = new Set([...log.lists, ...segments].map(each => each.id))
       const unnamed = objects.filter(each => !named.has(each.id) && !isInUnreadable(unreadable, each))
       addLeftovers(
         leftovers,
-        unnamed.filter(each => isGarbageOf(log, each))
+        unnamed.filter(each => isInRange(each) && isGarbageOf(log, each))
       )
     }
     for (const { list, error } of lists) checked.faulty.push({ part: list, faults: [faultOf(error)] })

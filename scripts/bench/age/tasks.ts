@@ -167,6 +167,11 @@ async function objectsFallTo(cluster: OldCluster, count: number): Promise<void> 
   assert.equal(computedObjectsOf(cluster), count)
 }
 
+async function trim(cluster: OldCluster, offset: number): Promise<void> {
+  const partitions = indexesOf(cluster).map(partitionIndex => ({ partitionIndex, offset }))
+  await cluster.send(deleteRecords, 2, { topics: [{ name: TOPIC, partitions }], timeoutMs: 60_000 })
+}
+
 function trimWith(name: string, what: string, settings: NonNullable<Variant['settings']>): Task {
   return {
     name,
@@ -175,8 +180,7 @@ function trimWith(name: string, what: string, settings: NonNullable<Variant['set
     settings,
     async run(cluster) {
       const offset = Math.floor(cluster.size.segments * 0.6)
-      const partitions = indexesOf(cluster).map(partitionIndex => ({ partitionIndex, offset }))
-      await cluster.send(deleteRecords, 2, { topics: [{ name: TOPIC, partitions }], timeoutMs: 60_000 })
+      await trim(cluster, offset)
       await objectsFallTo(cluster, 2 * (cluster.size.segments - offset))
     }
   }
@@ -212,6 +216,19 @@ export const TASKS: readonly Task[] = [
   },
   verifyWith('verify', 'store verify', false),
   verifyWith('verify-all', 'store verify --read-all', true),
+  {
+    name: 'verify-trim',
+    what: 'store verify, while most records are deleted',
+    growth: 'linear',
+    settings: NO_BACKUPS,
+    async run(cluster) {
+      const report = verifyStore(cluster.services.backup.parts, false, JOB)
+      await cluster.world.run(1000)
+      await trim(cluster, cluster.size.segments - 100)
+      const { problems, moreProblems } = await cluster.run(report)
+      assert.deepEqual([problems, moreProblems], [[], 0])
+    }
+  },
   restoreWith('restore-dry-run', 'restore --from --dry-run', {}),
   restoreWith('restore', 'restore --from', {}),
   restoreWith('restore-all-records', 'restore --from --all-records', { takesAllRecords: true }),

@@ -167,7 +167,17 @@ test('a sweep finds the garbage at both ends of a long log, and does not list it
   for (const key of keysOf(folder, [...model, ...failed])) store.objects.set(key, Buffer.alloc(1))
   const before = store.requests.list
   t.strictSame(await garbageIn(store, log), keysOf(folder, [...model.slice(0, 700), ...failed]).sort())
-  t.equal(store.requests.list - before, 6)
+  t.equal(store.requests.list - before, 5)
+  const pages = await Array.fromAsync(store.list(folder))
+  async function* list() {
+    yield* pages.toReversed()
+  }
+  const descending = { url: store.url, get: store.get.bind(store), list } as unknown as MemoryStore
+  t.strictSame(
+    await garbageIn(descending, log),
+    await garbageIn(store, log),
+    'unless the server lists in another order'
+  )
 })
 
 test('a comparison has each segment with its objects, in whatever order the server lists', async t => {

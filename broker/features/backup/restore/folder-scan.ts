@@ -10,6 +10,9 @@ import type { Bounds } from '../stored/cluster.ts'
 import { isUsable, wholeSegments } from './chain.ts'
 import { ChainFilter, type Origin, type Run, type RunRules, Runs } from './runs.ts'
 
+/** More than an entry names outside of its lists, so that a restore has those without another listing. */
+const SINGLE_SEGMENTS = 16
+
 export interface ScanOptions extends Place, Pick<RunRules, 'hasExpired'> {
   readonly job: Job
   readonly limiter: Limiter
@@ -44,7 +47,9 @@ export class FolderScan {
   findRuns(): Promise<Scanned> {
     const { bounds, hasExpired, job } = this.#o
     return this.#compare(0, async comparisons => {
-      const runs = new Runs({ startOffset: bounds[1], hasExpired })
+      // Each listing doubles the number of damaged segments that can be passed over without another one.
+      const singleSegments = SINGLE_SEGMENTS + this.excluded.size
+      const runs = new Runs({ startOffset: bounds[1], hasExpired, singleSegments })
       const found = { runs: runs.all, sequence: 0, uploaderEpoch: 0, areListsReadable: true }
       for await (const comparison of comparisons) {
         job.check()

@@ -8,6 +8,7 @@ import { severalAtOnce } from '../../../../storage/files/limiter.ts'
 import { noneIfCorrupt } from '../../../../storage/remote/documents.ts'
 import { readExtents, readIndex } from '../../../../storage/remote/segment-index.ts'
 import { segmentsOf } from '../../../../storage/remote/segment-lists.ts'
+import { batchesOf } from '../../../../storage/store/calls.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
 import type { Job } from '../jobs.ts'
 import { folderOf } from '../stored/folders.ts'
@@ -16,17 +17,16 @@ import { readSnapshot, type SavedPartition, type SnapshotName, savedEntry } from
 import { type ChosenSnapshot, hasExtent, ownSnapshots, packsOf, readTwice } from './chosen-snapshot.ts'
 import { type FoundPartition, NOTHING } from './found-partition.ts'
 import { type FoundTopic, policiesOf } from './source.ts'
-import { packedPiece, type TailPiece } from './tails.ts'
+import { packedPiece, type TailPart, type TailPiece } from './tails.ts'
 
 const AT_ONCE = 8
 
 export type SavedOffsets = Pick<SavedPartition, 'partition' | 'kind' | 'startOffset' | 'endOffset' | 'openFrom'>
 
-/** One topic in one snapshot. The entries and tails of a day's snapshots would not fit into memory. */
+/** One topic in one snapshot. The entries, tails and groups of a day's snapshots would not fit into memory. */
 export interface LaterSnapshot extends Pick<ChosenSnapshot, 'name' | 'packs'> {
   readonly compacts: boolean
   readonly partitions: readonly (SavedOffsets | undefined)[]
-  readonly groups: readonly SavedGroup[]
 }
 
 interface Search {
@@ -35,61 +35,73 @@ interface Search {
   readonly job: Job
 }
 
-/** Oldest first, without the snapshots that cannot be read or lack the topic. */
+/** Oldest first, without the snapshots that cannot be read or lack the topic. `offsets` gets the groups of each. */
 export async function snapshotsAfter(
   { store, image, job }: Search,
   first: SnapshotName,
-  topicId: Uuid
+  topicId: Uuid,
+  offsets: CertainOffsets
 ): Promise<LaterSnapshot[]> {
   const names = (await ownSnapshots(store, image)).filter(each => each.takenMs > first.takenMs)
   if (names.length === 0) return []
   const packs = await packsOf(store, names[0]!)
-  const snapshots = await severalAtOnce(AT_ONCE, names, async (name): Promise<LaterSnapshot[]> => {
-    job.reached(`reading the snapshot of ${new Date(name.takenMs).toISOString()}`)
-    const snapshot = await readSnapshot(store, name).catch(noneIfCorrupt)
-    const topic = snapshot?.cluster.topics.find(each => each.topicId === topicId)
-    if (!snapshot || !topic) return []
-    const partitions = Array.from({ length: topic.partitionCount }, (_, partition) => {
-      const saved = snapshot.partitions.get(resourceOf({ topicId, partition }))
-      if (saved === undefined) return undefined
-      const { kind, startOffset, endOffset, openFrom } = saved
-      return { partition, kind, startOffset, endOffset, openFrom }
-    })
-    const compacts = policiesOf(topic, snapshot.cluster).includes('compact')
-    return [{ name, packs, compacts, partitions, groups: groupsOfTopic(snapshot.groups, topicId) }]
-  })
-  return snapshots.flat()
+  const snapshots: LaterSnapshot[] = []
+  for (const some of batchesOf(names, AT_ONCE)) {
+    job.reached(`reading the snapshot of ${new Date(some[0]!.takenMs).toISOString()}`)
+    for (const snapshot of await Promise.all(some.map(name => readSnapshot(store, name).catch(noneIfCorrupt)))) {
+      const topic = snapshot?.cluster.topics.find(each => each.topicId === topicId)
+      if (!snapshot || !topic) continue
+      const partitions = Array.from({ length: topic.partitionCount }, (_, partition) =>
+        offsetsOf(snapshot.partitions.get(resourceOf({ topicId, partition })))
+      )
+      const compacts = policiesOf(topic, snapshot.cluster).includes('compact')
+      snapshots.push({ name: snapshot.name, packs, compacts, partitions })
+      offsets.add(snapshot.groups, partitions)
+    }
+  }
+  return snapshots
 }
 
-export function groupsOfTopic(groups: readonly SavedGroup[], topicId: Uuid): SavedGroup[] {
-  return groups
-    .map(group => ({ ...group, topics: group.topics.filter(each => each.topicId === topicId) }))
-    .filter(group => group.topics.length > 0)
+function offsetsOf(saved: SavedPartition | undefined): SavedOffsets | undefined {
+  if (saved === undefined) return undefined
+  const { partition, kind, startOffset, endOffset, openFrom } = saved
+  return { partition, kind, startOffset, endOffset, openFrom }
 }
+
+type SavedOffset = SavedGroup['topics'][number]['offsets'][number]
 
 /** A group takes its offset from a later snapshot only if the start of the log has not passed the offset before. For example,
  *  with the offsets 40, 70 and 130 in snapshots whose logs start at 0, 0 and 100, the group stays at 70. */
-export function lastCertainOffsets(
-  { topicId, partitions }: FoundTopic,
-  first: readonly SavedGroup[],
-  snapshots: readonly Pick<LaterSnapshot, 'groups' | 'partitions'>[]
-): SavedGroup[] {
-  type Saved = SavedGroup['topics'][number]['offsets'][number]
-  const certain = new Map<string, { isShare: boolean; offsets: Map<number, Saved> }>()
-  for (const snapshot of [{ groups: first, partitions: [] }, ...snapshots]) {
-    for (const { groupId, isShare, topics } of snapshot.groups) {
-      const offsets = certain.get(groupId)?.offsets ?? new Map<number, Saved>()
-      certain.set(groupId, { isShare, offsets })
-      for (const saved of topics[0]!.offsets) {
+export class CertainOffsets {
+  readonly #topic: FoundTopic
+  readonly #groups = new Map<string, { isShare: boolean; offsets: Map<number, SavedOffset> }>()
+
+  /** `groups` are of the snapshot that has `topic`. */
+  constructor(topic: FoundTopic, groups: readonly SavedGroup[]) {
+    this.#topic = topic
+    this.add(groups, [])
+  }
+
+  /** Takes the next snapshot. */
+  add(groups: readonly SavedGroup[], partitions: LaterSnapshot['partitions']): void {
+    for (const { groupId, isShare, topics } of groups) {
+      const ofTopic = topics.find(each => each.topicId === this.#topic.topicId)
+      if (ofTopic === undefined) continue
+      const offsets = this.#groups.get(groupId)?.offsets ?? new Map<number, SavedOffset>()
+      this.#groups.set(groupId, { isShare, offsets })
+      for (const saved of ofTopic.offsets) {
         const [partition] = saved
-        const reached = Math.max(offsets.get(partition)?.[1] ?? 0, partitions[partition]?.startOffset ?? 0)
-        if (reached >= (snapshot.partitions[partition]?.startOffset ?? 0)) offsets.set(partition, saved)
+        const reached = Math.max(offsets.get(partition)?.[1] ?? 0, this.#topic.partitions[partition]?.startOffset ?? 0)
+        if (reached >= (partitions[partition]?.startOffset ?? 0)) offsets.set(partition, saved)
       }
     }
   }
-  return Array.from(certain, ([groupId, { isShare, offsets }]) => {
-    return { groupId, isShare, topics: [{ topicId, offsets: [...offsets.values()] }] }
-  })
+
+  groupsFor(topicId: Uuid): SavedGroup[] {
+    return Array.from(this.#groups, ([groupId, { isShare, offsets }]) => {
+      return { groupId, isShare, topics: [{ topicId, offsets: [...offsets.values()] }] }
+    })
+  }
 }
 
 /** The later records keep their offsets. `gaps` were written and deleted between two snapshots. */
@@ -158,20 +170,38 @@ async function piecesFrom(
   snapshot: LaterSnapshot,
   saved: SavedPartition,
   from: Offset
-): Promise<TailPiece[]> {
-  const pieces: TailPiece[] = []
-  const folder = folderOf(saved.kind!, saved)
-  for await (const segments of from < saved.tailOffset
-    ? segmentsOf(store, folder, savedEntry(saved, saved.kind!), from)
-    : []) {
-    for (const segment of segments) {
-      for (const chunk of (await readIndex(store, folder, segment)).chunks)
-        pieces.push({ ...chunk, read: async source => (await readExtents(source, folder, segment, [chunk]))[0]! })
-    }
+): Promise<TailPart[]> {
+  const pieces: TailPart[] = []
+  const chunks = from < saved.tailOffset ? await chunksFrom(store, saved, from) : []
+  if (chunks.length > 0) {
+    // A day has thousands of chunks in each partition. They are listed again when that partition is written.
+    const { topicId, partition, kind, entries } = saved
+    pieces.push({
+      endOffset: chunks.at(-1)!.endOffset,
+      length: chunks.reduce((sum, each) => sum + each.length, 0),
+      maxTimestamp: chunks.reduce((max, each) => Math.max(max, each.maxTimestamp), -1),
+      split: chunksFrom.bind(null, store, { topicId, partition, kind, entries }, from)
+    })
   }
   for (const piece of saved.tail.filter(each => each.endOffset > from)) {
     if (!hasExtent(snapshot, piece)) break
     pieces.push(packedPiece(snapshot.name, piece))
   }
-  return pieces.filter(each => each.endOffset > from)
+  return pieces
+}
+
+async function chunksFrom(
+  store: ObjectStore,
+  saved: Pick<SavedPartition, 'topicId' | 'partition' | 'kind' | 'entries'>,
+  from: Offset
+): Promise<TailPiece[]> {
+  const pieces: TailPiece[] = []
+  const folder = folderOf(saved.kind!, saved)
+  for await (const segments of segmentsOf(store, folder, savedEntry(saved, saved.kind!), from)) {
+    for (const segment of segments) {
+      for (const chunk of (await readIndex(store, folder, segment)).chunks.filter(each => each.endOffset > from))
+        pieces.push({ ...chunk, read: async source => (await readExtents(source, folder, segment, [chunk]))[0]! })
+    }
+  }
+  return pieces
 }

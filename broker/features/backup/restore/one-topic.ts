@@ -14,13 +14,7 @@ import type { BackupParts } from '../parts.ts'
 import type { SavedCluster } from '../stored/cluster.ts'
 import { purgedTopicIds, readSection, readSnapshotDocument } from '../stored/snapshots.ts'
 import { type ChosenSnapshot, isInHistory, openSnapshot, snapshotsUpTo } from './chosen-snapshot.ts'
-import {
-  groupsOfTopic,
-  lastCertainOffsets,
-  type SavedOffsets,
-  snapshotsAfter,
-  withLaterRecords
-} from './later-snapshots.ts'
+import { CertainOffsets, type SavedOffsets, snapshotsAfter, withLaterRecords } from './later-snapshots.ts'
 import { LOSS_REFUSAL, planRestore } from './plan.ts'
 import { type FoundTopic, findTopics } from './source.ts'
 import { createTopic, refuse } from './steps.ts'
@@ -45,7 +39,8 @@ export async function restoreTopic(
   const { image } = metadata
   const originalId = source.found.topicId
   const follows = options.takesLater !== undefined && image.topicsByName.get(finalName(name))?.topicId === originalId
-  const later = follows ? await snapshotsAfter({ store, image, job }, snapshot.name, originalId) : []
+  const offsets = new CertainOffsets(source.found, snapshot.groups)
+  const later = follows ? await snapshotsAfter({ store, image, job }, snapshot.name, originalId, offsets) : []
   const joined = options.takesLater === 'records' ? later : []
   const { found, gaps } = await withLaterRecords({ store, job }, source.found, joined)
   const last =
@@ -57,10 +52,7 @@ export async function restoreTopic(
     nowMs: source.nowMs,
     keepsExpired
   }
-  const saved = lastCertainOffsets(found, groupsOfTopic(snapshot.groups, originalId), later).map(group => ({
-    ...group,
-    topics: group.topics.map(each => ({ ...each, topicId }))
-  }))
+  const saved = offsets.groupsFor(topicId)
   const { topics, groups, ...plan } = planRestore(cluster, [{ ...found, name, topicId }], saved, target)
   const notes = [...plan.notes]
   if (earlierMs !== null)

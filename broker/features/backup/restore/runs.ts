@@ -4,8 +4,6 @@ import assert from 'node:assert/strict'
 import type { RemoteSegment } from '../../../../protocol/cluster/remote-log.ts'
 import type { Offset, TimestampMs } from '../../../../protocol/types.ts'
 
-/** More than an entry names outside of its lists, so that a restore has those without another listing. */
-const SINGLE_SEGMENTS = 16
 const RUNS_MAX = 4096
 
 /** `named`: by the snapshot's entry. `later`: uploaded after the snapshot. `doubtful`: uploaded before it, but not named. */
@@ -25,8 +23,8 @@ export interface RunRules {
   readonly startOffset: Offset
   /** A run ends before the first segment that has not expired, so that the runs show where retention will cut. */
   hasExpired(maxTimestamp: TimestampMs): boolean
-  /** For tests, which have few segments. */
-  readonly singleSegments?: number
+  /** This many of the last segments stay runs of their own. At least 1. */
+  readonly singleSegments: number
 }
 
 export class Runs {
@@ -52,7 +50,7 @@ export class Runs {
     all.push({ origin, first: segment, last: segment, count: 1, sizeInBytes, maxTimestamp })
     this.#ends.set(endOffset, (this.#ends.get(endOffset) ?? 0) + 1)
     this.#reach = Math.max(this.#reach, endOffset)
-    const at = all.length - 1 - (this.#rules.singleSegments ?? SINGLE_SEGMENTS)
+    const at = all.length - 1 - this.#rules.singleSegments
     if (at < 1 || !this.#mayJoin(all[at - 1]!, all[at]!, all[at + 1]!)) return
     this.#ends.delete(all[at]!.first.baseOffset)
     all.splice(at - 1, 2, joined(all[at - 1]!, all[at]!))

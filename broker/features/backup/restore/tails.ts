@@ -15,7 +15,7 @@ export interface FoundTail {
   readonly snapshot: SnapshotName
   /** Where the segments end, or the log begins. */
   readonly from: Offset
-  readonly pieces: readonly TailPiece[]
+  readonly pieces: readonly TailPart[]
 }
 
 export interface TailPiece extends Pick<Piece, 'endOffset' | 'length' | 'maxTimestamp'> {
@@ -23,6 +23,9 @@ export interface TailPiece extends Pick<Piece, 'endOffset' | 'length' | 'maxTime
   readonly followsGap?: boolean
   read(source: ObjectStore): Promise<Buffer>
 }
+
+/** A piece, or a summary of many. */
+export type TailPart = TailPiece | (Omit<TailPiece, 'read'> & { split(): Promise<TailPiece[]> })
 
 export function packedPiece(snapshot: SnapshotName, piece: Piece): TailPiece {
   return { ...piece, read: source => readPacked(source, packsFolder(snapshot), piece) }
@@ -64,11 +67,20 @@ export async function writeTail(
     from,
     previous,
     producers: UploadedProducers.of(limits, from, snapshots?.[0] ?? null),
-    pieces: pieces
+    pieces: (await piecesOf(pieces))
       .filter(each => each.endOffset > from)
       .map(each => ({ ...each, read: () => each.read(source).catch(unlessLost) })),
     takenMs: snapshot.takenMs
   })
+}
+
+async function piecesOf(parts: readonly TailPart[]): Promise<TailPiece[]> {
+  const pieces: TailPiece[] = []
+  for (const part of parts) {
+    const inPart = 'split' in part ? await part.split() : [part]
+    for (const [index, each] of inPart.entries()) pieces.push({ ...each, followsGap: index === 0 && !!part.followsGap })
+  }
+  return pieces
 }
 
 export function newestOf({ epochs, uploadedMs, chunks, segment }: SegmentIndex) {

@@ -26,7 +26,7 @@ import { historyStepMs } from '../history/history.ts'
 import type { Job } from '../jobs.ts'
 import type { BackupParts } from '../parts.ts'
 import { isWhole, lastOwnSnapshot } from '../restore/chosen-snapshot.ts'
-import { type SavedCluster, savedCluster, withoutBounds } from '../stored/cluster.ts'
+import { type SavedCluster, savedCluster } from '../stored/cluster.ts'
 import type { Kind } from '../stored/folders.ts'
 import type { CurrentSnapshot } from '../stored/sign-of-life.ts'
 import {
@@ -261,7 +261,7 @@ export class SnapshotTaker {
     const { tiering, metadata } = this.#o
     await tiering.state.catchUp()
     if (isRestoring(metadata.image)) throw notNow('a restore is in progress')
-    const cluster = withoutBounds(await savedCluster(this.#o))
+    const cluster = await savedCluster(this.#o, { withBounds: false })
     await this.#checkPartitions(({ leader, leaderEpoch }, resource, kind) => {
       const noted = all.flatMap(each => (each[resource] ? [each[resource]] : []))
       // Its only leader so far did not know it, so it had no records.

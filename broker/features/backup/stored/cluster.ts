@@ -75,15 +75,19 @@ export const DECIDING_SETTINGS = ['cleanup.policy', 'retention.ms', 'retention.b
 const OF_THESE_NODES =
   /^(listener|advertised\.|ssl\.|sasl\.|principal\.|cordoned\.|moldau\.remote\.store|moldau\.schema\.registry\.failover)|\.throttled\.|^max\.connections\.per\.ip\.overrides$/
 
-/** Has at least the changes from before the call. The topics are read over several turns of the event loop. */
-export async function savedCluster(o: Pick<BackupParts, 'metadata' | 'config' | 'clock'>): Promise<SavedCluster> {
+/** Has at least the changes from before the call. The topics are read over several turns of the event loop. A
+ *  snapshot needs no bounds, because it has the entries themselves. */
+export async function savedCluster(
+  o: Pick<BackupParts, 'metadata' | 'config' | 'clock'>,
+  { withBounds = true } = {}
+): Promise<SavedCluster> {
   const { metadata, clock } = o
   const broker: BrokerTexts = key => o.config.textOf(key)
   const topics: SavedTopic[] = []
   await inSlices(clock, [...metadata.image.topicsById.keys()], topicId => {
     const topic = metadata.image.topicsById.get(topicId)
     if (topic && !INTERNAL_TOPICS.has(topic.name))
-      topics.push({ ...savedTopic(metadata.image, topic), kind: coverageOf(o, topic.name).kind })
+      topics.push({ ...savedTopic(metadata.image, topic, withBounds), kind: coverageOf(o, topic.name).kind })
   })
   const { image } = metadata
   const withEntries = new Set(Array.from(partitionsAmong(image.configResources()), each => each.topicId))
@@ -113,19 +117,15 @@ export async function savedCluster(o: Pick<BackupParts, 'metadata' | 'config' | 
   }
 }
 
-/** For a snapshot, which has the entries themselves. */
-export function withoutBounds(cluster: SavedCluster): SavedCluster {
-  return { ...cluster, topics: cluster.topics.map(each => ({ ...each, bounds: { tiered: [], compacted: [] } })) }
-}
-
 /** Whether the cluster with this metadata has written the document. */
 export function isWrittenBy({ writer, clusterId }: SavedCluster, image: MetadataImage): boolean {
   const owner = ownerOf(image)
   return writer === undefined ? owner.claim !== null && clusterId === clusterIdOf(image) : writer === owner.writer
 }
 
-function savedTopic(image: MetadataImage, { name, topicId, partitions }: Topic): SavedTopic {
+function savedTopic(image: MetadataImage, { name, topicId, partitions }: Topic, withBounds: boolean): SavedTopic {
   const boundsOf = (kind: Kind): Bounds[] => {
+    if (!withBounds) return []
     const entries = partitions.map((_, partition) => entryOf(image, kind, { topicId, partition }))
     if (entries.every(each => each.sequence === 0)) return []
     return entries.map(each => [each.sequence, each.startOffset, each.endOffset])

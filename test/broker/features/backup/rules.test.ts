@@ -78,7 +78,7 @@ test('runs give the same chain as single segments, among failed attempts, other 
 
 test('the runs of a folder stay few, and one begins at the first segment that has not expired', t => {
   const runsOf = (step: number) => {
-    const runs = new Runs({ startOffset: 0, hasExpired: timestamp => timestamp < 777 })
+    const runs = new Runs({ startOffset: 0, hasExpired: timestamp => timestamp < 777, singleSegments: 16 })
     for (let offset = 0; offset < 20_000; offset += step)
       runs.add({ ...segment(`${offset}-${offset + 1} ${offset + 1} 0`), maxTimestamp: offset }, 'named')
     return runs.all.map(each => each.first.baseOffset)
