@@ -9,10 +9,8 @@ import { projectFiles } from '../harness/project.ts'
 import { blocksOf, commandsOf, pages } from '../interop/manual/blocks.ts'
 import { RUN_ELSEWHERE, SCENES } from '../interop/manual/scenes.ts'
 import { alertsAsMarkdown } from './alert-table.ts'
-import { commandsAsMarkdown } from './command-tables.ts'
 import { checkGenerated } from './generated.ts'
 import { definedEvents, eventsAsMarkdown, eventsIn } from './log-events.ts'
-import { routesAsMarkdown } from './route-table.ts'
 import { typesAsMarkdown } from './type-tables.ts'
 
 const COMPATIBILITY = 'docs/reference/kafka-compatibility.md'
@@ -48,9 +46,7 @@ test('the list of alerts has each rule', t => {
   t.end()
 })
 
-test('the reference has the defined routes, commands and log events', t => {
-  checkGenerated(t, 'docs/reference/http-api.md', 'routes', routesAsMarkdown())
-  checkGenerated(t, 'docs/reference/command-options.md', 'options', commandsAsMarkdown())
+test('the reference has the defined log events', t => {
   checkGenerated(t, LOG_EVENTS, 'events', eventsAsMarkdown())
   t.end()
 })

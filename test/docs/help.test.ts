@@ -2,9 +2,16 @@
 import type { Command } from 'commander'
 import { test } from 'tap'
 import { settingsAsText } from '../../broker/config/listing.ts'
-import { COMMANDS } from '../../clients/commands/index.ts'
-import { allCommands } from './command-tables.ts'
+import { addCommands, COMMANDS } from '../../clients/commands/index.ts'
+import { config, program } from '../../clients/program.ts'
 import { nonstandardInHelp } from './terms.ts'
+
+// Shell completion is the one command for which all definitions are loaded.
+await addCommands(program, config, 'completion')
+
+function allCommands(parent: Command = program): Command[] {
+  return parent.commands.flatMap(command => [command, ...allCommands(command)])
+}
 
 function helpOf(command: Command): string {
   let text = ''

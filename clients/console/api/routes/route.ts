@@ -12,7 +12,7 @@ export interface Surroundings {
 export interface Definition<P extends TObject, Q extends TObject, B extends TSchema, R extends TSchema> {
   readonly method: 'GET' | 'POST' | 'PATCH' | 'DELETE'
   readonly url: string
-  /** For the OpenAPI document and docs/reference/http-api.md. */
+  /** For the OpenAPI document. */
   readonly summary: string
   /** The permissions that the route needs, as shown in the OpenAPI document and in the error for a denied request. A
    *  placeholder such as `{topic}` is replaced with that field of the path or the body. */
