@@ -1,9 +1,9 @@
-// For every setting that users of Kafka rely on, either a test observes its effect, or the table of settings says why
-// the setting has no effect. This test fails if a setting is in neither list below, or if the listed test file does not
-// mention the setting.
+// A setting with an effect is named by a test, or listed here as untested. A new setting that is neither fails this test.
+// For the settings that users of Kafka rely on, the lists also say which file observes the effect.
 import { readFileSync } from 'node:fs'
 import { test } from 'tap'
-import { settingOf } from '../../../broker/config/settings/table.ts'
+import { SCOPES, settingOf } from '../../../broker/config/settings/table.ts'
+import { projectFiles } from '../../harness/project.ts'
 
 const CONNECTIONS = 'test/broker/config/effects-connections.test.ts'
 const TOPICS = 'test/broker/config/effects-topics.test.ts'
@@ -195,7 +195,58 @@ const IGNORED_OF_BROKERS = `num.network.threads num.io.threads background.thread
   group.coordinator.threads group.coordinator.append.linger.ms
   transaction.two.phase.commit.enable`.split(/\s+/)
 
-test('every setting that has an effect is mentioned in the test file that is listed for it', async t => {
+/** Settings with an effect whose whole name is in no other test. Add a test instead of a name. */
+const UNTESTED = `alter.log.dirs.replication.quota.window.size.seconds consumer.assignment.interval.ms
+  controller.quorum.election.backoff.max.ms controller.quorum.election.timeout.ms
+  controller.quorum.request.timeout.ms group.consumer.max.assignment.interval.ms
+  group.consumer.min.assignment.interval.ms group.consumer.min.session.timeout.ms
+  group.consumer.regex.refresh.interval.ms group.share.max.assignment.interval.ms
+  group.share.max.heartbeat.interval.ms group.share.max.partition.max.record.locks
+  group.share.max.record.lock.duration.ms group.share.max.session.timeout.ms
+  group.share.min.assignment.interval.ms group.share.min.partition.max.record.locks
+  group.streams.acceptable.recovery.lag group.streams.assignors group.streams.max.assignment.interval.ms
+  group.streams.max.heartbeat.interval.ms group.streams.max.session.timeout.ms group.streams.max.size
+  group.streams.max.standby.replicas group.streams.max.warmup.replicas group.streams.min.assignment.interval.ms
+  group.streams.min.task.offset.interval.ms group.streams.task.offset.interval.ms
+  log.cleaner.max.compaction.lag.ms log.cleaner.min.compaction.lag.ms log.flush.interval.ms
+  log.local.retention.bytes log.message.timestamp.before.max.ms log.message.timestamp.type
+  log.remote.copy.lag.bytes log.remote.copy.lag.ms log.roll.jitter.ms metadata.log.segment.bytes
+  metadata.log.segment.ms moldau.alerts.ignored.topics moldau.applied.principals moldau.applied.users
+  moldau.balance.cordoned moldau.console.hosts moldau.console.schema.registry.basic.auth.user.info
+  moldau.console.schema.registry.bearer.auth.token moldau.console.schema.registry.ssl.truststore.location
+  moldau.log.blocking.syncs moldau.log.check.reads moldau.remote.store.endpoint moldau.remote.store.path.style
+  moldau.remote.store.session.token moldau.schema.registry.compatibility moldau.schema.registry.ignored.groups
+  num.replica.alter.log.dirs.threads remote.list.offsets.request.timeout.ms
+  remote.log.manager.copier.thread.pool.size remote.log.manager.copy.quota.window.size.seconds
+  remote.log.manager.expiration.thread.pool.size remote.log.manager.fetch.quota.window.num
+  remote.log.manager.fetch.quota.window.size.seconds replica.fetch.backoff.ms replica.fetch.min.bytes
+  replica.fetch.response.max.bytes replica.socket.timeout.ms replication.quota.window.size.seconds
+  sasl.login.connect.timeout.ms sasl.login.read.timeout.ms sasl.login.refresh.window.factor
+  sasl.oauthbearer.allow.unverified.audience sasl.oauthbearer.clock.skew.seconds
+  sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms sasl.oauthbearer.jwks.endpoint.retry.backoff.ms
+  sasl.oauthbearer.jwt.validator.class sasl.oauthbearer.scope sasl.server.max.receive.size
+  share.assignment.interval.ms share.heartbeat.interval.ms share.session.timeout.ms ssl.engine.factory.class
+  streams.acceptable.recovery.lag streams.assignment.interval.ms streams.heartbeat.interval.ms
+  streams.initial.rebalance.delay.ms streams.rack.aware.assignment.tags streams.session.timeout.ms
+  streams.task.offset.interval.ms`.split(/\s+/)
+
+/** The tests of releases only check that a name still exists. */
+function namesInTests(): Set<string> {
+  const files = projectFiles('test').filter(path => path.endsWith('.ts') && !path.startsWith('test/releases/'))
+  const others = files.filter(path => path !== 'test/broker/config/effects.test.ts')
+  return new Set(others.flatMap(path => readFileSync(path, 'utf8').match(/\w+(\.\w+)*/g) ?? []))
+}
+
+test('every setting that has an effect is named by a test, or is listed here', async t => {
+  const listed = [...Object.keys(TOPIC_EFFECTS), ...Object.keys(BROKER_EFFECTS), ...UNTESTED]
+  const known = namesInTests().union(new Set(listed))
+  const settings = Object.values(SCOPES).flatMap(scope => Object.entries(scope))
+  const effective = new Set(settings.filter(([, setting]) => setting.ignored === null).map(([key]) => key))
+  t.strictSame([...effective.difference(known)], [], 'settings without a test')
+  t.strictSame([...new Set(UNTESTED).difference(effective)], [], 'listed settings that are gone or have no effect')
+})
+
+test('every listed setting is mentioned in the test file that is listed for it', async t => {
   const texts = new Map<string, string>()
   const textOf = (path: string): string => {
     const known = texts.get(path) ?? readFileSync(path, 'utf8')
