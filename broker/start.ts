@@ -145,8 +145,7 @@ async function announceHttp(http: OpenHttp, broker: Broker, config: BrokerConfig
   const isDefault = !config.isGiven('moldau.http.listener') && http.scheme === 'http' && http.host === 'localhost'
   const isUsual = http.hasMore && isDefault && broker.listeners.some(each => each.port === USUAL_PORT)
   const local = isUsual ? await openLocalConsole(() => [http.port]) : null
-  const also = local === null ? '' : `          or ${local}\n`
-  process.stdout.write(`${http.hasMore ? `  console ${address}\n${also}` : ''}  http    ${address}/readyz\n`)
+  process.stdout.write(`${http.hasMore ? `  console ${local ?? address}\n` : ''}  http    ${address}/readyz\n`)
 }
 
 /** Null if the broker has stopped before it was ready, or if it takes too long for that. */
