@@ -136,8 +136,11 @@ test('the README and the building guides share no file, topic or group', async t
 })
 
 test('the README and the guides use the console address that a broker and a cluster both have', async t => {
+  // In a list of brokers, 9094 is the Kafka port of the third node.
   t.strictSame(
-    found(['README.md', ...GUIDES], page => readFileSync(page, 'utf8').match(/localhost:(9094|929[1-9])/g)),
+    found(['README.md', ...GUIDES], page =>
+      readFileSync(page, 'utf8').match(/(?<!:9093', ')localhost:(9094|929[1-9])/g)
+    ),
     []
   )
 })
