@@ -6,7 +6,7 @@ import type { RequestKind } from '../../../storage/store/memory-store.ts'
 import type { ByteRange, ObjectStore, StoreEntry } from '../../../storage/store/store.ts'
 import type { ComputedLog } from './computed-log.ts'
 
-export const PAGE_ENTRIES = 1000
+const PAGE_ENTRIES = 1000
 const REQUEST_MS = 20
 const FULL_PAGE_MS = 100
 
@@ -20,7 +20,7 @@ interface Folder {
 export class ComputedStore implements ObjectStore {
   readonly url = 'file:///computed'
   readonly requests: Record<RequestKind, number> = { put: 0, get: 0, list: 0, delete: 0 }
-  /** The time that this store has spent on its responses, which is not the broker's. */
+  /** The CPU time that this store has spent on its responses, which is not the broker's. */
   ownMs = 0
   /** Called before each response, with the number of the objects in it. */
   onResponse: (objects: number) => void = () => {}
@@ -141,11 +141,16 @@ export class ComputedStore implements ObjectStore {
   }
 
   #timed<T>(work: () => T): T {
-    const beganMs = performance.now()
+    const beganMs = threadCpuMs()
     const result = work()
-    this.ownMs += performance.now() - beganMs
+    this.ownMs += threadCpuMs() - beganMs
     return result
   }
+}
+
+export function threadCpuMs(): number {
+  const { user, system } = process.threadCpuUsage()
+  return (user + system) / 1000
 }
 
 function has({ computed }: Folder, object: number): boolean {

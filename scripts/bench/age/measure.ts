@@ -1,6 +1,7 @@
 // Runs one task on an old cluster, and measures what it costs the broker.
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
+import { threadCpuMs } from './computed-store.ts'
 import { OldCluster, type Size } from './old-cluster.ts'
 import type { Task } from './tasks.ts'
 
@@ -26,12 +27,11 @@ function liveHeapBytes(): number {
 }
 
 function totalsOf({ store, world }: OldCluster): Omit<Cost, 'heapBytes' | 'heapBeforeBytes'> {
-  const { user, system } = process.threadCpuUsage()
   return {
     requests: Object.values(store.requests).reduce((sum, each) => sum + each),
     pages: store.requests.list,
     simulatedMs: world.nowMs,
-    cpuMs: (user + system) / 1000 - store.ownMs
+    cpuMs: threadCpuMs() - store.ownMs
   }
 }
 
