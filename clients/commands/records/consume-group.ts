@@ -78,6 +78,7 @@ class GroupReading {
   async run(): Promise<void> {
     const { signal, delivery } = this.#o
     for (let isFirst = true; ; isFirst = false) {
+      const earlierIds = this.#member.topicIds
       const joining = this.#member.join()
       // After an interrupt, the member leaves the group while this join is still pending. The join then fails, which is
       // expected, so the error is ignored.
@@ -85,17 +86,24 @@ class GroupReading {
       // After a rebalance, a run that has reached its stop condition still needs a generation for its commit.
       const joined = await Promise.race([joining, aborted(isFirst ? signal : delivery.signal)])
       if (joined === undefined) return
+      for (const [topic, id] of earlierIds)
+        if (this.#member.topicIds.get(topic) !== id) await this.#followSuccessor(new TopicGone(topic))
       const spans = await this.#assignedSpans(joined.partitions)
       try {
         const isAtEnd = await this.#read(spans, joined.ended)
         if (await (delivery.isBounded ? this.#endBounded(spans, isAtEnd) : this.#endFollowing())) return
       } catch (error) {
-        if (delivery.isBounded || !(error instanceof TopicGone)) throw error
-        // A topic that has taken the name is read from the offsets that the group has there, or else from its start.
-        await topicsOf(this.#remote, [error.topic])
-        this.#spans = this.#spans.filter(each => each.topic !== error.topic)
+        if (!(error instanceof TopicGone)) throw error
+        await this.#followSuccessor(error)
       }
     }
+  }
+
+  /** A topic that has taken the name is read from the offsets that the group has there, or else from its start. */
+  async #followSuccessor(gone: TopicGone): Promise<void> {
+    if (this.#o.delivery.isBounded) throw gone
+    await topicsOf(this.#remote, [gone.topic])
+    this.#spans = this.#spans.filter(each => each.topic !== gone.topic)
   }
 
   /** Resolves with false if a rebalance has interrupted the reading. */

@@ -17,7 +17,7 @@ import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import { syncGroup } from '../../../protocol/messages/sync-group.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
-import type { Offset, TopicPartition } from '../../../protocol/types.ts'
+import { type Offset, type TopicPartition, type Uuid, ZERO_UUID } from '../../../protocol/types.ts'
 import { byName, flattenNamed, keyOf } from '../../cluster/by-topic.ts'
 import { meaningOf } from '../../cluster/errors.ts'
 import { ignore } from '../../cluster/waiting.ts'
@@ -39,13 +39,13 @@ const HEARTBEAT_MS = 1000
 const HEARTBEATS_PER_METADATA = 4
 /** Fewer failed joins in a row are routine while members come and go. */
 const JOINS_NOTED = 10
-/** Later versions of OffsetCommit contain topic ids instead of names, and later versions of OffsetFetch contain several
- *  groups. */
-const COMMIT_BY_NAME = 9
+/** Later versions of OffsetFetch contain several groups. */
 const FETCH_ONE_GROUP = 7
 
 export class GroupMember {
   readonly groupId: string
+  /** From the start of the generation. A commit by name could give an offset of a deleted topic to its successor. */
+  topicIds: ReadonlyMap<string, Uuid> = new Map()
   readonly #topics: readonly string[]
   /** A separate client for the group requests, so that a heartbeat never waits behind a fetch. */
   readonly #remote: Remote
@@ -91,6 +91,8 @@ export class GroupMember {
       const request = this.#member.syncRequest(await this.#assign(this.#member.members))
       const synced = await this.#send(syncGroup, request, response => response.errorCode, REBALANCE_TIMEOUT_MS)
       if (this.#mustJoinAgain(synced.errorCode)) continue
+      const { topics } = await this.#remote.persist(() => this.#remote.metadata([...this.#topics]))
+      this.topicIds = new Map(topics.map(each => [each.name ?? '', each.topicId]))
       this.#positions.clear()
       this.#round = new AbortController()
       this.#timer = setTimeout(() => void this.#beat(1), HEARTBEAT_MS)
@@ -142,15 +144,20 @@ export class GroupMember {
     this.#positions.clear()
     const topics = byName(positions, ({ partition, offset }) => {
       return { partitionIndex: partition, committedOffset: offset, committedMetadata: '' }
-    })
+    }).map(each => ({ ...each, topicId: this.topicIds.get(each.name) ?? ZERO_UUID }))
     const request = { ...this.#member.identity, generationIdOrMemberEpoch: this.#member.generationId, topics }
     const codeOf = (response: ResponseOf<typeof offsetCommit>): number => {
       return response.topics.flatMap(each => each.partitions).find(each => each.errorCode !== 0)?.errorCode ?? 0
     }
-    const response = await this.#remote.toCoordinator(this.groupId, offsetCommit, request, codeOf, {
-      upTo: COMMIT_BY_NAME
-    })
+    const isReplaced = (code: number): boolean => code === ErrorCode.UNKNOWN_TOPIC_ID
+    const response = await this.#remote.toCoordinator(this.groupId, offsetCommit, request, each =>
+      isReplaced(codeOf(each)) ? ErrorCode.NONE : codeOf(each)
+    )
     const code = codeOf(response)
+    if (isReplaced(code)) {
+      this.#round.abort()
+      return false
+    }
     if (!isRebalance(code) && code !== ErrorCode.NONE)
       throw new ResponseError(code, `group ${this.groupId}`, null, 'READ')
     return code === ErrorCode.NONE

@@ -240,6 +240,27 @@ export const KEPT_PLANS: Readonly<Record<string, Plan>> = {
       { do: 'outage', kind: 'restart-one', node: 1, ms: 129_000 }
     ]
   },
+  '`moldau consume --group` commits no offset of a deleted topic for its successor': {
+    seed: 1300224,
+    brokers: 1,
+    partitions: 4,
+    settings: {},
+    services: {
+      shop: { producer: { topic: 'payments', everyMs: 1000, burst: 12 } },
+      terminal: { command: { topic: 'orders', follows: true, hasGroup: true }, distanceMs: 40 }
+    },
+    steps: [
+      { do: 'start', service: 'shop', slot: 0 },
+      { do: 'start', service: 'terminal', slot: 0 },
+      { do: 'wait', ms: 100 },
+      { do: 'await', service: 'shop', slot: 0, moment: 'response', api: 'Produce', skips: 2, ms: 400 },
+      { do: 'send', topic: 'orders', count: 5 },
+      { do: 'wait', ms: 179 },
+      { do: 'await', service: 'terminal', slot: 0, moment: 'response', api: 'Fetch', skips: 0, ms: 400 },
+      { do: 'recreate', topic: 'orders' },
+      { do: 'send', topic: 'orders', count: 30 }
+    ]
+  },
   'the pauses of a quota do not count towards the stallTimeout of a replay': {
     seed: 1,
     brokers: 1,
