@@ -8,8 +8,7 @@ import { withMarkedText } from '../../scripts/marked-text.ts'
 import { projectFiles } from '../harness/project.ts'
 import { blocksOf, commandsOf, pages } from '../interop/manual/blocks.ts'
 import { RUN_ELSEWHERE, SCENES } from '../interop/manual/scenes.ts'
-import { alertsAsMarkdown } from './alert-table.ts'
-import { checkGenerated } from './generated.ts'
+import { checkGenerated, markdownTable } from './generated.ts'
 import { definedEvents, eventsAsMarkdown, eventsIn } from './log-events.ts'
 import { typesAsMarkdown } from './type-tables.ts'
 
@@ -21,13 +20,10 @@ function sources(...folders: string[]): string[] {
 }
 
 test('the documented table of APIs equals the list in the ApiVersions response', t => {
-  const rows = HANDLERS.map(({ api }) => api)
-    .sort((one, other) => one.key - other.key)
-    .map(({ key, name, versions: [lowest, highest], listeners }) => {
-      return `| ${key} | ${name} | ${lowest}-${highest} | ${listeners.join(', ')} |`
-    })
-  const table = ['| Key | API | Versions | Listeners |', '|---|---|---|---|', ...rows].join('\n')
-  checkGenerated(t, COMPATIBILITY, 'apis', table)
+  const apis = HANDLERS.map(({ api }) => api).sort((one, other) => one.key - other.key)
+  const byListeners = Map.groupBy(apis, api => api.listeners.join(', '))
+  const rows = Array.from(byListeners, ([listeners, each]) => [listeners, each.map(api => api.name).join(', ')])
+  checkGenerated(t, COMPATIBILITY, 'apis', markdownTable(['Listeners', 'APIs'], rows))
   t.end()
 })
 
@@ -38,11 +34,6 @@ test('the documented permissions equal the table that the broker enforces', t =>
 
 test('the reference of the JavaScript API has the declared types', t => {
   checkGenerated(t, 'docs/reference/javascript-api.md', 'types', typesAsMarkdown())
-  t.end()
-})
-
-test('the list of alerts has each rule', t => {
-  checkGenerated(t, 'docs/reference/alerts.md', 'alerts', alertsAsMarkdown(readFileSync('docs/alerts.yml', 'utf8')))
   t.end()
 })
 

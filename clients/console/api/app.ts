@@ -43,7 +43,7 @@ export interface Api {
   respond(id: number, security: RequestSecurity | null, request: InjectOptions): Promise<LightMyRequestResponse>
 }
 
-export const ROUTES = [
+const ROUTES = [
   ...clusterRoutes,
   ...brokerRoutes,
   ...moveRoutes,
