@@ -46,6 +46,7 @@ import { listVersions, readNewest, versionKey } from './stored/versions.ts'
 import { type Fault, faultOf, HistoryCheck } from './verify-history.ts'
 
 const AT_ONCE = 8
+const INDEXES_AT_ONCE = 64
 const PROBLEMS_MAX = 1000
 const REMEDY = '; moldau store backup --full replaces it'
 
@@ -81,6 +82,7 @@ class Verification {
   readonly #job: Job
   /** Limits the data objects in memory. */
   readonly #reads = new Limiter(AT_ONCE)
+  readonly #indexReads = new Limiter(INDEXES_AT_ONCE)
   /** At most PROBLEMS_MAX for the present objects of partitions, and the first one of each partition. */
   readonly #problems: Problem[] = []
   #moreProblems = 0
@@ -326,7 +328,7 @@ class Verification {
 
   async #faultsOf(folder: string, segment: RemoteSegment, sizes: ReadonlyMap<string, number>): Promise<Fault[]> {
     const store = this.#store
-    const index = await this.#read(() => readIndex(store, folder, segment))
+    const index = await this.#read(() => readIndex(store, folder, segment), this.#indexReads)
     const faults: Fault[] = 'fault' in index ? [index.fault] : []
     for (let object = 0; object < segment.objects; object++) {
       const key = dataKey(folder, segment, object)
@@ -347,11 +349,11 @@ class Verification {
   }
 
   /** Reads a second time before it blames the object, because bytes may also be damaged on their way. */
-  async #read<T>(read: () => Promise<T>): Promise<{ value: T } | { fault: Fault }> {
+  async #read<T>(read: () => Promise<T>, limiter = this.#reads): Promise<{ value: T } | { fault: Fault }> {
     for (let attempt = 1; ; attempt++) {
       this.#job.check()
       try {
-        return { value: await this.#reads.run(read) }
+        return { value: await limiter.run(read) }
       } catch (error) {
         if (!isFailure(error, 'ERR_REMOTE_CORRUPT')) throw error
         if (attempt === 2) return { fault: faultOf(error) }
