@@ -8,14 +8,24 @@ import type { Clock } from '../runtime/clock.ts'
 const LOOK_AGAIN_MS = 100
 const SHOWN_WITHIN_MS = 30_000
 
+interface Parts {
+  readonly metadata: MetadataCache
+  readonly clock: Clock
+}
+
 /** Rejects with ERR_TIMEOUT, or with what `check` throws between the waits. */
-export async function whenShown(
-  { metadata, clock }: { readonly metadata: MetadataCache; readonly clock: Clock },
-  endOffset: Offset,
+export function whenShown(parts: Parts, endOffset: Offset, check?: () => void): Promise<void> {
+  return untilMetadata(parts, () => parts.metadata.endOffset >= endOffset, check)
+}
+
+/** Like `whenShown`, for a decision whose offset is not known. */
+export async function untilMetadata(
+  { metadata, clock }: Parts,
+  isShown: () => boolean,
   check: () => void = () => {}
 ): Promise<void> {
   const limitMs = clock.monotonicMs() + SHOWN_WITHIN_MS
-  while (metadata.endOffset < endOffset) {
+  while (!isShown()) {
     check()
     if (clock.monotonicMs() > limitMs) throw new MoldauError('ERR_TIMEOUT', 'the metadata of this broker is behind')
     await new Promise<void>(resolve => {

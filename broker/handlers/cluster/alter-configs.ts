@@ -3,8 +3,10 @@ import { ResourceType } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { alterConfigs } from '../../../protocol/messages/alter-configs.ts'
 import { incrementalAlterConfigs } from '../../../protocol/messages/incremental-alter-configs.ts'
+import { cordonedChange } from '../../../replication/controller/brokers/brokers.ts'
 import { ConfigOperation } from '../../../replication/controller/configs/configs.ts'
 import { type ConfigResource, configResourceKey } from '../../../replication/metadata/delta.ts'
+import { untilMetadata } from '../../controller/shown.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { divide, on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
@@ -15,7 +17,16 @@ import { configRefusal, onConfigs, refusedResource } from './config-permissions.
 /** The parts of the broker that this file uses. */
 type Needs = Pick<
   Services,
-  'nodeId' | 'logger' | 'config' | 'security' | 'controller' | 'channel' | 'metadata' | 'tiering'
+  | 'nodeId'
+  | 'logger'
+  | 'config'
+  | 'security'
+  | 'controller'
+  | 'channel'
+  | 'metadata'
+  | 'tiering'
+  | 'clock'
+  | 'partitions'
 >
 
 /** AlterConfigs, versions 0-2: replaces all settings of a resource. Settings that are missing in the request get
@@ -41,7 +52,8 @@ export const onAlterConfigs = handler({
         forward: (asked, here) =>
           services.channel.forwardRequest(alterConfigs, { resources: asked, validateOnly }, context, here)
       },
-      context
+      context,
+      services
     ),
   refuse: refuseEach
 })
@@ -72,7 +84,8 @@ export const onIncrementalAlterConfigs = handler({
         forward: (asked, here) =>
           services.channel.forwardRequest(incrementalAlterConfigs, { resources: asked, validateOnly }, context, here)
       },
-      context
+      context,
+      services
     ),
   refuse: refuseEach
 })
@@ -106,7 +119,8 @@ const NO_RESULT: Outcome = {
 /** Collects the results of this broker and of the controller. */
 async function alter<R extends Named>(
   { resources, settle, decide, forward }: Alteration<R>,
-  { listener }: Pick<RequestContext, 'listener'>
+  { listener }: Pick<RequestContext, 'listener'>,
+  services: Needs
 ): Promise<Answers> {
   const settled = resources.map(settle)
   // Await only if necessary: an await could let a later request's changes reach the controller before this request's
@@ -118,6 +132,9 @@ async function alter<R extends Named>(
   if (asked.length === 0) return { responses: inOrder(resources, here, []) }
   const answer = async () => ({ responses: inOrder(asked, [], await decide(asked)) })
   const { responses } = listener === 'controller' ? await answer() : await forward(asked, answer)
+  if (listener === 'broker' && asked.some(each => each.resourceType === ResourceType.BROKER)) {
+    await untilMetadata(services, () => areCordonsRegistered(services))
+  }
   // A controller of Apache Kafka answers in any order, and only once for a resource that is named twice.
   const outcomes = new Map(responses.map(each => [configResourceKey(each), each]))
   return {
@@ -127,6 +144,14 @@ async function alter<R extends Named>(
       asked.map(each => outcomes.get(configResourceKey(each)) ?? NO_RESULT)
     )
   }
+}
+
+/** The controller learns of cordoned directories from a heartbeat (KIP-1066). Until then it would refuse a topic that a
+ *  client creates right after it has uncordoned this broker. A stopping broker reports no such change. */
+function areCordonsRegistered({ nodeId, metadata: { image }, partitions }: Needs): boolean {
+  const broker = image.brokers.get(nodeId)
+  if (broker === undefined || broker.fenced || broker.inControlledShutdown) return true
+  return cordonedChange(image, broker, partitions.directories.cordoned) === null
 }
 
 /** Returns the same result for all resources. */

@@ -271,7 +271,7 @@ function decideOfflineDirectories(
 
 /** Returns a record if the broker's list of cordoned directories has changed, otherwise null. A cordoned directory
  *  takes no new replicas (KIP-1066). */
-function cordonedChange(
+export function cordonedChange(
   image: MetadataImage,
   { brokerId, brokerEpoch, cordonedLogDirs: known }: Broker,
   cordonedLogDirs: readonly Uuid[] | null

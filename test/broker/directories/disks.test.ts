@@ -23,9 +23,17 @@ test('new replicas go to the directory with the fewest replicas, but not to a co
   for (const topic of ['four', 'five']) await node.create(topic)
   t.strictSame(await node.layout(), { '/a': 'one', '/b': 'two,four,five', '/c': 'three' })
   t.equal(await node.move('two', '/a'), 'INVALID_REPLICA_ASSIGNMENT')
+  // Heartbeats take a slow link, so that they reach the controller after the change of the setting.
+  const { channel, clock } = node.services
+  const heartbeat = channel.heartbeat.bind(channel)
+  channel.heartbeat = (...args) => new Promise<void>(sent => clock.after(100, sent)).then(() => heartbeat(...args))
   await node.set('cordoned.log.dirs', '*')
-  await until(() => node.services.metadata.image.brokers.get(1)?.cordonedLogDirs?.length === 3)
+  const registered = () => node.services.metadata.image.brokers.get(1)?.cordonedLogDirs?.length
+  t.equal(registered(), 3, 'the response waits for the heartbeat')
   await t.rejects(node.create('six'), /cordoned/)
+  await node.set('cordoned.log.dirs', null)
+  t.equal(registered(), 0)
+  await node.create('six')
 })
 
 test('when a log directory fails at runtime or startup, only its partitions are offline until repair', async t => {

@@ -59,6 +59,7 @@ export function worldOf(...set: string[]) {
     limits: limitsOf({ config, clock: systemClock, logger }),
     nodeId: 1,
     tiering: { access: { tieringRefusal: () => null } },
+    clock: systemClock,
     random: systemRandom
   } as unknown as Services
   const context = { apiVersion: 4, listener: 'broker' } as RequestContext
