@@ -52,10 +52,10 @@ function pausesMsOf({ retries, initialRetryTime, multiplier, maxRetryTime }: Opt
 }
 
 /** For how long a client repeats a request that fails at once. */
-export function retriesMsOf(service: Service, part: Part): number {
+export function retriesMsOf(service: Service, part: Part, isAdminCall = part === 'admin'): number {
   const { retries, initialRetryTime, multiplier, maxRetryTime } = retryOf(service, part)
   const sumMs = pausesMsOf(retryOf(service, part))
-  const hasOwnTime = part === 'admin' && (initialRetryTime ?? maxRetryTime ?? multiplier) !== undefined
+  const hasOwnTime = isAdminCall && (initialRetryTime ?? maxRetryTime ?? multiplier) !== undefined
   return retries === undefined && !hasOwnTime ? Math.max(sumMs, RETRIES_MS) : sumMs
 }
 

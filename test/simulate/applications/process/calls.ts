@@ -221,7 +221,7 @@ export const CALLS: Readonly<Record<CallName, CallKind>> = {
       // A crash closes the connections before its event is emitted.
       const isEnding = () => ['stopping', 'restarting', 'crashed'].includes(reader!.status().state)
       const mayFail = () => !reader!.isRunning || reader!.endedMs >= nowMs || isEnding()
-      const expectation = { mayFail, retriesMs: instance.times.consumerRetriesMs }
+      const expectation = { mayFail, retriesMs: retriesMsOf(instance.service, 'consumer', true) }
       if (reader!.isRunning)
         instance.inBackground(machine.call('describeGroup', expectation, () => reader!.consumer.describeGroup()))
     }
