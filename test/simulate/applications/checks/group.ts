@@ -75,7 +75,8 @@ export class GroupHistory {
     this.#site = site
     this.groupId = groupId
     this.#part = service.consumer!
-    this.#commitMs = this.#part.run?.autoCommitThreshold === undefined ? 0 : 2 * (service.distanceMs ?? 0)
+    const { autoCommitThreshold, autoCommitInterval } = this.#part.run ?? {}
+    this.#commitMs = (autoCommitThreshold ?? autoCommitInterval) === undefined ? 0 : 2 * (service.distanceMs ?? 0)
     this.times = timesOf(service)
     const { topics, hasPattern, fromBeginning } = this.#part
     this.topics = hasPattern && topics.includes(TOPICS[0]) ? [...topics, LATE_TOPIC] : topics
