@@ -298,6 +298,7 @@ export class Reader implements Member {
     const instance = this.#instance
     const { commits, handler, options } = this.part
     const record = records[0]!
+    const beganMs = instance.site.nowMs
     instance.site.trace(`${this.name} handles ${record.topic}-${record.partition}@${record.offset} (${records.length})`)
     for (const each of instance.service.mistake ? [] : records) this.sequence.handles(each, each.offset)
     await instance.perform('handler')
@@ -312,7 +313,10 @@ export class Reader implements Member {
     this.group.handled(record.value, record)
     if (this.#keepsOwnPosition(record) && !isStale()) this.positions.handled(record, record.offset)
     else if (!isStale()) this.positions.forget()
-    if (commits === 'manually') await this.commit([{ ...record, offset: record.offset + 1 }])
+    if (commits !== 'manually') return
+    // A stop can continue without this handler. If the consumer runs again and commits 104, the handler of 79 still asks for 80.
+    if (this.endedMs > beganMs && this.isRunning) this.group.commits.mayRewind(record, record.offset + 1)
+    await this.commit([{ ...record, offset: record.offset + 1 }])
   }
 
   /** Whether no commit and no other member can decide where this one continues. */
