@@ -40,9 +40,6 @@ export type LogEvent =
   // ignored](docs/reference/schema-registry.md#migrating-from-another-registry). After 1,000 lines, a single line
   // reports the number of remaining records in `further`.
   | 'schema-record-skipped'
-  // A request to the schema registry hit a bug, or its thread has run out of memory. The next request starts the thread
-  // again.
-  | 'schema-registry-failed'
   // The leader of a tiered partition cannot upload segments or delete objects, or has recovered. Consecutive failures
   // are logged once. The leader retries, and retains the local segments.
   | 'remote-copy-failed'
@@ -76,8 +73,6 @@ export type LogEvent =
   | 'mirror-topic-reversed'
   | 'mirror-promoted'
   | 'mirror-deleted'
-  // A bug has interrupted the work of a mirror, which tries again. Please report the bug.
-  | 'mirror-failed'
   // The steps of `moldau restore`. `partition-restored` is logged for each non-tiered partition that was read from the
   // object store.
   | 'restore-started'
@@ -105,10 +100,9 @@ export type LogEvent =
   // A connection could not be accepted, or a limit was reached. The line reports the limit.
   | 'accept-failed'
   | 'connection-refused'
-  // The lag of the groups could not be measured, so a point is missing in the charts of the [web
-  // console](docs/reference/console.md). Report this as a bug.
-  | 'lag-recording-failed'
-  // The thread of the web console hit a bug, or has run out of memory. The next request starts the thread again.
+  // The thread of the schema registry or the console hit a bug, or has run out of memory. The next request starts it
+  // again.
+  | 'schema-registry-failed'
   | 'console-failed'
   // A connection was closed because of the data that it sent. Check that client.
   | 'connection-ended'
@@ -140,11 +134,6 @@ export type LogEvent =
   // Either the identity provider's keys cannot be read, and the previous keys stay in use, or its key set has no usable
   // key, and all tokens are rejected.
   | 'oauth-keys-unavailable'
-  // The controller could not create the users in `moldau.first.users` or remove expired tokens. Report this as a bug.
-  | 'credential-upkeep-failed'
-  // The controller could not write a no-op record, which it appends periodically to the metadata log. Report this as a
-  // bug.
-  | 'idle-record-failed'
   // A request lacked a permission. Logged once a minute for each kind of denial. Grant the permission if the user
   // should have it.
   | 'access-denied'
@@ -264,6 +253,15 @@ export type LogEvent =
   | 'activation-failed'
   | 'election-failed'
   | 'broker-fencing-failed'
+  // A bug has interrupted a background task. Please report it. The broker continues, and the scrub resumes after a
+  // restart.
+  | 'mirror-failed'
+  | 'lag-recording-failed'
+  | 'credential-upkeep-failed'
+  | 'idle-record-failed'
+  | 'log-repair-failed'
+  | 'scrub-failed'
+  | 'group-job-failed'
   // The broker detected a bug in replication, and stops to protect its records. Start it again, and report the stack
   // trace.
   | 'invariant-violated'
@@ -346,8 +344,8 @@ export type LogEvent =
   // restored or rebuilt. Check the disk, unless Kafka or an older release has used the directory last.
   | 'checkpoint-damaged'
   | 'log-files-rebuilt'
-  // `leader-epoch-checkpoint` [disagreed with the reported
-  // batches](docs/reference/disks-and-durability.md#incorrect-leader-epoch-history), and was corrected. Check the disk.
+  // `leader-epoch-checkpoint` disagreed with the reported batches, and the file or their epochs were corrected. Check
+  // the disk.
   | 'epoch-history-corrected'
   // The reported offsets are [missing between two
   // segments](docs/reference/disks-and-durability.md#missing-or-truncated-segments), and no replica has them. Unless
@@ -359,10 +357,6 @@ export type LogEvent =
   // The reported offsets were corrupt, and were removed from this replica because they are listed in the setting
   // `moldau.log.give.up.damaged`.
   | 'damaged-records-given-up'
-  // A bug interrupted a repair or a scrub. Please report it. The repair is tried again, and the scrub (the background
-  // check of all logs) continues after a restart.
-  | 'log-repair-failed'
-  | 'scrub-failed'
   // A log is corrupt. If the partition has other replicas, the log is fetched again [once one of them
   // leads](docs/reference/disks-and-durability.md#missing-first-segment). Otherwise [restore it from the
   // backup](docs/reference/backup-and-undelete.md#recovering-a-lost-partition).
@@ -415,8 +409,9 @@ export type LogEvent =
   // A new leader cannot read data that it needs from the object store. See [Delayed
   // leadership](docs/reference/log-events.md#delayed-leadership).
   | 'leadership-delayed'
-  // A replica truncated records that may have been acknowledged. See [Quarantined
-  // records](docs/reference/log-events.md#quarantined-records).
+  // A replica has truncated the offsets from `from` to `upto` (exclusive), and has
+  // [quarantined](docs/troubleshooting/quarantine.md) them in `directory`. Unless `isUncommitted`, they may have been
+  // acknowledged. The other two events mean that space was short.
   | 'cut-records-kept'
   | 'cut-records-not-kept'
   | 'cut-records-deleted'
@@ -481,8 +476,6 @@ export type LogEvent =
   // Records from `offset` on were deleted before the group read them. `deleted` counts those records, and `skipped`
   // counts existing records that the group then skipped. `moldau group describe` shows how to read the skipped records.
   | 'group-records-deleted-unread'
-  // A bug stopped the background work of a group. The next heartbeat starts that work again. Please report the bug.
-  | 'group-job-failed'
   // Groups need memory, so the [idle offsets](docs/reference/consumer-groups.md#idle-groups) of this group were deleted.
   | 'idle-offsets-evicted'
   // Committed offsets of a deleted topic could not be removed. They expire after the offset retention period.

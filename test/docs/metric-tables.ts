@@ -30,9 +30,14 @@ export function metricTables(scrape: string): { mark: string; table: string }[] 
   return TABLES.map(([mark]) => {
     const cells = rows
       .filter(row => markFor(row) === mark)
-      .map(({ names, type, labels, help }) => [codeList(names), type, labels, plainText(help)])
-    return { mark, table: markdownTable(['Metric', 'Type', 'Labels', 'Description'], cells) }
+      .map(({ names, type, labels, help }) => [codeList(names), labels, plainText(help) + typeNote(names, type)])
+    return { mark, table: markdownTable(['Metric', 'Labels', 'Description'], cells) }
   })
+}
+
+/** The page says that a name with `_total` is a counter, and any other a gauge. */
+function typeNote(names: readonly string[], type: string): string {
+  return names.every(name => type === (name.endsWith('_total') ? 'counter' : 'gauge')) ? '' : ` A ${type}.`
 }
 
 /** Metrics that differ only in their names share a row. */

@@ -1,5 +1,4 @@
 // The published results of a Node.js application on three nodes.
-import { OWN, STOCK } from '../client/names.ts'
 import { CLIENTS, columnOf, THROUGHPUT_ROWS, tableOf } from '../headline/figures.ts'
 import { type Run, ratioText } from '../runs.ts'
 import { markdownTableOf } from '../table.ts'
@@ -15,25 +14,10 @@ function brokersTableOf(runs: readonly Run[]): string {
   return markdownTableOf(['Workload', ...head], body)
 }
 
-function clientsTableOf(runs: readonly Run[]): string {
-  const figures = {
-    perSecond: 'Throughput',
-    cpuMicros: "Client's CPU time",
-    peakMegabytes: 'Peak memory',
-    delayP99Ms: 'Event-loop delay, p99'
-  }
-  const body = Object.entries(THROUGHPUT_ROWS).map(([row, what]) => {
-    const cellOf = (figure: string) =>
-      ratioText(runs, [columnOf(OWN, 'moldau'), row, figure], [columnOf(STOCK, 'moldau'), row, figure])
-    return [what, ...Object.keys(figures).map(cellOf)]
-  })
-  return markdownTableOf(['Workload', ...Object.values(figures)], body)
-}
-
 export const APPLICATION: Part = {
   name: 'application',
   arguments: 'headline --only load --warm-limit 160 --rounds 3',
-  tablesOf: runs => ({ headline: tableOf(runs), brokers: brokersTableOf(runs), clients: clientsTableOf(runs) })
+  tablesOf: runs => ({ headline: tableOf(runs), brokers: brokersTableOf(runs) })
 }
 
 export const FAILOVER: Part = {

@@ -23,10 +23,9 @@ import { QUEUES } from './queues.ts'
 import { RENTED } from './rented.ts'
 import { SIZING } from './sizing.ts'
 import { summaryOf } from './summary.ts'
-import { TLS } from './tls.ts'
 
 /** The first fails at once if a peer is missing. */
-const PARTS = [DURABLE, SIZING, APPLICATION, FAILOVER, ONE_NODE, TLS, RENTED, QUEUES]
+const PARTS = [DURABLE, SIZING, APPLICATION, FAILOVER, ONE_NODE, RENTED, QUEUES]
 const PROJECT = resolve(import.meta.dirname, '../../../..')
 const BENCH = resolve(import.meta.dirname, '../../bench.js')
 const PAGE = 'docs/reference/performance.md'
@@ -35,7 +34,6 @@ const SAVED = join(PROJECT, '.work/published')
 const OPTIONS = {
   runs: count('runs of each benchmark, each with new brokers', 3),
   failover: flag('renew only the table and the chart of restarts and failures'),
-  tls: flag('renew only the table of TLS'),
   durable: flag('renew only the tables of other logs and job queues'),
   ...PEER_OPTIONS,
   resume: flag('keep the results in .work/published, and measure only those that are missing')
@@ -102,7 +100,7 @@ function publish(part: Part, runs: readonly Run[]): void {
     tables[mark] += `\n\n${what} with ${machineText(part)}. Counts of records are totals.`
     writeFileSync(join(PROJECT, chart), chartOf(runs, `Three nodes. ${versionsText()}.`))
   }
-  if (part === TLS || part === DURABLE) {
+  if (part === DURABLE) {
     const what = runs.length === 1 ? 'One run' : `Median (and range) of ${runs.length} runs`
     tables[part.name] += `\n\n${what} with ${machineText(part)}.`
   }
@@ -110,8 +108,8 @@ function publish(part: Part, runs: readonly Run[]): void {
 }
 
 async function run(values: Values<typeof OPTIONS>): Promise<number> {
-  const { runs, failover, tls, durable, resume, packages, servers } = values
-  const selected = [durable && DURABLE, failover && FAILOVER, tls && TLS].filter(part => part !== false)
+  const { runs, failover, durable, resume, packages, servers } = values
+  const selected = [durable && DURABLE, failover && FAILOVER].filter(part => part !== false)
   const parts = selected.length > 0 ? selected : PARTS
   if (parts.some(part => part !== DURABLE) && findKafka() === undefined) failWith(KAFKA_PREREQUISITES)
   if (!resume) rmSync(SAVED, { recursive: true, force: true })
