@@ -88,9 +88,6 @@ export type LogEvent =
   // records](docs/reference/backup-and-undelete.md#recovering-a-lost-partition) below the offset `end` from the backup.
   // Later records are lost.
   | 'lost-partition-taken-from-store'
-  // The objects of deleted topics or of expired backup snapshots could not be listed or deleted. The broker keeps
-  // retrying.
-  | 'remote-sweep-failed'
   // Records could not be read from the object store. The line reports the object and the cause. At most one line a
   // minute for a topic, or for a partition with a corrupt object. Consumers wait, and the broker keeps retrying.
   | 'remote-read-failed'

@@ -33,11 +33,7 @@ export class BackupSchedule {
         this.succeededMs = beganMs
       },
       ignores: error => error !== null && this.#intervalMs === null,
-      onFirstFailure: error => {
-        logger.warn({ part, reason: error.message }, 'backup-failed')
-        // Alerts that were written for 0.3.0 know a failed deletion in the store by this name.
-        if (part === 'history') logger.warn({ err: error }, 'remote-sweep-failed')
-      },
+      onFirstFailure: error => logger.warn({ part, reason: error.message }, 'backup-failed'),
       onBug: err => logger.error({ part, err }, 'backup-failed'),
       onResumed: () => logger.info({ part }, 'backup-resumed'),
       onEnd: error => {
