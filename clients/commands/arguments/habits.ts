@@ -139,9 +139,6 @@ const MIRROR_HABITS = table({
   '--replicas': ['--replication-factor', VALUE]
 })
 
-/** Both spellings of this flag are released, so every command that has one accepts the other. */
-const ACCEPT_LOSS = table({ '--accept-loss': ['--accept-losses'] })
-
 /** By command. They apply only where the command has no flag of that name. */
 export const FLAG_HABITS: Readonly<Record<string, ReadonlyMap<string, Habit>>> = {
   consume: table({
@@ -197,10 +194,6 @@ export const FLAG_HABITS: Readonly<Record<string, ReadonlyMap<string, Habit>>> =
     '-r, --regex': 'name each topic; there are no patterns'
   }),
   // Without these, --version would print the version of moldau and exit with 0.
-  'topic undelete': table({ '--accept-losses': ['--accept-loss'] }),
-  'mirror resume': ACCEPT_LOSS,
-  'store claim': ACCEPT_LOSS,
-  restore: ACCEPT_LOSS,
   'schema check': table({ '--version, --schema-version': ['--against', VALUE], '--level': ['--compatibility', VALUE] }),
   'schema diff': table({ '--version': write('schema diff SUBJECT OLD NEW') }),
   'schema register': table({ '--version': 'the registry chooses the version' }),

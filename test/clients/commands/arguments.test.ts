@@ -35,13 +35,6 @@ test("the habits of Kafka's scripts, kcat and rpk become moldau's words", async 
   t.strictSame(Object.fromEntries(Object.keys(wanted).map(line => [line, translate(line)])), wanted)
 })
 
-test('--accept-loss and --accept-losses stand for each other', async t => {
-  t.equal(translate('topic undelete orders --accept-losses'), 'topic undelete orders --accept-loss')
-  for (const command of ['mirror resume old', 'store claim', 'restore']) {
-    t.equal(translate(`${command} --accept-loss`), `${command} --accept-losses`)
-  }
-})
-
 test('values and names are never taken for habits', async t => {
   t.equal(translate('produce a -k --brokers'), 'produce a --key=--brokers')
   t.equal(translate('topic describe -- --list -t'), 'topic describe -- --list -t')

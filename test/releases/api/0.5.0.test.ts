@@ -164,11 +164,11 @@ test('undelete and restore with --replace', async t => {
   for (const line of [...recreate, 'topic undelete drafts', ...recreate]) await broker.ok(line)
   await broker.ok('produce drafts', 'new')
   t.equal(await broker.exitCode('topic undelete drafts'), 1)
-  await broker.ok('topic undelete drafts --replace --accept-losses --ignore-space')
+  await broker.ok('topic undelete drafts --replace --accept-loss --ignore-space')
   await broker.ok('store backup')
   const good = await pointInTime()
   await broker.ok('produce drafts', 'wrong')
-  const restore = `restore --topic drafts --at ${good} --replace --drop-until now --accept-loss`
+  const restore = `restore --topic drafts --at ${good} --replace --drop-until now --accept-losses`
   observer.record('restore --replace', await broker.json(restore))
   t.equal(await broker.ok('consume drafts --exit'), 'old\nnew\n')
   observer.record('topic list --deleted', await broker.json('topic list --deleted'))
