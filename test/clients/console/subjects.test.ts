@@ -97,8 +97,8 @@ test('subjects in /api', async t => {
   })
 
   await t.test('the topic of the registry is internal', async t => {
-    shows(t, (await ask('GET topics?search=_schemas&hideSchemas=true')).data, { total: 0 })
-    shows(t, (await ask('GET topics?search=_schemas')).data, { topics: [{ isInternal: true }] })
+    shows(t, (await ask('GET topics?search=_schemas')).data, { total: 0 })
+    shows(t, (await ask('GET topics?search=_schemas&internal=true')).data, { topics: [{ isInternal: true }] })
     shows(t, (await ask('GET topics/_schemas')).data, { isInternal: true })
   })
 

@@ -46,14 +46,13 @@ export const topicRoutes: readonly Route[] = [
     query: Type.Object({
       search: Type.Optional(Type.String({ description: 'A part of the name' })),
       internal: Type.Optional(Type.Boolean({ description: 'Also list the internal topics' })),
-      hideSchemas: Type.Optional(Type.Boolean({ description: 'Leave out the topic of the schema registry' })),
       sort: Type.Optional(Type.Union(SORTS.map(each => Type.Literal(each)))),
       offset: Type.Optional(Type.Integer({ minimum: 0 })),
       limit: Type.Optional(Type.Integer({ minimum: 1, maximum: LISTED_MAX }))
     }),
     response: TopicList,
     handle: async ({ query }, cluster) => {
-      const { search = '', internal = false, hideSchemas = false, sort = 'name', offset = 0, limit = 100 } = query
+      const { search = '', internal = false, sort = 'name', offset = 0, limit = 100 } = query
       const [topics, mirrors, sizes, lags] = await Promise.all([
         cluster.topics.get(),
         cluster.mirrorNames.get(),
@@ -65,10 +64,8 @@ export const topicRoutes: readonly Route[] = [
         for (const topic of each.topics.keys()) groups.set(topic, (groups.get(topic) ?? 0) + 1)
       }
       const word = search.trim().toLowerCase()
-      const isListed = ({ name, isInternal }: TopicInfo): boolean =>
-        name === cluster.options.schemasTopic ? !hideSchemas : internal || !isInternal
       const rows = topics
-        .filter(each => isListed(each) && each.name.toLowerCase().includes(word))
+        .filter(each => (internal || !each.isInternal) && each.name.toLowerCase().includes(word))
         .map(each => rowOf(each, sizes, groups, cluster))
       const values: Record<string, (row: Row) => number> = {
         records: each => each.recordsIn ?? 0,

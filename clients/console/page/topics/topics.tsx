@@ -73,7 +73,7 @@ export function TopicsPage({ place, bootstrap }: { place: Place; bootstrap: stri
   const internal = place.query.has('internal')
   const shown = Number(place.query.get('shown') ?? PAGE)
   const { data, error, reload } = useList<TopicList>(
-    `topics${queryText({ search, sort, internal, hideSchemas: !internal, limit: Math.min(1000, shown) })}`,
+    `topics${queryText({ search, sort, internal, limit: Math.min(1000, shown) })}`,
     REFRESH_MS
   )
   const [isCreating, setCreating, close] = useDialog<true>(reload)
