@@ -143,7 +143,7 @@ export class BrokerConfig {
     this.logDirectories = directories.logs
     this.voters = votersOf(this.get('controller.quorum.voters'))
     checkVoters(this.voters, this.get('controller.quorum.voters'), this)
-    this.bootstrapServers = bootstrapServersOf(this.get('controller.quorum.bootstrap.servers'), this.voters)
+    this.bootstrapServers = bootstrapServersOf(this.get('controller.quorum.bootstrap.servers'))
     this.hasOtherNodes = namesOtherNodes(this.voters, this.bootstrapServers, this)
   }
 

@@ -98,9 +98,8 @@ export function checkVoters(voters: readonly VoterAddress[], texts: readonly str
   }
 }
 
-/** Parses controller.quorum.bootstrap.servers. An invalid entry throws ERR_CONFIG only if `voters` is empty. */
-export function bootstrapServersOf(texts: readonly string[], voters: readonly VoterAddress[]): Address[] {
-  if (voters.length > 0) return texts.flatMap(text => addressOf(text) ?? [])
+/** Parses controller.quorum.bootstrap.servers. Throws ERR_CONFIG for an invalid entry. */
+export function bootstrapServersOf(texts: readonly string[]): Address[] {
   const servers = texts.map(text => addressOf(text) ?? fail(texts, `'${text}' must be host:port`, BOOTSTRAP))
   for (const { host } of servers) refusePlaceholder(host, texts, BOOTSTRAP)
   return servers

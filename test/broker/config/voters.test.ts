@@ -130,7 +130,8 @@ test("a node joins an existing quorum if its bootstrap servers include another n
     ['localhost:0', 'listeners=PLAINTEXT://:0,CONTROLLER://:0']
   ]
   for (const [servers, ...set] of elsewhere) t.equal(load(servers, ...set), true, servers)
-  t.equal(load('1@a:9093', 'controller.quorum.voters=1@a:9093'), false, 'beside voters, an invalid server is ignored')
+  const besideVoters = () => load('1@a:9093', 'controller.quorum.voters=1@a:9093')
+  t.throws(besideVoters, { code: 'ERR_CONFIG', message: /'1@a:9093' must be host:port/ })
   t.throws(() => load('localhost'), { code: 'ERR_CONFIG', message: /'localhost' must be host:port/ })
 })
 
