@@ -11,7 +11,7 @@ import { keepingAlive, systemClock } from '../broker/runtime/clock.ts'
 import { createLogger, type LogLevel } from '../broker/runtime/logger.ts'
 import { withUnixRules } from '../storage/files/files-windows.ts'
 import type { KafkaWithReplay } from './kafkajs/types.ts'
-import { START_RULES, warnOfOptions } from './launch/in-process/arguments.ts'
+import { checkOptions, START_RULES } from './launch/in-process/arguments.ts'
 import { prepareFile } from './launch/in-process/given-file.ts'
 import type { GivenSchemas } from './launch/in-process/given-schemas.ts'
 import { KafkaClients } from './launch/in-process/kafka-clients.ts'
@@ -80,7 +80,7 @@ const DEFAULTS = { 'group.initial.rebalance.delay.ms': 0, listeners: 'PLAINTEXT:
 
 /** Throws a MoldauError for invalid settings or schemas, an unusable directory or a port in use. */
 export async function startBroker(options: StartBrokerOptions = {}): Promise<RunningBroker> {
-  warnOfOptions('startBroker', options, START_RULES)
+  checkOptions('startBroker', options, START_RULES)
   const applyFile = await prepareFile(options.apply)
   const directory = options.dataDirectory ?? mkdtempSync(join(tmpdir(), 'moldau-'))
   const leaveNothing = () => {

@@ -1,6 +1,5 @@
 // Uses startBroker() as the tests of a program would, with topics, records, groups, a clock that can be moved, and
 // errors.
-import { once } from 'node:events'
 import { Kafka, logLevel, type Producer } from 'kafkajs'
 import { type Test, test } from 'tap'
 import { HANDLERS } from '../../broker/handlers/index.ts'
@@ -176,10 +175,13 @@ test('a misspelt name or option is refused with the name that was probably meant
   t.strictSame(API_NAMES, HANDLERS.map(each => each.api.name).sort(), 'the type has every API of the broker')
 })
 
-test('an unknown option of startBroker() is a warning, because released versions have ignored it', async t => {
-  const warned = once(process, 'warning')
-  await brokerFor(t, { topic: ['orders:1'] } as object)
-  t.equal((await warned)[0].message, "startBroker: there is no option 'topic'; did you mean 'topics'?")
+test('an unknown option is refused', async t => {
+  const misspelt = { topic: ['orders:1'] } as object
+  const message = /^start(Broker|Cluster): there is no option 'topic'; did you mean 'topics'\?$/
+  await t.rejects(startBroker(misspelt), { code: 'ERR_USAGE', message })
+  await t.rejects(startCluster(misspelt), { code: 'ERR_USAGE', message })
+  const { broker } = await brokerFor(t, {})
+  await t.rejects(broker.caughtUp('billing', { timeout: 1 } as object), { message: /did you mean 'timeoutMs'/ })
 })
 
 test('an injected error reaches the client also if the response has its errors only in its items', async t => {

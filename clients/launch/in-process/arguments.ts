@@ -2,7 +2,7 @@
 // that is ignored lets a test pass for the wrong reason.
 import { inspect } from 'node:util'
 import { editDistance } from '../../../protocol/edit-distance.ts'
-import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { MoldauError } from '../../../protocol/failure.ts'
 
 /** What a value must be, in words, and the test for it. */
 export type Rule = readonly [expected: string, holds: (value: unknown) => boolean]
@@ -54,17 +54,6 @@ export function checkOptions(
   for (const [name, value] of Object.entries(options as object)) {
     checkName(call, what, name, names)
     if (value !== undefined) checkValue(call, name, value, rules[name]!)
-  }
-}
-
-/** For calls that programs of released versions make with options that have no effect. These programs must go on
- *  working. */
-export function warnOfOptions(call: string, options: unknown, rules: Readonly<Record<string, Rule>>): void {
-  try {
-    checkOptions(call, options, rules)
-  } catch (error) {
-    if (!isFailure(error, 'ERR_USAGE')) throw error
-    process.emitWarning(error.message, 'MoldauWarning')
   }
 }
 

@@ -13,7 +13,7 @@ import { freePorts } from '../processes/free-ports.ts'
 import { becomesInSync, type PartitionsOfNode } from '../processes/in-sync.ts'
 import { checkBrokers } from '../processes/layout.ts'
 import { removeTemporaryDirectory } from '../temporary-directory.ts'
-import { START_RULES, warnOfOptions } from './arguments.ts'
+import { checkOptions, START_RULES } from './arguments.ts'
 import { prepareFile } from './given-file.ts'
 import type { GivenSchemas } from './given-schemas.ts'
 import { KafkaClients } from './kafka-clients.ts'
@@ -84,7 +84,7 @@ const HOST = '127.0.0.1'
 /** Resolves when all brokers are ready and their replicas are in sync. Rejects with a MoldauError for an invalid number
  *  of brokers, invalid settings or an unusable directory. */
 export async function startCluster(options: StartClusterOptions = {}): Promise<RunningCluster> {
-  warnOfOptions('startCluster', options, { brokers: ['a number', value => typeof value === 'number'], ...START_RULES })
+  checkOptions('startCluster', options, { brokers: ['a number', value => typeof value === 'number'], ...START_RULES })
   const brokers = options.brokers ?? 3
   checkBrokers('brokers', brokers)
   const applyFile = await prepareFile(options.apply)

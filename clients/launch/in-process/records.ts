@@ -19,7 +19,7 @@ import { allPartitions, partitionOf, topicsOf } from '../../operations/requests/
 import { RecordWriter } from '../../operations/requests/writer.ts'
 import { RegistryClient } from '../../operations/schemas/client.ts'
 import { registryOf } from '../../operations/schemas/through-broker.ts'
-import { checkValue, MILLISECONDS, START_RULES, TEXT, warnOfOptions } from './arguments.ts'
+import { checkOptions, checkValue, MILLISECONDS, START_RULES, TEXT } from './arguments.ts'
 import { type DecodedRecord, withDecoded } from './decoding-thread.ts'
 import { outgoingRecords, type RecordToProduce } from './given-records.ts'
 import type { GivenSchemas } from './given-schemas.ts'
@@ -78,7 +78,7 @@ export function inspectionOf(access: Access): Inspection {
     },
     async caughtUp(group, options = {}) {
       checkValue('caughtUp', 'the group', group, TEXT)
-      warnOfOptions('caughtUp', options, { timeoutMs: MILLISECONDS })
+      checkOptions('caughtUp', options, { timeoutMs: MILLISECONDS })
       await withRemote(access, remote => waitFor(remote, group, options.timeoutMs ?? LIMIT_MS))
     }
   }
