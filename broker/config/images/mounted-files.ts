@@ -1,11 +1,11 @@
 // Finds the settings file that is mounted where the image of Apache Kafka, Confluent or Bitnami has its own. This image
 // has no file at any of these places, so each one is the user's.
 import { posix } from 'node:path'
+import { readProperties } from '../../../protocol/properties.ts'
 import { usesSasl, usesTls } from '../endpoints.ts'
 import { failSetting } from '../security-properties.ts'
 import type { Environment } from '../sources/environment.ts'
 import { readSettingsFile, type SettingsFile } from '../sources/file-text.ts'
-import { readProperties } from '../sources/properties.ts'
 import { BITNAMI_CONFIG, mountedConfigOf } from './bitnami.ts'
 import { type Disk, Draft } from './draft.ts'
 

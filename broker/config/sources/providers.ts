@@ -2,10 +2,10 @@
 // settings file (KIP-421). The three providers that come with Kafka are built in.
 import { join } from 'node:path'
 import { MoldauError } from '../../../protocol/failure.ts'
+import { readProperties } from '../../../protocol/properties.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { readList } from '../settings/setting.ts'
 import { readSettingsFile } from './file-text.ts'
-import { readProperties } from './properties.ts'
 
 type Environment = Readonly<Record<string, string | undefined>>
 type Provider = (path: string, key: string, env: Environment) => string | undefined

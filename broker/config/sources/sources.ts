@@ -2,12 +2,12 @@
 // the environment over the file. An unknown key in a file or in the environment causes a warning, because the key may
 // belong to a plug-in; ../unhonoured.ts refuses those that protect the broker. An unknown key in `--set` is an error.
 import { MoldauError } from '../../../protocol/failure.ts'
+import { readProperties } from '../../../protocol/properties.ts'
 import { differsByListener } from '../settings/of-listener.ts'
 import { readList } from '../settings/setting.ts'
 import { nearestKey, settingOf, settingRefusal } from '../settings/table.ts'
 import { clusterIdVariable, jaasFileVariable, jvmProperties, settingVariables } from './environment.ts'
 import type { SettingsFile } from './file-text.ts'
-import { readProperties } from './properties.ts'
 import { withProvidedValues } from './providers.ts'
 
 /** The text of a value and the place where it was given. */

@@ -1,7 +1,7 @@
 // Reads the backslashes in a KAFKA_ variable. Kafka's images copy each variable into a properties file, so people write
 // the continued lines and the escape sequences of that format. Other backslashes stay, although Java would drop them:
 // in a password, a distinguished name or a pattern, the writer means them.
-import { unescapedSequence } from './properties.ts'
+import { unescapedSequence } from '../../../protocol/properties.ts'
 
 /** On Windows, the backslashes in these settings separate directories. */
 const PATH_KEY = /\.(dirs?|location|file|url)$/

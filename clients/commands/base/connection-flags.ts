@@ -1,12 +1,12 @@
 // The connection flags shared by all commands that talk to a cluster, and the code that connects with these flags.
 import { type Command, Option } from 'commander'
 import { readSettingsFile } from '../../../broker/config/sources/file-text.ts'
-import { readProperties } from '../../../broker/config/sources/properties.ts'
 import { withProvidedValues } from '../../../broker/config/sources/providers.ts'
 import type { Network } from '../../../broker/net/network.ts'
 import { clientNetwork } from '../../../broker/security/client-network.ts'
 import { editDistance } from '../../../protocol/edit-distance.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
+import { readProperties } from '../../../protocol/properties.ts'
 import { readInputFile } from '../../operations/input-file.ts'
 import {
   addressText,

@@ -1,6 +1,6 @@
 // Writes Java properties, and changes settings in an existing text without changing its comments, order or line
 // endings.
-import { readProperties } from '../../../broker/config/sources/properties.ts'
+import { readProperties } from '../../../protocol/properties.ts'
 
 /** New values by key. Null removes a setting. */
 export type Changes = ReadonlyMap<string, string | null>

@@ -2,6 +2,7 @@
 // meta.properties, partition.metadata and .kafka_cleanshutdown. A parse error names the file and the line, and the
 // caller decides how to handle it.
 import { MoldauError } from '../../../protocol/failure.ts'
+import { readProperties } from '../../../protocol/properties.ts'
 import type { Offset, TopicPartition, Uuid } from '../../../protocol/types.ts'
 import type { Files } from '../../files/files.ts'
 import { linesOf } from '../../files/text-lines.ts'
@@ -97,7 +98,8 @@ export function formatMetaProperties(meta: MetaProperties, at: Date): string {
 }
 
 export function parseMetaProperties(text: string, file: string): MetaProperties {
-  const entries = parseProperties(text)
+  // An editor may have left spaces at the end of a line.
+  const entries = new Map(readProperties(text, file).map(({ key, value }) => [key, value.trimEnd()]))
   const take = (key: string): string | undefined => {
     const value = entries.get(key)
     entries.delete(key)
@@ -158,17 +160,6 @@ export function parseCleanShutdown(text: string): number {
   } catch {
     return -1
   }
-}
-
-/** Implements Java's Properties.load as far as Kafka's files need it: comments, `=`, `:` or a space as separators,
- *  surrounding spaces, and escapes with `\`. */
-function parseProperties(text: string): Map<string, string> {
-  const entries = new Map<string, string>()
-  for (const line of linesOf(text)) {
-    const match = /^\s*([^#!\s=:][^\s=:]*)\s*[=:\s]\s*(.*)$/.exec(line)
-    if (match) entries.set(match[1]!, match[2]!.replace(/\\(.)/g, '$1').trimEnd())
-  }
-  return entries
 }
 
 /** Formats like java.util.Date: `Thu Jan 01 00:00:00 UTC 1970`. */

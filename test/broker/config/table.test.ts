@@ -7,7 +7,7 @@ import { synonymsOf } from '../../../broker/config/log-settings.ts'
 import { GROUP_SYNONYMS } from '../../../broker/config/settings/resources.ts'
 import type { Setting } from '../../../broker/config/settings/setting.ts'
 import { SCOPES, type Scope, settingOf, settingRefusal } from '../../../broker/config/settings/table.ts'
-import { readProperties } from '../../../broker/config/sources/properties.ts'
+import { readProperties } from '../../../protocol/properties.ts'
 import { shows } from '../../harness/shows.ts'
 
 const SCOPE_OF: Record<string, Scope> = {

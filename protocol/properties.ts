@@ -1,6 +1,6 @@
 // Reads a Java properties file by the rules of java.util.Properties#load. If a key occurs twice, both entries are
 // returned, so that the caller can warn about them. Java silently uses the last entry.
-import { MoldauError } from '../../../protocol/failure.ts'
+import { MoldauError } from './failure.ts'
 
 export interface Property {
   readonly key: string
