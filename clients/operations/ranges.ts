@@ -84,23 +84,10 @@ export interface DeletedRange extends OffsetRange {
   readonly certain: boolean
 }
 
-const ISO_TIME =
-  /^(?<date>\d{4}-\d\d-\d\d)(?:[T ](?<clock>\d\d:\d\d(?::\d\d(?:[.,]\d{1,9})?)?)(?<zone>Z|[+-]\d\d(?::?\d\d)?)?)?$/i
 /** About a minute. */
 const SEARCH_ROUNDS = 12
 /** Round numbers that stand for "no limit", such as 1e9 and 2 ** 31 - 1, lie outside these times. */
 const UNIX_TIMES = { sinceMs: Date.UTC(2002, 0), aheadMs: 5 * 365 * 86_400_000 }
-
-/** Local unless the text has a zone. Null for another format, and NaN for a time that does not exist. */
-export function parseIsoTime(text: string): TimestampMs | null {
-  const { date, clock = '00:00', zone = '' } = ISO_TIME.exec(text)?.groups ?? {}
-  if (date === undefined) return null
-  // Date.parse accepts 2026-02-31 and returns a day in March.
-  const isDay = new Date(`${date}T00:00Z`).toJSON()?.startsWith(date)
-  // PostgreSQL writes a zone without its minutes.
-  const fullZone = zone.length === 3 ? `${zone}:00` : zone.toUpperCase()
-  return isDay ? Date.parse(`${date}T${clock.replace(',', '.')}${fullZone}`) : Number.NaN
-}
 
 /** The time that a number may mean in seconds, milliseconds or microseconds since 1970. */
 function asUnixTime(number: number): Date | null {

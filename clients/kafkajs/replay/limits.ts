@@ -2,7 +2,8 @@
 import { types } from 'node:util'
 import type { TopicPartition } from '../../../protocol/types.ts'
 import { keyOf } from '../../cluster/by-topic.ts'
-import { type Place as Limit, parseIsoTime } from '../../operations/ranges.ts'
+import { parseIsoTime } from '../../operations/iso-time.ts'
+import type { Place as Limit } from '../../operations/ranges.ts'
 import { invalidOption } from '../option-checks.ts'
 import { parseOffset } from './position.ts'
 
@@ -39,9 +40,13 @@ export const isPartition = (value: unknown): value is number => Number.isInteger
 export function limitsOf(option: 'from' | 'to', value: unknown, topics: readonly string[]): Limits {
   const otherwise = option === 'from' ? START : END
   if (value === undefined || value === null) return { common: otherwise, named: [] }
-  const timestamp = types.isDate(value) ? value.getTime() : typeof value === 'string' ? parseIsoTime(value) : null
+  const timestamp = types.isDate(value)
+    ? value.getTime()
+    : typeof value === 'string'
+      ? parseIsoTime(value)?.ms
+      : undefined
   if (Number.isNaN(timestamp)) throw invalidOption(option, 'a valid Date', value)
-  if (timestamp !== null) return { common: { kind: 'time', timestamp }, named: [] }
+  if (timestamp !== undefined) return { common: { kind: 'time', timestamp: Math.floor(timestamp) }, named: [] }
   if (!isObject(value)) return { common: { kind: 'offset', offset: parseOffset(option, value) }, named: [] }
   const invalid = () => invalidOption(option, 'a Date, an offset, or offsets by partition', value)
   // A promise or a Map has no entries of its own, and would mean no limit.

@@ -16,7 +16,7 @@ export interface Position {
 export function parseOffset(option: string, value: unknown): number {
   const isNumeric = ['number', 'string', 'bigint'].includes(typeof value) && /^\d+$/.test(String(value))
   if (isNumeric) return Number(value)
-  throw invalidOption(option, 'a Date or an offset, which is an integer of at least 0', value)
+  throw invalidOption(option, 'a valid Date or an offset, which is an integer of at least 0', value)
 }
 
 export function parsePosition(given: ReplayPosition): Position {

@@ -3,11 +3,12 @@
 import { parseAge } from '../../../broker/config/units.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../../protocol/types.ts'
-import { type Bounds, type Lookups, type Place, parseIsoTime, resolvePlaces } from '../ranges.ts'
+import { parseIsoTime } from '../iso-time.ts'
+import { type Bounds, type Lookups, type Place, resolvePlaces } from '../ranges.ts'
 import type { Remote, Requests } from './remote.ts'
 import { END, type Isolation, keyOf, listedOffsets, offsetsAt, queriesAt, START } from './topics.ts'
 
-export const PLACES = 'an offset (4), the last records (-10), a time (2026-12-18T09:00), an age (2h), start or end'
+const PLACES = 'an offset (4), the last records (-10), a time (2026-12-18T09:00), an age (2h), start or end'
 
 /** Parses a place. Throws ERR_USAGE with an example if the text is invalid. Times without a zone are local. */
 export function parsePlace(text: string, nowMs: TimestampMs = Date.now()): Place {
@@ -18,46 +19,9 @@ export function parsePlace(text: string, nowMs: TimestampMs = Date.now()): Place
   if (/^-\d{1,15}$/.test(word)) return { kind: 'last', count: -Number(word) }
   const ageMs = parseAge(word)
   if (ageMs !== null) return { kind: 'time', timestamp: Math.max(0, Math.round(nowMs - ageMs)) }
-  return { kind: 'time', timestamp: parseTime(text.trim(), nowMs) }
-}
-
-function parseTime(text: string, nowMs: TimestampMs): TimestampMs {
-  const refuse = (why: string): never => {
-    throw new MoldauError('ERR_USAGE', `'${text}' ${why}`)
-  }
-  const timestamp = parseIsoTime(text)
-  if (timestamp === null) {
-    const other = /^(\d{1,2})[./](\d{1,2})[./](\d{4})(?:[T ]+(\d\d:\d\d))?/.exec(text)
-    if (other === null) return refuse(suggestionFor(text.toLowerCase(), nowMs))
-    const [, first = '', second = '', year, time] = other
-    // 3/4/2026 is in March for some people and in April for others, so the message cannot suggest the right date.
-    const isAmbiguous = text.includes('/') && Number(first) <= 12 && Number(second) <= 12 && first !== second
-    if (isAmbiguous) return refuse('is not a date; write the year first, for example 2026-12-18')
-    const isDayFirst = Number(first) > 12 || text.includes('.')
-    const [day, month] = isDayFirst ? [first, second] : [second, first]
-    const written = `${year}-${month.padStart(2, '0')}-${day.padStart(2, '0')}${time === undefined ? '' : `T${time}`}`
-    return refuse(`is not a date; write the year first: ${written}`)
-  }
-  return Number.isNaN(timestamp) ? refuse('is a time that does not exist') : timestamp
-}
-
-/** Returns the end of the error message for an invalid place, which suggests what the user probably meant. */
-function suggestionFor(word: string, nowMs: TimestampMs): string {
-  const clock = /^(\d{1,2}:\d\d)(?::\d\d)?$/.exec(word)?.[1]
-  if (clock !== undefined) return `has no date; write ${dayText(nowMs)}T${clock.padStart(5, '0')}`
-  if (word === 'today') return `is not a place in a topic; write ${dayText(nowMs)}`
-  if (word === 'yesterday') return `is not a place in a topic; write ${dayText(nowMs, -1)}`
-  const [, amount, unit] = /^(\d+) ?(second|minute|hour|day|week|sec|min|hr)s?( ago)?$/.exec(word) ?? []
-  if (unit !== undefined) return `is not a place in a topic; write ${amount}${unit.charAt(0)}`
-  return `is not a place in a topic; write ${PLACES}`
-}
-
-/** The local date, such as 2026-12-18. */
-function dayText(nowMs: TimestampMs, days = 0): string {
-  const date = new Date(nowMs)
-  date.setDate(date.getDate() + days)
-  const [month, day] = [date.getMonth() + 1, date.getDate()].map(each => String(each).padStart(2, '0'))
-  return `${date.getFullYear()}-${month}-${day}`
+  const time = parseIsoTime(word)
+  if (time === null) throw new MoldauError('ERR_USAGE', `'${text}' is not a valid offset or time; write ${PLACES}`)
+  return { kind: 'time', timestamp: Math.floor(time.ms) }
 }
 
 /** Parses a list of partitions, such as `1` or `1,2,5`. */

@@ -77,7 +77,7 @@ test('every reader reports a bad range', async t => {
     { from: 'now', to: '1h', isRefused: true, said: reversed.said },
     { from: '20270102', isRefused: true, said: /beyond the end/ },
     { from: '1700000000', isRefused: true, said: /Unix time/, library: /Unix time/ },
-    { from: '2026-02-31', isRefused: true, said: /does not exist/, library: /valid Date/ }
+    { from: '2026-02-31', isRefused: true, said: /is not a valid offset or time/, library: /valid Date/ }
   ]
   for (const { isRefused, said, library, ...range } of table) {
     const { commands, http, preview } = await readers(broker, range)

@@ -149,7 +149,7 @@ test('moldau produce and consume print one line and exit with an error code for 
   const cases: readonly [string, number, RegExp][] = [
     ['consume order', 1, /^moldau: there is no topic 'order'; did you mean 'orders'\?\n$/],
     ['consume orders -p 7', 1, /^moldau: topic orders has no partition 7; it has the partitions 0 to 1\n$/],
-    ['consume orders --from 18.12.2026', 2, /^moldau: --from: .*write the year first: 2026-12-18\n$/],
+    ['consume orders --from 18.12.2026', 2, /^moldau: --from: '18.12.2026' is not a valid offset or time; write /],
     ['consume orders --filter key', 2, /^moldau: --filter: 'key' is not a filter; write key=TEXT.*\n$/],
     ['consume orders --filter key~(', 2, /^moldau: --filter: Invalid regular expression.*\n$/],
     ['consume orders --format %x', 2, /^moldau: --format: '%x' is unknown.*\n$/],

@@ -68,7 +68,7 @@ test('a request to /api that cannot succeed gets a status and one line that says
   await createEach(remote, [{ name: 'orders', partitions: 1 }])
   const cases: readonly [string, object | undefined, number, RegExp][] = [
     ['topics/order', undefined, 404, /did you mean 'orders'/],
-    ['topics/orders/records?from=18.12.2026', undefined, 400, /write the year first/],
+    ['topics/orders/records?from=18.12.2026', undefined, 400, /is not a valid offset or time/],
     ['topics/orders/records?filter=key', undefined, 400, /is not a filter/],
     ['topics/orders/records?partition=7', undefined, 404, /has only partition 0/],
     ['topics/orders/records?cursor=x', undefined, 400, /cursor/],

@@ -21,26 +21,27 @@ test('offsets, times and counts in command-line arguments are parsed as log posi
     timestamp: Date.parse('2026-12-18T08:00:00.123Z')
   })
   t.strictSame(parsePlace('2026-12-18 09:00+02:00'), { kind: 'time', timestamp: Date.parse('2026-12-18T07:00Z') })
+  t.strictSame(parsePlace('2026-12-18 09:00 UTC'), parsePlace('2026-12-18T09:00Z'))
+  t.strictSame(parsePlace('2026-12-18T09:00:00.123987Z'), parsePlace('2026-12-18T09:00:00.123Z'))
   t.strictSame(parsePlace('2026-12-18'), { kind: 'time', timestamp: new Date(2026, 11, 18).getTime() }, 'local time')
   t.equal(parseAge('2x'), null)
   t.end()
 })
 
 test('the error for a log position that cannot be parsed shows a valid example', t => {
-  const refusals: readonly [string, RegExp][] = [
-    ['18.12.2026', /write the year first: 2026-12-18$/],
-    ['12/18/2026', /write the year first: 2026-12-18$/],
-    ['3/4/2026', /write the year first, for example/],
-    ['2026-02-31', /does not exist/],
-    ['2026-12-18T25:00', /does not exist/],
-    ['18.12.2026 09:30', /write the year first: 2026-12-18T09:30$/],
-    ['yesterday', /is not a place in a topic; write 2026-12-17$/],
-    ['9:30', /has no date; write 2026-12-18T09:30$/],
-    ['2 hours ago', /is not a place in a topic; write 2h$/],
-    ['last', /is not a place in a topic; write an offset \(4\)/],
-    ['', /is not a place/]
-  ]
-  for (const [text, message] of refusals) t.throws(() => parsePlace(text, NOW), { code: 'ERR_USAGE', message }, text)
+  const message = /is not a valid offset or time; write an offset \(4\), .* a time \(2026-12-18T09:00\)/
+  for (const text of [
+    '18.12.2026',
+    '3/4/2026',
+    '2026-02-31',
+    '2026-13-01',
+    '2026-12-18T25:00',
+    'yesterday',
+    '9:30',
+    ''
+  ]) {
+    t.throws(() => parsePlace(text, NOW), { code: 'ERR_USAGE', message }, text)
+  }
   t.end()
 })
 

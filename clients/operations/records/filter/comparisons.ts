@@ -1,9 +1,9 @@
 // Turns the operator and the operand of a condition into a test for the content of a field.
 import { parseAge } from '../../../../broker/config/units.ts'
+import { parseIsoTime, type Time, type Zone } from '../../iso-time.ts'
 import type { Content } from './fields.ts'
-import { compareNumbers, compareTexts, epochMsOf, isNumber, type Time, timeOf } from './quantities.ts'
+import { compareNumbers, compareTexts, epochMsOf, isNumber } from './quantities.ts'
 import { type Condition, cited, type Field, FilterRefusal, type Operand, type Order } from './syntax.ts'
-import type { Zone } from './zones.ts'
 
 /** Null if the content cannot be compared with the operand, such as a word with a number. */
 export type Comparison = (content: Content) => boolean | null
@@ -65,7 +65,7 @@ function equality(field: Field, operand: Operand, isByValue: boolean, context: C
     return content => compare(content) === 0
   }
   if (parts.length > 1) return content => hasParts(content.text, parts)
-  const time = isByValue ? timeOf(text, context.zone) : null
+  const time = isByValue ? parseIsoTime(text, context.zone) : null
   if (time !== null) return content => msOf(content, context.zone) === time.ms
   if (isQuoted || !isAmount(text)) return content => content.text === text
   return content => {
@@ -137,7 +137,7 @@ function ordering(field: Field, operand: Operand, context: Context): (content: C
     return content => (isNumber(content.text.trim()) ? compareNumbers(content.text.trim(), text) : null)
   }
   if (field.root === 'partition' || field.root === 'offset') refuse('is not a number')
-  const ms = timeOf(text, context.zone)?.ms ?? (isQuoted ? null : relativeMsOf(text, context.nowMs))
+  const ms = parseIsoTime(text, context.zone)?.ms ?? (isQuoted ? null : relativeMsOf(text, context.nowMs))
   if (ms !== null) {
     return content => {
       const found = msOf(content, context.zone)
@@ -153,7 +153,7 @@ function ordering(field: Field, operand: Operand, context: Context): (content: C
 }
 
 function msOf({ text }: Content, zone: Zone): number | null {
-  return isNumber(text) ? epochMsOf(Number(text)) : (timeOf(text, zone)?.ms ?? null)
+  return isNumber(text) ? epochMsOf(Number(text)) : (parseIsoTime(text, zone)?.ms ?? null)
 }
 
 /** Parses `now`, `now-2h` and `now+1d`. */
@@ -167,7 +167,7 @@ function timestampOf({ text, at }: Operand, { typed, nowMs, zone }: Context): Ti
   // A number of ten digits is the seconds of a date of our time; as milliseconds it would be in the year 1970.
   const count = /^-?\d+$/.test(text) ? Number(text) * (/^\d{10}$/.test(text) ? 1000 : 1) : null
   const ms = count ?? relativeMsOf(text, nowMs) ?? relativeMsOf(`now-${text}`, nowMs)
-  const time = ms === null ? timeOf(text, zone) : { ms, endMs: ms + 1 }
+  const time = ms === null ? parseIsoTime(text, zone) : { ms, endMs: ms + 1 }
   if (time === null) throw new FilterRefusal(typed, at, `${cited(text)} is not a time; ${TIMES}`)
   return time
 }

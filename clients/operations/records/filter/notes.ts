@@ -1,9 +1,10 @@
 // Watches one condition while records are read, to explain a result that the user may not expect: no record has the
 // field, its content cannot be compared, or it differs from the operand only in how it is written.
 import { editDistance } from '../../../../protocol/edit-distance.ts'
+import { parseIsoTime } from '../../iso-time.ts'
 import { type Comparison, isAmount } from './comparisons.ts'
 import { type Content, type RecordFields, unlessTooDeep, valuesAt } from './fields.ts'
-import { compareNumbers, timeOf } from './quantities.ts'
+import { compareNumbers } from './quantities.ts'
 import { type Condition, cited } from './syntax.ts'
 
 export interface Note {
@@ -136,8 +137,8 @@ function nearMissOf(condition: Condition, { text, type }: Content): string | nul
   if (lower.trim() === wanted.trim()) return `${has}; capitals and spaces count, and 'ilike' ignores capitals`
   if (operand.parts.length > 1 || wanted === '') return null
   const isSameNumber = isAmount(text) && isAmount(wanted) && compareNumbers(text, wanted) === 0
-  const time = timeOf(operand.text)
-  if (isSameNumber || (time !== null && time.ms === timeOf(text)?.ms))
+  const time = parseIsoTime(operand.text)
+  if (isSameNumber || (time !== null && time.ms === parseIsoTime(text)?.ms))
     return `${has}; == without quotes compares numbers and times by their value`
   if (operator === 'contains') return lower.includes(wanted) ? `${has}; capitals count, and 'ilike' ignores them` : null
   if (wanted.split(/[,|]/).some(each => each.trim() === lower && lower !== ''))

@@ -1,8 +1,6 @@
-// Numbers and times in filters and in records.
-import { LOCAL_ZONE, type Zone } from './zones.ts'
+// Numbers in filters and in records.
 
 const NUMBER = /^([-+]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([-+]?\d{1,9}))?$/i
-const TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(?:(:\d\d)(?:[.,](\d{1,9}))?)? ?(Z|UTC|[+-]\d\d(?::?\d\d)?)?)?$/i
 
 export const isNumber = (text: string): boolean => NUMBER.test(text)
 
@@ -31,28 +29,6 @@ function decimalOf(text: string): { sign: number; digits: string; power: number 
 }
 
 export const compareTexts = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0)
-
-export interface Time {
-  readonly ms: number
-  /** The end of the day, minute, second or millisecond that the text names. */
-  readonly endMs: number
-}
-
-/** Parses ISO 8601. Null for any other text, and for a time that does not exist. */
-export function timeOf(text: string, defaultZone: Zone = LOCAL_ZONE): Time | null {
-  const [, date, minute, second, fraction, typedZone = ''] = TIME.exec(text) ?? []
-  if (date === undefined) return null
-  const zone = typedZone
-    .toUpperCase()
-    .replace('UTC', 'Z')
-    .replace(/^.\d\d$/, '$&:00')
-  const clock = `${date}T${minute ?? '00:00'}${second ?? ''}`
-  const ms = (zone === '' ? defaultZone(clock) : Date.parse(clock + zone)) + Number(`0.${fraction ?? 0}`) * 1000
-  // Date.parse takes 2026-02-31 for a day in March.
-  if (Number.isNaN(ms) || !new Date(`${date}T00:00Z`).toISOString().startsWith(date)) return null
-  if (minute === undefined) return { ms, endMs: defaultZone(`${date}T24:00`) }
-  return { ms, endMs: ms + (second === undefined ? 60_000 : fraction === undefined ? 1000 : 1) }
-}
 
 /** Takes a number for the seconds, milliseconds, microseconds or nanoseconds since 1970. The unit follows from its size,
  *  which is right for the years 1973 to 5138. */

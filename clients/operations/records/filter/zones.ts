@@ -1,13 +1,9 @@
 // The time zone of a filter, for the times in it and in the records that name none.
+import { LOCAL_ZONE, type Zone } from '../../iso-time.ts'
 import { FilterRefusal } from './syntax.ts'
-
-/** Converts a date and a time of day, such as 2026-12-18T09:00, to milliseconds since 1970. */
-export type Zone = (text: string) => number
 
 const CLAUSE = / at time zone (["'])([\w/+:-]{1,64})\1 ?$/i
 const DAY_MS = 86_400_000
-
-export const LOCAL_ZONE: Zone = Date.parse
 
 export const withoutZone = (typed: string): string => typed.replace(CLAUSE, '')
 

@@ -233,7 +233,7 @@ test('invalid options are rejected', async t => {
   const { stage, replay, values } = await topicWith(t, [])
   const invalid: [object, RegExp][] = [
     [{ until: at(0) }, /no option until/],
-    [{ from: '18.12.2026' }, /from must be a Date or an offset/],
+    [{ from: '18.12.2026' }, /from must be a valid Date or an offset/],
     [{ from: '2026-02-31' }, /a valid Date/],
     [{ topic: undefined, topics: ['a', 'b'], from: [1, 2].map(offset => ({ partition: 0, offset })) }, /occurs twice/],
     [{ from: -1 }, /at least 0/],
