@@ -1,7 +1,7 @@
 // Settings as people type them: name=value, where times and sizes may have a unit.
 
 import { InvalidArgumentError } from 'commander'
-import { plainBytes, plainValue } from '../../../broker/config/units.ts'
+import { plainValue } from '../../../broker/config/units.ts'
 import { bytesText, durationText } from '../../operations/quantities.ts'
 
 export interface TypedSetting {
@@ -27,14 +27,6 @@ export function numberBetween(min: number, max: number): (text: string) => numbe
     if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text)
     throw new InvalidArgumentError(`It must be a number from ${min} to ${max}.`)
   }
-}
-
-/** For commander: bytes per second, or -1 for no limit. */
-export function parseByteRate(text: string): number {
-  if (/^(none|unlimited|-1)$/i.test(text)) return -1
-  const bytes = plainBytes(text.replace(/\/s$/, '').replace(/(?<=^\d+) ?B$/, ''))
-  if (!/^[1-9]\d{0,14}$/.test(bytes)) throw new InvalidArgumentError('It must be a size such as 50MB, or none.')
-  return Number(bytes)
 }
 
 /** `name=value`, and what the value means if it is an amount: retention.ms=7 (7ms). */

@@ -13,12 +13,13 @@ import { requireUpgraded } from '../../operations/mirror/old-nodes.ts'
 import { askAny, mirrorCluster } from '../../operations/mirror/requests.ts'
 import { type MirrorStatus, partitionsOf } from '../../operations/mirror/status.ts'
 import { plural, sum } from '../../operations/quantities.ts'
+import { parseByteRate } from '../../operations/records/rate.ts'
 import { addressText, parseAddresses } from '../../operations/requests/addresses.ts'
 import type { Remote } from '../../operations/requests/remote.ts'
 import { commandText } from '../../operations/shell-command.ts'
 import { type ClientProperties, SERVERS } from '../base/connection-flags.ts'
 import { hint, note, printable, printJson, printLine, printTable } from '../base/print.ts'
-import { parseByteRate } from '../base/settings-text.ts'
+import { parsed } from '../base/record-flags.ts'
 import { readSourceFile } from './source-file.ts'
 import { mirrorNamed, type TargetFlags, withTarget, withTargetRemote } from './target.ts'
 
@@ -89,7 +90,7 @@ function withSettings(command: Command, isNew: boolean): Command {
     .option(
       '--rate <SIZE>',
       `total rate limit in bytes per second, such as 50MB, or none${unless('none')}`,
-      parseByteRate
+      parsed('--rate', parseByteRate)
     )
     .option(
       '--replication-factor <N>',
@@ -132,7 +133,7 @@ async function givenBy({ config, ...flags }: Flags): Promise<Given> {
     copiesSchemas: flags.schemas,
     skippingTopics: flags.skipDeleted,
     isReverse: flags.reverse,
-    rate: flags.rate,
+    rate: flags.rate === Number.POSITIVE_INFINITY ? -1 : flags.rate,
     replicationFactor: flags.replicationFactor
   }
   const settings = Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined))

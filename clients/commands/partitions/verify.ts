@@ -4,6 +4,7 @@ import type { BrokerId, TopicPartition } from '../../../protocol/types.ts'
 import { nameOf } from '../../operations/balance/layout.ts'
 import { parseTopicChoice, partitionsIn, type TopicChoice } from '../../operations/partitions/choice.ts'
 import { plural } from '../../operations/quantities.ts'
+import { parseByteRate } from '../../operations/records/rate.ts'
 import { type ReplicaVerification, verifyReplicas } from '../../operations/replicas/verify.ts'
 import { commandText } from '../../operations/shell-command.ts'
 import {
@@ -14,8 +15,7 @@ import {
   withRemote
 } from '../base/connection-flags.ts'
 import { printable, printJson, printLine } from '../base/print.ts'
-import { parsedList } from '../base/record-flags.ts'
-import { parseByteRate } from '../base/settings-text.ts'
+import { parsed, parsedList } from '../base/record-flags.ts'
 import { watched } from '../store/watch.ts'
 
 interface Flags extends ConnectionFlags, OutputFlags {
@@ -43,7 +43,7 @@ export function defineVerify(command: Command): void {
     )
     .addOption(
       new Option('--rate <SIZE>', 'total rate limit in bytes per second, or none')
-        .argParser(parseByteRate)
+        .argParser(parsed('--rate', parseByteRate))
         .default(parseByteRate(DEFAULT_RATE), DEFAULT_RATE)
     )
     .addHelpText('after', HELP)

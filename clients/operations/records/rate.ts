@@ -1,12 +1,15 @@
 // A limit for copying: a number of records or bytes per second.
+import { plainBytes } from '../../../broker/config/units.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 
 export interface Rate {
+  /** Infinity for no limit. */
   readonly perSecond: number
   readonly unit: 'records' | 'bytes'
 }
 
-const UNITS: Readonly<Record<string, number>> = { B: 1, KB: 1e3, MB: 1e6, GB: 1e9 }
+const NO_LIMIT = /^(none|off|unlimited|-1)$/i
+const RATE = /^(?<amount>\d+(?:\.\d+)?) ?(?<prefix>[kmgt]i?)?(?<byte>b)?(?:\/s)?$/i
 /** A wait is skipped if it is shorter than this. The skipped time is added to the wait of a later record. */
 const SHORTEST_WAIT_MS = 5
 /** The most lost time that is made up. It covers late timers and the wait for the next fetch. */
@@ -14,13 +17,21 @@ const MADE_UP_MS = 100
 /** The records of this much time may be unacknowledged. They arrive at once when a broker returns from a hang. */
 const IN_FLIGHT_MS = 500
 
-/** Parses 1000/s or 5MB/s. Throws ERR_USAGE for everything else. */
-export function parseRate(text: string): Rate {
-  const { amount, unit } = /^(?<amount>\d{1,12}(?:\.\d{1,3})?)(?<unit>[KMG]?B)?(?:\/s)?$/i.exec(text)?.groups ?? {}
-  if (!(Number(amount) > 0)) throw new MoldauError('ERR_USAGE', `'${text}' is not a rate; write 1000/s or 5MB/s`)
-  if (unit === undefined) return { perSecond: Number(amount), unit: 'records' }
-  return { perSecond: Number(amount) * (UNITS[unit.toUpperCase()] ?? 1), unit: 'bytes' }
+/** Parses 1000/s, 5MB/s, none or off. A number without B counts `plainUnit`. Throws ERR_USAGE for everything else. */
+export function parseRate(text: string, plainUnit: Rate['unit'] = 'records'): Rate {
+  if (NO_LIMIT.test(text)) return { perSecond: Number.POSITIVE_INFINITY, unit: plainUnit }
+  const { amount = '0', prefix = '', byte } = RATE.exec(text)?.groups ?? {}
+  const unit = byte === undefined ? plainUnit : 'bytes'
+  const perSecond = Number(plainBytes(amount + prefix))
+  // 5k could mean records or bytes.
+  const isAmbiguous = unit === 'records' && prefix !== ''
+  if (perSecond > 0 && perSecond <= Number.MAX_SAFE_INTEGER && !isAmbiguous) return { perSecond, unit }
+  const examples = plainUnit === 'records' ? '1000/s, 5MB/s' : '50MB'
+  throw new MoldauError('ERR_USAGE', `'${text}' is not a rate; write ${examples} or none`)
 }
+
+/** Whole bytes per second, or Infinity. */
+export const parseByteRate = (text: string): number => Math.ceil(parseRate(text, 'bytes').perSecond)
 
 export class RateLimit {
   readonly #rate: Rate | null

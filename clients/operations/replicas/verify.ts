@@ -10,7 +10,7 @@ import { type DifferingReplica, ReplicaComparison } from './comparison.ts'
 import { FETCH_BYTES, type ReplicaReading, ReplicaSide } from './replica-side.ts'
 
 export interface VerifyOptions {
-  /** For all replicas together; -1 for no limit. */
+  /** For all replicas together; Infinity for no limit. */
   readonly bytesPerSecond: number
   readonly onProgress?: ((text: string) => void) | undefined
 }
@@ -74,12 +74,11 @@ class Verifier {
 
   constructor(remote: Remote, bytesPerSecond: number) {
     this.#remote = remote
-    const isLimited = bytesPerSecond > 0
-    const limit = new RateLimit(isLimited ? { perSecond: bytesPerSecond, unit: 'bytes' } : null)
+    const limit = new RateLimit({ perSecond: bytesPerSecond, unit: 'bytes' })
     const { signal } = new AbortController()
     this.#reading = {
       remote,
-      fetchBytes: isLimited ? Math.min(FETCH_BYTES, Math.ceil(bytesPerSecond / FETCHES_PER_SECOND_MIN)) : FETCH_BYTES,
+      fetchBytes: Math.min(FETCH_BYTES, Math.ceil(bytesPerSecond / FETCHES_PER_SECOND_MIN)),
       pace: bytes => limit.pass(bytes, signal)
     }
   }

@@ -3,7 +3,8 @@
 // printed.
 import { randomBytes } from 'node:crypto'
 import { type Test, test } from 'tap'
-import { parseRate } from '../../../clients/operations/records/rate.ts'
+import { parseThrottle } from '../../../clients/operations/balance/throttle.ts'
+import { parseByteRate, parseRate } from '../../../clients/operations/records/rate.ts'
 import { preview, rangesOf } from '../../../clients/operations/replay-plan.ts'
 import { ofTopic, settingsOf } from '../../../clients/operations/requests/configs.ts'
 import type { Remote } from '../../../clients/operations/requests/remote.ts'
@@ -157,10 +158,21 @@ test('times select records whose timestamps are out of order, also when a copy i
   t.strictSame(parts, [part], 'the preview does not search the topic for the last selected record')
 })
 
+test('all rates in bytes have the same units, and the same words for no limit', t => {
+  const rates = { '2MB/s': 2 ** 21, '2 MiB': 2 ** 21, '2048B': 2048, none: Infinity, off: Infinity }
+  for (const [text, rate] of Object.entries(rates)) {
+    t.strictSame([parseRate(text).perSecond, parseByteRate(text), parseThrottle(text)], [rate, rate, rate], text)
+  }
+  t.strictSame(['2048', '2k'].map(parseThrottle), [2048, 2048])
+  t.throws(() => parseThrottle('50'), { code: 'ERR_USAGE', message: /at least 1KB/ })
+  t.end()
+})
+
 test('the rate limit of replay is parsed as records or bytes per second', t => {
   t.strictSame(parseRate('1000/s'), { perSecond: 1000, unit: 'records' })
-  t.strictSame(parseRate('1.5mb/s'), { perSecond: 1_500_000, unit: 'bytes' })
-  for (const text of ['', '0/s', '5/m', 'fast']) t.throws(() => parseRate(text), { code: 'ERR_USAGE' }, text)
+  t.strictSame(parseRate('1.5mb/s'), { perSecond: 1_572_864, unit: 'bytes' })
+  for (const text of ['', '0/s', '5/m', '5k/s', 'fast', '99999TB'])
+    t.throws(() => parseRate(text), { code: 'ERR_USAGE' }, text)
   t.end()
 })
 

@@ -35,7 +35,7 @@ async function createTopic(site: Site, topic: string, brokerIds: number[], polic
   await until(() => brokerIds.every(logOf) && leader() !== null, `${topic} is open`)
   return {
     logOf,
-    verify: () => verifyReplicas(site.remote, [place], { bytesPerSecond: -1 }),
+    verify: () => verifyReplicas(site.remote, [place], { bytesPerSecond: Number.POSITIVE_INFINITY }),
     /** The followers in `lacking` get an empty batch instead. */
     async append(batch: Buffer, lacking: number[] = []) {
       for (const log of lacking.map(logOf)) {
