@@ -148,7 +148,7 @@ from \`--set key=value\`; later sources take precedence. Settings that are *clus
 (\`moldau config set\`, \`admin.alterConfigs\`), as can those of topics and groups. Broker settings that only supply a default, such as
 \`log.segment.bytes\`, are listed with their [topic](#topic-settings) or [group](#group-settings) setting.
 
-The file may be in UTF-8, UTF-16 or Latin-1. \`KAFKA_CFG_LOG_DIRS\`, the form of Bitnami's images, is \`log.dirs\` too; each \`_\` is a dot there.
+The file must be in UTF-8, or in UTF-16 with a byte order mark. \`KAFKA_CFG_LOG_DIRS\`, the form of Bitnami's images, is \`log.dirs\` too; each \`_\` is a dot there.
 \`CLUSTER_ID\` sets the id of a new cluster, like \`moldau.cluster.id\`. It is ignored if the data has a cluster id.
 
 A single node has these defaults, with or without a file:

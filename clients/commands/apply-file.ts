@@ -26,7 +26,7 @@ export function readDeclared(
 }
 
 function textOf(path: string, title: string): string {
-  return decodeText(readInputFile(path, title), `${title} ${path}`).text
+  return decodeText(readInputFile(path, title), `${title} ${path}`)
 }
 
 function loginOf(name: string, file: string): Login {

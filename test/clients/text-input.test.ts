@@ -32,7 +32,7 @@ test('input without a mark keeps its bytes, even if it begins like one', async t
 })
 
 test('input that would be misread is refused', async t => {
-  await t.rejects(linesIn(Buffer.from('fffe000041000000', 'hex')), { message: /UTF-32; save it as UTF-8/ })
+  await t.rejects(linesIn(Buffer.from('fffe000041000000', 'hex')), { message: /not valid UTF-16; save it as UTF-8/ })
   await t.rejects(linesIn(Buffer.from('fffe410042', 'hex')), { message: /not valid UTF-16/ })
   t.throws(() => parseJsonLine(Buffer.from('{"value":"Köln"}', 'latin1')), { message: /not UTF-8/ })
 })

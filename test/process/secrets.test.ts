@@ -101,5 +101,5 @@ test('errors and warnings about settings show no secret', async t => {
     t.strictSame(leaksIn([ended]), [])
   }
   const text = `ssl.key.password=${SECRET}é\nssl.keystore.key=${key}\nsasl.jaas.config=${PLAIN_MODULE}\npassword=\n"${SECRET}";`
-  t.strictSame(leaksIn(loadConfig({ file: { path: 'server.properties', text, isLatin1: true } }).warnings), [])
+  t.strictSame(leaksIn(loadConfig({ file: { path: 'server.properties', text } }).warnings), [])
 })

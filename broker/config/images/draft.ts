@@ -3,7 +3,7 @@ import type { Files } from '../../../storage/files/files.ts'
 import { failSetting } from '../security-properties.ts'
 import { readList } from '../settings/setting.ts'
 import type { Environment } from '../sources/environment.ts'
-import { readSettingsFile } from '../sources/file-text.ts'
+import { decodeText } from '../sources/file-text.ts'
 import { BUILT_IN, type Given } from '../sources/sources.ts'
 
 export type Disk = Pick<Files, 'readFile' | 'stat' | 'readdir'>
@@ -89,7 +89,7 @@ export class Draft {
 export async function readSecret(disk: Disk, path: string, origin: string): Promise<string> {
   const bytes = await disk.readFile(path).catch((error: Error) => failSetting(`${origin}: ${error.message}`))
   if (bytes === null) return failSetting(`${origin}: the file ${path} does not exist`)
-  return readSettingsFile(path, bytes).text.replace(/[\r\n]+$/, '')
+  return decodeText(bytes, `${origin}: the file ${path}`).replace(/[\r\n]+$/, '')
 }
 
 /** A path that may not be examined counts as existing, so that its use fails with the reason. */

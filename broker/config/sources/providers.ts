@@ -5,7 +5,7 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import { readProperties } from '../../../protocol/properties.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { readList } from '../settings/setting.ts'
-import { readSettingsFile } from './file-text.ts'
+import { decodeText, readSettingsFile } from './file-text.ts'
 
 type Environment = Readonly<Record<string, string | undefined>>
 type Provider = (path: string, key: string, env: Environment) => string | undefined
@@ -13,17 +13,19 @@ type Provider = (path: string, key: string, env: Environment) => string | undefi
 const PACKAGE = 'org.apache.kafka.common.config.provider.'
 const PLACEHOLDER = /\$\{([^}:]+):(?:([^}]*):)?([^}:]*)\}/g
 
-function textOf(path: string): string | undefined {
+function propertyIn(path: string, key: string): string | undefined {
+  const bytes = new NodeFiles().readFileSync(path) ?? Buffer.alloc(0)
+  return readProperties(readSettingsFile(path, bytes).text, path).findLast(each => each.key === key)?.value
+}
+
+function contentOf(path: string): string | undefined {
   const bytes = new NodeFiles().readFileSync(path)
-  return bytes === null ? undefined : readSettingsFile(path, bytes).text
+  return bytes === null ? undefined : decodeText(bytes, path).replace(/\r?\n$/, '')
 }
 
 const PROVIDERS = new Map<string, Provider>([
-  [
-    `${PACKAGE}FileConfigProvider`,
-    (path, key) => readProperties(textOf(path) ?? '', path).findLast(each => each.key === key)?.value
-  ],
-  [`${PACKAGE}DirectoryConfigProvider`, (path, key) => textOf(join(path, key))?.replace(/\r?\n$/, '')],
+  [`${PACKAGE}FileConfigProvider`, propertyIn],
+  [`${PACKAGE}DirectoryConfigProvider`, (path, key) => contentOf(join(path, key))],
   [`${PACKAGE}EnvVarConfigProvider`, (_, key, env) => env[key]]
 ])
 

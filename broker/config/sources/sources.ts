@@ -180,11 +180,6 @@ function fromFile(file: SettingsFile, isFound: boolean, found: Gathering): void 
     const earlier = values.get(key)
     if (earlier !== undefined)
       warnings.push(`${origin}: ${key} is set twice; this value is used, not the one from ${earlier.origin}`)
-    if (file.isLatin1 === true && /[^\0-\x7f]/.test(key + value)) {
-      warnings.push(
-        `${origin}: ${mayBeSecret(key) ? shownKey(key) : `${key}=${value}`} was read as Latin-1, as Kafka does; if it is wrong, save the file as UTF-8`
-      )
-    }
     const pitfall = pitfallIn(key, value)
     if (pitfall !== null) warnings.push(`${origin}: ${key}: ${pitfall}`)
     take(key, { text: value, origin }, found)

@@ -11,7 +11,7 @@ import {
   valueIn
 } from '../../config/security-properties.ts'
 import type { BrokerKey } from '../../config/settings/table.ts'
-import { readSettingsFile } from '../../config/sources/file-text.ts'
+import { decodeText } from '../../config/sources/file-text.ts'
 import { systemCode } from '../../net/network.ts'
 import { type ClientTls, connectTlsTo, isTlsRefusal, tlsReason } from '../../net/tls.ts'
 import type { LoginModule } from '../sasl/jaas.ts'
@@ -75,7 +75,7 @@ export class ProviderEndpoint {
   async read(request: ProviderRequest = {}): Promise<string> {
     if (this.isFile) {
       const path = fileURLToPath(this.#url)
-      return readSettingsFile(path, await readNamedFile(this.#files, this.#key, path)).text
+      return decodeText(await readNamedFile(this.#files, this.#key, path), path)
     }
     const tls = await this.loadTls()
     const signal = AbortSignal.timeout(this.#timeoutMs)

@@ -14,7 +14,7 @@ export async function readPassword(): Promise<string> {
 
 /** A wrongly decoded password would be accepted here, and fail at every login. */
 async function readPiped(): Promise<string> {
-  return decodeText(await buffer(process.stdin), 'the password on standard input').text.replace(/\r?\n$/, '')
+  return decodeText(await buffer(process.stdin), 'the password on standard input').replace(/\r?\n$/, '')
 }
 
 async function askTwice(): Promise<string> {

@@ -144,7 +144,7 @@ async function produce(topic: string | null, flags: Flags): Promise<void> {
     const target = { writer, encode, complete: completer(topic, flags), check: await recordCheck(remote, flags) }
     if (!Buffer.isBuffer(source)) await writeInput(target, source, flags, interrupt.signal)
     else {
-      const value = flags.schema === undefined ? source : Buffer.from(decodeText(source, `--file ${flags.file}`).text)
+      const value = flags.schema === undefined ? source : Buffer.from(decodeText(source, `--file ${flags.file}`))
       const record = bareRecord(null, value)
       await target.check(topic as string, record)
       await writer.write(encode(target.complete(record)))

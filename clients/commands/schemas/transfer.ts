@@ -124,7 +124,7 @@ async function wantedOf(path: string | undefined, { from, fromConfig }: ImportFl
     if (/^https?:\/\//i.test(path)) throw new MoldauError('ERR_USAGE', 'write --from before the URL of a registry')
     const title = path === '-' ? 'standard input' : path
     const bytes = path === '-' ? await buffer(process.stdin) : readInputFile(path, 'the export', 'ERR_USAGE')
-    return parseContents(decodeText(bytes, title).text, title)
+    return parseContents(decodeText(bytes, title), title)
   }
   const properties = new Map(fromConfig === undefined ? [] : readClientProperties(fromConfig, '--from-config'))
   if (from !== undefined) properties.set(REGISTRY_URL, from)

@@ -1,4 +1,5 @@
 // Shows binary keys and values as text: as a number, a UUID, UTF-16 or MessagePack. Filters see this text too.
+import { encodingOf } from '../../../broker/config/sources/file-text.ts'
 import type { LogRecord } from '../../../protocol/records/records.ts'
 import { messagePackText } from './message-pack.ts'
 
@@ -36,16 +37,14 @@ export function decoded(bytes: Buffer | null, form: Form = 'text'): Decoded | nu
   }
   if (form === 'msgpack') return messagePackText(bytes)
   if (bytes.length % 2 === 1) return { misfit: `not UTF-16: ${size}, an odd number` }
-  const isLittleEndian = form === 'utf16' ? seemsLittleEndian(bytes) : form === 'utf16le'
-  const text = (isLittleEndian ? bytes : Buffer.from(bytes).swap16()).toString('utf16le').replace(/^\uFEFF/, '')
-  return /\p{Surrogate}/u.test(text) ? { misfit: 'not UTF-16: half of a surrogate pair' } : { text }
-}
-
-/** Without a byte order mark, the zeros of Latin letters, digits and spaces show the order. Java's default is big-endian. */
-function seemsLittleEndian(bytes: Buffer): boolean {
-  const mark = bytes.length === 0 ? 0 : bytes.readUInt16BE()
-  if (mark === 0xfffe || mark === 0xfeff) return mark === 0xfffe
-  return bytes.subarray(0, 1024).reduce((sum, byte, at) => sum + (byte !== 0 ? 0 : at % 2 === 1 ? 1 : -1), 0) > 0
+  const encoding = form === 'utf16' ? encodingOf(bytes) : form === 'utf16le' ? 'utf-16le' : 'utf-16be'
+  if (encoding === 'utf-8' && bytes.length > 0)
+    return { misfit: 'not UTF-16 with a byte order mark; choose utf16le or utf16be' }
+  try {
+    return { text: new TextDecoder(encoding, { fatal: true }).decode(bytes) }
+  } catch {
+    return { misfit: 'not UTF-16: half of a surrogate pair' }
+  }
 }
 
 /** The record with its key and value as text. `onMisfit` returns what stands for bytes that do not fit; by default they stay. */

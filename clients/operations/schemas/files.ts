@@ -82,7 +82,7 @@ export async function schemaOfText(text: string, origin: Origin, options: FileOp
 function textOf(path: string): string {
   const bytes = readInputFile(path, 'the schema file', 'ERR_USAGE')
   if (bytes.length > FILE_BYTES_MAX) throw new MoldauError('ERR_TOO_LARGE', `${path} has more than 8 MB`)
-  const { text } = decodeText(bytes, path)
+  const text = decodeText(bytes, path)
   if (text.trim() === '') throw new MoldauError('ERR_MALFORMED', `${path} is empty`)
   return text
 }

@@ -75,14 +75,14 @@ export function secured(file: NodeFile, security: NodeSecurity): NodeFile {
   return parsed({ ...file, text: editProperties(file.text, changes, HEADING) })
 }
 
-/** Returns the path of the backup if the file existed. A file in UTF-16 is written as UTF-8. */
-export function writeNodeFile({ path, text, stored, isLatin1 }: NodeFile): string | null {
+/** Returns the path of the backup if the file existed. The file is always written as UTF-8. */
+export function writeNodeFile({ path, text, stored }: NodeFile): string | null {
   if (stored === null) {
     createFile(path, text)
     return null
   }
   const backup = writeBackup(path, stored)
-  replaceFile(path, Buffer.from(text, isLatin1 ? 'latin1' : 'utf8'))
+  replaceFile(path, text)
   return backup
 }
 

@@ -52,7 +52,7 @@ function restrictOnWindows(path: string): void {
 }
 
 /** Creates or replaces a file. If the path is a symbolic link, the link is kept and its target is replaced. */
-export function replaceFile(path: string, content: string | Buffer): void {
+export function replaceFile(path: string, content: string): void {
   onDisk(path, () => {
     const target = existsSync(path) ? realpathSync(path) : path
     const before = statSync(target, { throwIfNoEntry: false })

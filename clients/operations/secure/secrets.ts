@@ -124,9 +124,7 @@ export class Secrets {
     const base = join(this.directory, name)
     const passwordFile = `${base}.password`
     const password =
-      known.length === 0
-        ? generatePassword()
-        : decodeText(readInputFile(passwordFile, 'password'), passwordFile).text.trim()
+      known.length === 0 ? generatePassword() : decodeText(readInputFile(passwordFile, 'password'), passwordFile).trim()
     if (!/^.+$/.test(password)) throw new MoldauError('ERR_CONFIG', `${passwordFile} must have one line: the password`)
     const { salt, saltedPassword, iterations } = await salted(MECHANISM, password)
     const credential = `salt=${salt.toString('base64')},saltedpassword=${saltedPassword.toString('base64')}`

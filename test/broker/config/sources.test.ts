@@ -4,7 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
-import { readSettingsFile } from '../../../broker/config/sources/file-text.ts'
+import { decodeText, readSettingsFile } from '../../../broker/config/sources/file-text.ts'
 import { isPlaceholder } from '../../../broker/config/sources/placeholders.ts'
 import { loadStartSettings } from '../../../broker/config/start-settings.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
@@ -14,35 +14,36 @@ const TEXT = '# Lager in Köln\r\nlog.dirs=/srv/Bücher\r\nnum.partitions=6\r\n'
 const utf16 = (text: string) => Buffer.from(text, 'utf16le')
 const swapped = (text: string) => utf16(text).swap16()
 
-test('a settings file is read in every common encoding', async t => {
+test('a settings file is read in UTF-8 and in marked UTF-16', async t => {
   const files: [string, Buffer][] = [
     ['UTF-8', Buffer.from(TEXT)],
     ['UTF-8 with a mark', Buffer.from(`\ufeff${TEXT}`)],
     ['UTF-16 LE with a mark', utf16(`\ufeff${TEXT}`)],
     ['UTF-16 BE with a mark', swapped(`\ufeff${TEXT}`)],
-    ['UTF-16 LE', utf16(TEXT)],
-    ['UTF-16 BE', swapped(TEXT)],
-    ['Latin-1', Buffer.from(TEXT, 'latin1')]
+    ['Latin-1 in a comment', Buffer.concat([Buffer.from('# \xe9t\xe9 \x93\r\n', 'latin1'), Buffer.from(TEXT)])]
   ]
   for (const [name, bytes] of files) {
     const { config, warnings } = loadConfig({ file: readSettingsFile('lager.properties', bytes) })
     t.equal(config.dataDirectory, '/srv/Bücher', name)
     t.equal(config.get('num.partitions'), 6, name)
-    t.equal(warnings.length, name === 'Latin-1' ? 1 : 0, name)
+    t.strictSame(warnings, [], name)
   }
-  const { warnings } = loadConfig({ file: readSettingsFile('f', Buffer.from('# \xe9t\xe9\nnode.id=1', 'latin1')) })
-  t.strictSame(warnings, [], 'comments cause no warning')
+  t.equal(decodeText(Buffer.from('\ufffd'), 'f'), '\ufffd', 'the replacement character is valid text')
 })
 
 test('a file that is not a settings file is refused, and the error says why', async t => {
   const refused: [Buffer, RegExp][] = [
     [Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), /UTF-32/],
-    [Buffer.concat([utf16('\ufeffnode.id=1'), Buffer.from([0x0a])]), /last character is incomplete/],
-    [Buffer.from([0x7f, 0x45, 0x4c, 0x46, 0, 1, 1, 0, 0, 0]), /not a text file/],
-    [Buffer.from('node.id=1\nlog.dirs=/srv/\x93x\x94', 'latin1'), /line 2 is neither UTF-8 nor Latin-1/]
+    [Buffer.concat([utf16('\ufeffnode.id=1'), Buffer.from([0x0a])]), /line 1 is not valid UTF-16LE/],
+    [Buffer.from([0x7f, 0x45, 0x4c, 0x46, 0, 1, 1, 0, 0, 0]), /binary/],
+    [utf16(TEXT), /UTF-16 without a byte order mark/],
+    [swapped(TEXT), /UTF-16 without a byte order mark/],
+    [Buffer.from(TEXT, 'latin1'), /^settings file f.properties: line 2 is not valid UTF-8; save it as UTF-8$/],
+    [Buffer.from('ssl.key.password=a\\\r\n#\xe9', 'latin1'), /line 2 is not valid UTF-8/]
   ]
   for (const [bytes, message] of refused)
     t.throws(() => readSettingsFile('f.properties', bytes), { code: 'ERR_CONFIG', message })
+  t.throws(() => decodeText(Buffer.from('#\xe9', 'latin1'), 'password'), /line 1/, 'a secret has no comments')
 })
 
 test('a file without any known setting is refused, and quotation marks in a value cause a warning', async t => {

@@ -89,7 +89,7 @@ test('PLAIN users come from all entries of a section, and the first entry with a
   for (const bytes of [
     Buffer.from(`\ufeff${text}`),
     Buffer.from(`\ufeff${text}`, 'utf16le'),
-    Buffer.from(text, 'latin1')
+    Buffer.concat([Buffer.from('// K\xf6ln\r\n', 'latin1'), Buffer.from(text)])
   ]) {
     await t.test('in this encoding', async t => {
       const world = await secureWorld(t, 'SASL_PLAINTEXT', {

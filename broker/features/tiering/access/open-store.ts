@@ -4,7 +4,7 @@ import type { Files } from '../../../../storage/files/files.ts'
 import { DirectoryStore } from '../../../../storage/store/directory-store.ts'
 import { type Environment, withVariables } from '../../../../storage/store/s3/location.ts'
 import type { ObjectStore } from '../../../../storage/store/store.ts'
-import { decodeText } from '../../../config/sources/file-text.ts'
+import { readSettingsFile } from '../../../config/sources/file-text.ts'
 import type { Clock, Random } from '../../../runtime/clock.ts'
 import { readTrustStore } from '../../../security/certificates/stores.ts'
 import type { StoreSettings } from './store-settings.ts'
@@ -33,7 +33,7 @@ export async function openStore(settings: StoreSettings, options: OpenOptions): 
     env,
     async readText(file) {
       const bytes = await files.readFile(file)
-      return bytes && decodeText(bytes, file).text
+      return bytes && readSettingsFile(file, bytes).text
     },
     async authorities() {
       if (authorityFile === undefined) return null
