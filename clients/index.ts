@@ -8,18 +8,18 @@ import { type Broker, startBroker as startBrokerWith } from '../broker/broker.ts
 import { loadConfig } from '../broker/config/config.ts'
 import { HANDLERS } from '../broker/handlers/index.ts'
 import { keepingAlive, systemClock } from '../broker/runtime/clock.ts'
-import { createLogger, type LogLevel } from '../broker/runtime/logger.ts'
+import { createLogger } from '../broker/runtime/logger.ts'
 import { withUnixRules } from '../storage/files/files-windows.ts'
 import type { KafkaWithReplay } from './kafkajs/types.ts'
 import { checkOptions, START_RULES } from './launch/in-process/arguments.ts'
 import { prepareFile } from './launch/in-process/given-file.ts'
-import type { GivenSchemas } from './launch/in-process/given-schemas.ts'
 import { KafkaClients } from './launch/in-process/kafka-clients.ts'
 import { durationOf, MovingClock } from './launch/in-process/moving-clock.ts'
 import { accessTo, type Inspection, inspectionOf, registerSchemasIn } from './launch/in-process/records.ts'
 import { REGISTRY_DEFAULTS, serveRegistryOf } from './launch/in-process/registry.ts'
 import { type Faults, RequestFaults } from './launch/in-process/request-faults.ts'
 import { runRetention } from './launch/in-process/retention.ts'
+import type { StartBrokerOptions } from './launch/in-process/start-options.ts'
 import { storageFor } from './launch/in-process/storage.ts'
 import { removeTemporaryDirectory } from './launch/temporary-directory.ts'
 import { announceClock } from './queue/broker-clocks.ts'
@@ -33,26 +33,11 @@ export type { RecordToProduce } from './launch/in-process/given-records.ts'
 export type { DescribedSchema, GivenSchema, GivenSchemas } from './launch/in-process/given-schemas.ts'
 export type { Inspection } from './launch/in-process/records.ts'
 export type { FaultError, FaultOptions, Faults } from './launch/in-process/request-faults.ts'
+export type { StartBrokerOptions } from './launch/in-process/start-options.ts'
 export type { TopicRecord } from './operations/records/topic-record.ts'
 export type { AddOptions, Job, JobPosition, NewJob, Queue, ReleaseOptions } from './queue/job.ts'
 export type { Backoff, QueueOptions } from './queue/options.ts'
 export { queue } from './queue/queue.ts'
-
-export interface StartBrokerOptions {
-  /** If a directory is given here, stop() keeps it. By default, the broker uses a temporary directory, which stop()
-   *  removes, and does not fsync. */
-  readonly dataDirectory?: string
-  /** Settings by Kafka's names, as in server.properties. */
-  readonly settings?: Readonly<Record<string, string | number | boolean>>
-  /** Topics to create, as NAME:PARTITIONS: `['orders:3', 'payments:6:compact']`. */
-  readonly topics?: readonly string[]
-  /** A file of `moldau apply`, with the topics, users and ACLs to start with. */
-  readonly apply?: string | URL
-  /** Schemas to register, by subject: `{ 'orders-value': 'schemas/order.avsc' }`. */
-  readonly schemas?: GivenSchemas
-  /** The default is 'silent'. */
-  readonly logLevel?: LogLevel
-}
 
 export interface RunningBroker extends Inspection {
   /** `host:port` for a client's list of brokers. */

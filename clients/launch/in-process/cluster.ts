@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import type { KafkaConfig } from 'kafkajs'
-import { createLogger, type LogLevel } from '../../../broker/runtime/logger.ts'
+import { createLogger } from '../../../broker/runtime/logger.ts'
 import { pause } from '../../cluster/pause.ts'
 import type { KafkaWithReplay } from '../../kafkajs/types.ts'
 import { announceClock } from '../../queue/broker-clocks.ts'
@@ -15,7 +15,6 @@ import { checkBrokers } from '../processes/layout.ts'
 import { removeTemporaryDirectory } from '../temporary-directory.ts'
 import { checkOptions, START_RULES } from './arguments.ts'
 import { prepareFile } from './given-file.ts'
-import type { GivenSchemas } from './given-schemas.ts'
 import { KafkaClients } from './kafka-clients.ts'
 import { Links } from './links.ts'
 import { durationOf, MovingClock } from './moving-clock.ts'
@@ -24,23 +23,11 @@ import { type Access, accessTo, createTopicsIn, type Inspection, inspectionOf, r
 import { REGISTRY_DEFAULTS, type ServedRegistry, serveRegistryOf } from './registry.ts'
 import { type Faults, RequestFaults } from './request-faults.ts'
 import { runRetention } from './retention.ts'
+import type { StartBrokerOptions } from './start-options.ts'
 
-export interface StartClusterOptions {
-  /** From 1 to 9; the default is 3. */
+export interface StartClusterOptions extends StartBrokerOptions {
+  /** From 1 to 9; the default is 3. All get the same `settings`. */
   readonly brokers?: number
-  /** If a directory is given here, stop() keeps it. By default, the cluster uses a temporary directory, which stop()
-   *  removes, and does not fsync. */
-  readonly dataDirectory?: string
-  /** Settings for all brokers, by Kafka's names. */
-  readonly settings?: Readonly<Record<string, string | number | boolean>>
-  /** Topics to create, as NAME:PARTITIONS: `['orders:3', 'payments:6:compact']`. */
-  readonly topics?: readonly string[]
-  /** A file of `moldau apply`, with the topics, users and ACLs to start with. */
-  readonly apply?: string | URL
-  /** Schemas to register, by subject: `{ 'orders-value': 'schemas/order.avsc' }`. */
-  readonly schemas?: GivenSchemas
-  /** The default is 'silent'. */
-  readonly logLevel?: LogLevel
 }
 
 export interface RunningCluster extends Inspection {
@@ -48,8 +35,7 @@ export interface RunningCluster extends Inspection {
   readonly bootstrap: string
   /** The URL of the cluster's schema registry. It is served by a broker that is running. */
   readonly schemaRegistry: string
-  /** A client of `moldau/kafkajs` for the cluster, without log output, and with the credentials and certificates that the brokers
-   *  use. `config` overrides any of this. stop() disconnects its producers, consumers and admins. */
+  /** As `kafka()` of a RunningBroker, for the whole cluster. */
   kafka(config?: Partial<KafkaConfig>): KafkaWithReplay
   readonly nodes: readonly InProcessNode[]
   node(nodeId: number): InProcessNode
@@ -70,9 +56,7 @@ export interface RunningCluster extends Inspection {
   heal(): void
   /** Makes the next client requests fail or wait, whichever broker receives them. */
   readonly faults: Faults
-  /** Moves the clock for records and group members forward. `time` is a duration such as '8d' or '30s', or a number of
-   *  milliseconds. Resolves when retention has deleted the records that are too old at the new time, after any dead
-   *  letters for them. */
+  /** As `advance()` of a RunningBroker, on all brokers. */
   advance(time: string | number): Promise<void>
   stop(): Promise<void>
 }
