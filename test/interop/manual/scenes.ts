@@ -8,7 +8,6 @@ import {
   type Scene,
   settingsIn,
   startBroker,
-  startSecured,
   withBilling,
   withCluster,
   withLocalPaths,
@@ -38,32 +37,8 @@ export const SCENES: Readonly<Record<string, Scene>> = {
   },
   'docs/reference/partition-reassignment.md': { prepare: withCluster },
   'docs/reference/commands.md': {
-    async prepare(terminal) {
-      await startBroker(terminal)
-      terminal.write('orders.txt', ['customer-1:tea'])
-      terminal.write('orders.csv', ['customer,item', 'customer-1,tea'])
-      terminal.write('invoice.pdf', ['%PDF'])
-    },
-    before: {
-      'moldau topic trim': async terminal => {
-        // The first record after the trim is a day old, so later examples that read recent hours lack nothing.
-        const old = `${JSON.stringify({ value: 'old', timestamp: Date.now() - 86_400_000 })}\n`
-        await terminal.run('moldau produce orders --json -p 0', old.repeat(2))
-        await terminal.run(`${ORDERS} -p 0 && moldau topic create copy documents -p 3 --if-not-exists`)
-      },
-      'moldau group describe': terminal => terminal.run(BILLING),
-      'moldau transaction list': terminal =>
-        terminal.run(`node -e "const { Kafka } = require('kafkajs')
-          const producer = new Kafka({ brokers: ['localhost:9092'], logLevel: 0 }).producer({ transactionalId: 'billing-1', transactionTimeout: 600000 })
-          producer.connect().then(() => producer.transaction())
-            .then(open => open.send({ topic: 'orders', messages: [{ value: 'open' }] })).then(() => process.exit())"`),
-      async 'moldau user add alice  '(terminal) {
-        await startSecured(terminal)
-        await terminal.run(ORDERS)
-      },
-      'moldau user add alice --save': terminal => terminal.run('moldau user delete alice'),
-      'moldau user add alice --password-stdin': terminal => terminal.run('moldau user delete alice')
-    }
+    prepare: startBroker,
+    before: { 'moldau group describe': terminal => terminal.run(`${ORDERS} && ${BILLING}`) }
   },
   'docs/reference/multiple-cores.md': {
     prepare: async terminal =>
