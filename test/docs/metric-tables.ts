@@ -28,11 +28,21 @@ export function metricTables(scrape: string): { mark: string; table: string }[] 
   const rows = readRows(scrape)
   const markFor = ({ names }: Row) => TABLES.find(([, pattern]) => names.some(name => pattern.test(name)))?.[0]
   return TABLES.map(([mark]) => {
-    const cells = rows
-      .filter(row => markFor(row) === mark)
+    const own = rows.filter(row => markFor(row) === mark)
+    const described = own
+      .filter(row => !isAsInKafka(row))
       .map(({ names, type, labels, help }) => [codeList(names), labels, plainText(help) + typeNote(names, type)])
-    return { mark, table: markdownTable(['Metric', 'Labels', 'Description'], cells) }
+    const listed = Array.from(
+      Map.groupBy(own.filter(isAsInKafka), row => row.labels),
+      ([labels, each]) => [codeList(each.flatMap(row => row.names)), labels, 'As in Kafka.']
+    )
+    return { mark, table: markdownTable(['Metric', 'Labels', 'Description'], [...described, ...listed]) }
   })
+}
+
+/** A second sentence of the help has advice, or a difference from Kafka. */
+function isAsInKafka({ names, help }: Row): boolean {
+  return names.every(name => /^kafka_(server|log|controller|cluster)_/.test(name)) && !/\. |^Equal/.test(help)
 }
 
 /** The page says that a name with `_total` is a counter, and any other a gauge. */
