@@ -73,9 +73,10 @@ export async function notDueBefore(
   const scheduled: { from: Offset; to: Offset }[] = []
   const span = { topic: view.topic, partition: view.partition, from: view.startOffset, to }
   for await (const { records } of readSpans(remote, readsHeaders && span.from < to ? [span] : [], {
-    isolation: 'read_uncommitted'
+    isolation: 'read_uncommitted',
+    where: record => notBeforeOf(record.headers) > nowMs
   })) {
-    for (const { offset } of records.filter(each => notBeforeOf(each.headers) > nowMs)) {
+    for (const { offset } of records) {
       if (scheduled.at(-1)?.to === offset) scheduled.at(-1)!.to++
       else scheduled.push({ from: offset, to: offset + 1 })
     }

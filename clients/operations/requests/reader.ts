@@ -46,6 +46,8 @@ export interface ReadOptions {
   readonly isolation?: Isolation
   /** Only the records with this key are returned. */
   readonly key?: Uint8Array | undefined
+  /** Only the records that pass are returned. The others become garbage at once, so they do not enlarge the heap. */
+  readonly where?: (record: LogRecord) => boolean
   /** Ends the reading. The caller gets no further records. */
   readonly signal?: AbortSignal
   /** Called for offsets whose records were deleted before they could be read. */
@@ -194,7 +196,7 @@ class Reading implements FetchObserver {
   }
 
   async *records(): AsyncGenerator<ReadRecords, void, undefined> {
-    const { signal, key } = this.#o
+    const { signal } = this.#o
     while (this.#buffers.size > 0 && !signal?.aborted) {
       const [buffer] = this.#ready
       // The records that have arrived come before a failure.
@@ -206,7 +208,7 @@ class Reading implements FetchObserver {
         continue
       }
       const [chunk] = buffer.chunks
-      for (const each of chunk === undefined ? [] : recordsOf(buffer, chunk, key)) {
+      for (const each of chunk === undefined ? [] : recordsOf(buffer, chunk, this.#o)) {
         yield each
         if (signal?.aborted) return
       }
@@ -322,7 +324,7 @@ class Reading implements FetchObserver {
 function* recordsOf(
   { topic, partition, offset: fromOffset, fetchEnd, times }: SpanBuffer,
   { records: batches, aborted }: Chunk,
-  key: Uint8Array | undefined
+  { key, where }: ReadOptions
 ): Generator<ReadRecords, void, undefined> {
   const filter = new CommittedBatches(aborted)
   let records: LogRecord[] = []
@@ -350,7 +352,8 @@ function* recordsOf(
     compression = compressionOf(batches, position)
     for (const record of decodeRecords(batches, position, { fromOffset, key })) {
       if (record.offset >= fetchEnd) break
-      if (times === undefined || isWithin(times, record.timestamp)) records.push(record)
+      if (times !== undefined && !isWithin(times, record.timestamp)) continue
+      if (where === undefined || where(record)) records.push(record)
     }
   }
   if (records.length > 0) yield { topic, partition, records, nextOffset, compression }
