@@ -31,8 +31,9 @@ function warn(what: string, advice: string): void {
   const message = `moldau/register has no effect ${what}. ${advice}.`
   const code = 'MOLDAU_REGISTER'
   // `emitWarning` waits for the next tick, which an exiting process does not have. But only that function reaches the real
-  // process from the copy that Jest gives to a test.
-  if (process.listenerCount('warning') === 0) process.emitWarning(message, { code })
+  // process from the copy that Jest gives to a test, and Node.js prints no `Error` that was made in another V8 context.
+  const isInOtherContext = !((process as unknown) instanceof Object)
+  if (isInOtherContext || process.listenerCount('warning') === 0) process.emitWarning(message, { code })
   else process.emit('warning', Object.assign(new Error(message), { name: 'Warning', code }))
 }
 
@@ -124,6 +125,9 @@ function register(): void {
     if (replaceIn(main))
       warn(`on code that has already imported ${main.path}`, 'Load it first, with node --require moldau/register')
   }
+  // Vitest gives this flag to the workers of the pools that have a module system of their own.
+  if (process.env.VITEST !== undefined && process.execArgv.includes('--experimental-vm-modules'))
+    warn("in Vitest's pools vmThreads and vmForks", 'Use the pool forks or threads')
   setTimeout(warnIfBypassed, STARTED_MS).unref()
   process.once('exit', warnIfBypassed)
   // The source of an ES module does not pass the hook.

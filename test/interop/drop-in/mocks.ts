@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { run } from '../../../scripts/kafka/process.ts'
 import type { Contents } from '../../harness/directories.ts'
 import { notBuilt } from '../../missing-tools.ts'
 import { repository, testRunners } from '../frame/cache.ts'
@@ -96,6 +97,13 @@ const OTHERS = {
     const test = "import { Kafka } from 'kafkajs'\ntest('own', () => expect(Kafka.prototype.replay).toBeDefined())"
     const vitest = [join(testRunners, 'node_modules/vitest/vitest.mjs'), 'run', '--globals']
     return shop({ 'a.test.mjs': test }).withMoldauAndStock().node(vitest, { NODE_OPTIONS: '--import moldau/register' })
+  },
+  async 'vitest: moldau/register warns in the pool vmThreads, as a flag and as an import'() {
+    const vitest = [join(testRunners, 'node_modules/vitest/vitest.mjs'), 'run', '--globals', '--pool=vmThreads']
+    const project = shop({ 'a.test.mjs': "import 'moldau/register'\ntest('loads', () => {})" }).withMoldauAndStock()
+    const options = { cwd: project.folder, env: { NODE_OPTIONS: '--import moldau/register' }, ...LIMIT }
+    const { stderr } = await run(process.execPath, vitest, options)
+    assert.match(stderr, /no effect in Vitest's pools.*of a test runner/s)
   },
   "vitest: the guide's line"() {
     const project = shop({ 'a.test.mjs': asModule("import { expect, test, vi } from 'vitest'", 'vi.mock') })
