@@ -6,7 +6,9 @@ COPY . .
 RUN npm ci && npm pack --pack-destination /tmp
 WORKDIR /moldau
 # The packed file lacks the compiled code, which shortens a start but fits only this build of Node.js.
-RUN npm install --omit=dev --no-audit --no-fund /tmp/moldau-*.tgz \
+# The lock file gives the image the tested versions of the dependencies that have ranges.
+RUN echo '{}' > package.json && cp /source/package-lock.json . \
+  && npm install --omit=dev --no-audit --no-fund /tmp/moldau-*.tgz \
   && cp /source/build/bin/*.cache node_modules/moldau/build/bin/
 
 FROM debian:bookworm-slim

@@ -24,6 +24,9 @@ const RECORD = '.made-from'
 /** The licence notices of the bundled code. It is the only result outside of build/, so that users of the package find it. */
 const NOTICE = 'NOTICE'
 const COMPILED_CODE = `bin/whole-${process.version}-${process.platform}-${process.arch}.cache`
+/** As a dependency, msgpackr would bring a package with an install script, for which pnpm fails an installation. With
+ *  `--legacy-peer-deps`, ajv-draft-04 would get the application's version of ajv. */
+const COMPILED_IN = ['msgpackr/unpack', 'ajv-draft-04']
 const LONGEST_WAIT_MS = 300_000
 const LONGEST_RENAME_MS = 10_000
 /** Old chunks are kept for this long, because a running program may still load modules of the previous build. */
@@ -151,8 +154,9 @@ async function compile() {
     format: 'esm',
     platform: 'node',
     packages: 'external',
-    // As a dependency, msgpackr would bring a package with an install script, for which pnpm fails an installation.
-    alias: { 'msgpackr/unpack': fileURLToPath(import.meta.resolve('msgpackr/unpack')) },
+    alias: Object.fromEntries(COMPILED_IN.map(name => [name, fileURLToPath(import.meta.resolve(name))])),
+    // ajv-draft-04 is CommonJS, and loads ajv with `require`.
+    banner: { js: "const require = process.getBuiltinModule('node:module').createRequire(import.meta.url);" },
     sourcemap: true,
     logLevel: 'warning'
   })

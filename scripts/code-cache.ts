@@ -27,7 +27,6 @@ const file = resolve(process.argv[2] ?? join(bin, `whole-${process.version}-${pr
 const EXTERNAL = [
   '@bufbuild/protobuf',
   'ajv',
-  'ajv-draft-04',
   'diff',
   're2js',
   'aws4',

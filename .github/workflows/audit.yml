@@ -1,5 +1,5 @@
-# Looks up known vulnerabilities of the runtime dependencies. Their versions are exact, and some are bundled, so users
-# get a fix only through a release.
+# Looks up known vulnerabilities of the runtime dependencies. Most have exact versions, so users get their fixes only
+# through a release.
 name: audit
 
 on:

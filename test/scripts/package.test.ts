@@ -1,6 +1,5 @@
-// Users of the packed package get the versions of the lock file, which are the tested ones. npm ignores the lock file,
-// `overrides` and even a shrinkwrap file of a package that is installed from a file. So every dependency has an exact
-// version, and those that name their own dependencies by ranges are bundled into the package.
+// The dependencies of the packed package. npm ignores the lock file of a dependency, so only an exact version gives users the
+// tested one. The HTTP server's packages have ranges instead, so that users can take their security fixes.
 import { execSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -26,16 +25,18 @@ const root: Package = JSON.parse(readFileSync('package.json', 'utf8'))
 const locked: Record<string, Package> = JSON.parse(readFileSync('package-lock.json', 'utf8')).packages
 const installed = Object.entries(locked).filter(([path, each]) => path !== '' && !each.dev)
 const needsOf = (each: Package): Versions => ({ ...each.dependencies, ...each.optionalDependencies })
-const nameOf = (path: string): string => path.replace(/.*node_modules\//, '')
+const UPDATED_BY_USERS = ['@fastify/swagger', 'ajv', 'fastify']
 
-test('each dependency is bundled, or is named with the version of the lock file', async t => {
-  const fetched = installed.filter(([, each]) => !each.inBundle)
-  const askers = [root, ...fetched.map(([, each]) => each)]
-  const open = fetched.filter(([path, { version }]) => !askers.some(each => needsOf(each)[nameOf(path)] === version))
-  t.strictSame(
-    open.map(([path]) => path),
-    []
-  )
+test("only the HTTP server's packages have ranges, and each begins at the version of the lock file", async t => {
+  const expected = Object.keys(needsOf(root)).map(name => {
+    const { version } = locked[`node_modules/${name}`]!
+    return [name, UPDATED_BY_USERS.includes(name) ? `^${version}` : version]
+  })
+  t.strictSame(needsOf(root), Object.fromEntries(expected))
+})
+
+test('only LevelDB is bundled, because users cannot update a bundled package', async t => {
+  t.strictSame(root.bundleDependencies, ['classic-level', 'level'])
   const forOneSystem = installed.filter(([, each]) => each.inBundle && each.os !== undefined)
   t.strictSame(forOneSystem, [], 'a bundle would have only the native code for the system on which it was packed')
 })

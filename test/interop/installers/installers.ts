@@ -23,6 +23,8 @@ export interface Way {
   readonly fromGit?: boolean
   /** The tool makes the tarball too. */
   readonly packs?: boolean
+  /** A package that the project has before it installs moldau. */
+  readonly beside?: string
   readonly env?: Readonly<Record<string, string>>
 }
 
@@ -41,6 +43,7 @@ const WINDOWS_ON_ARM = {
 
 const WAYS: Readonly<Record<string, Way>> = {
   'file, npm with checked engines': { env: { npm_config_engine_strict: 'true' } },
+  'file, npm with legacy peers and an old ajv': { beside: 'ajv@6', env: { npm_config_legacy_peer_deps: 'true' } },
   'file, packed and installed by npm 12': { tool: NPM_12, packs: true },
   'file, pnpm 10': { tool: PNPM_10 },
   'file, pnpm 12': { tool: PNPM_12 },
@@ -103,10 +106,11 @@ async function gitUrl(): Promise<string> {
   return `git+${pathToFileURL(repository)}#${commit.trim()}`
 }
 
-async function installAndUse({ tool, fromGit, packs, env }: Way, scratch: string): Promise<void> {
+async function installAndUse({ tool, fromGit, packs, beside, env }: Way, scratch: string): Promise<void> {
   const inProject = newProject({ ...(await variablesOf(tool, scratch)), ...env })
   const manager = await programOf(tool)
   const isNpm = tool === undefined || tool[1] === 'npm'
+  if (beside !== undefined) await inProject(manager, 'add', beside)
   if (fromGit) {
     const url = await gitUrl()
     await inProject(manager, 'add', isNpm ? '--allow-git=all' : `--allow-build=moldau@${url}`, url)
@@ -120,6 +124,7 @@ async function installAndUse({ tool, fromGit, packs, env }: Way, scratch: string
     tool === YARN_4 ? inProject(manager, 'node', ...args) : inProject('node', ...args)
   assert.equal(await node('kit.mjs'), 'done')
   assert.equal(await node('commands.mjs', ...(await freePorts(2)).map(String)), 'done')
+  assert.equal(await node('jobs.mjs', manager, ...exec), 'done')
 }
 
 export const installers: Suite = {

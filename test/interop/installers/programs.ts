@@ -100,8 +100,56 @@ for (const name of names) {
 }
 console.log('done')`
 
+/** The main jobs: a cluster from one command, stock kafkajs, and a replay. Takes the package manager's command for `moldau`. */
+const JOBS = `import assert from 'node:assert/strict'
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { createRequire } from 'node:module'
+const { Kafka } = createRequire(import.meta.resolve('moldau/package.json'))('kafkajs')
+const [manager, ...exec] = process.argv.slice(2)
+const cluster = spawn(manager, [...exec, 'moldau', 'dev'], { stdio: ['pipe', 'pipe', 'inherit'] })
+const ended = once(cluster, 'exit')
+try {
+  let log = ''
+  const bootstrap = await new Promise((ready, fail) => {
+    cluster.stdout.on('data', text => {
+      log += text
+      const found = /is ready: 3 brokers on (\\S+)\\s/.exec(log)
+      if (found !== null) ready(found[1])
+    })
+    ended.then(() => fail(new Error(log)))
+  })
+  const options = { encoding: 'utf8', env: { ...process.env, MOLDAU_BOOTSTRAP: bootstrap } }
+  const moldau = line => execFileSync(manager, [...exec, 'moldau', ...line.split(' ')], options)
+  moldau('topic create orders --partitions 1 --replicas 3')
+
+  const kafka = new Kafka({ brokers: bootstrap.split(','), logLevel: 0 })
+  const values = ['a', 'b', 'c', 'd', 'e']
+  const producer = kafka.producer()
+  await producer.connect()
+  await producer.send({ topic: 'orders', messages: values.map(value => ({ value })) })
+  const consumer = kafka.consumer({ groupId: 'billing' })
+  await consumer.subscribe({ topic: 'orders', fromBeginning: true })
+  const consumed = []
+  await new Promise((finish, fail) => {
+    const eachMessage = async ({ message }) => {
+      if (consumed.push(String(message.value)) === values.length) finish()
+    }
+    consumer.run({ eachMessage }).catch(fail)
+  })
+  await Promise.all([producer.disconnect(), consumer.disconnect()])
+  assert.deepEqual(consumed, values)
+
+  assert.equal(moldau('consume orders --from 3 --to end'), 'd\\ne\\n')
+} finally {
+  cluster.stdin.end('quit\\n')
+  await ended
+}
+console.log('done')`
+
 export const PROGRAMS: Readonly<Record<string, string>> = {
   'package.json': '{ "name": "shop", "private": true }',
   'kit.mjs': KIT,
-  'commands.mjs': COMMANDS
+  'commands.mjs': COMMANDS,
+  'jobs.mjs': JOBS
 }
