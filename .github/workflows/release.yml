@@ -53,6 +53,19 @@ jobs:
       - name: Set the version, and pack
         run: npm run release -- "$VERSION" --repository "$ADDRESS" --image "$IMAGE"
 
+      # A published package cannot be replaced, so the image must build first. Its push uses the cache of this step.
+      - name: Build the image
+        uses: docker/build-push-action@v7
+        with:
+          context: .
+          platforms: linux/amd64,linux/arm64
+
+      # Nothing is pushed before this step, because npm may refuse it. npm logs in as the packages' trusted publisher.
+      - name: Publish the packages
+        env:
+          NPM_CONFIG_PROVENANCE: "true"
+        run: npm run release -- "$VERSION" --repository "$ADDRESS" --image "$IMAGE" --publish "$(npm config get registry)"
+
       - name: Publish the image
         id: image
         uses: docker/build-push-action@v7
@@ -72,17 +85,6 @@ jobs:
           subject-name: ${{ env.IMAGE }}
           subject-digest: ${{ steps.image.outputs.digest }}
           push-to-registry: true
-
-      # The packages come after the image, because only they cannot be replaced. npm uses the token only if the package
-      # has no trusted publisher.
-      - name: Publish the packages
-        env:
-          NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
-          NPM_CONFIG_PROVENANCE: "true"
-        run: |
-          registry=$(npm config get registry)
-          echo "${registry#https:}:_authToken=\${NPM_TOKEN}" >> ~/.npmrc
-          npm run release -- "$VERSION" --repository "$ADDRESS" --image "$IMAGE" --publish "$registry"
 
       # helm uses the login of docker.
       - name: Publish the chart

@@ -54,7 +54,10 @@ export function publishPackages(version: string, registry: string): void {
     }
     if (published !== '') throw new Error(`${id} is already published, with other contents`)
     const tag = isPrerelease(version) ? 'next' : 'latest'
-    run(`npm publish ./${file} --loglevel warn --access public --tag ${tag} --registry ${registry}`)
+    // npm asks for the second factor only if both its input and its output are a terminal.
+    execSync(`npm publish ./${file} --loglevel warn --access public --tag ${tag} --registry ${registry}`, {
+      stdio: 'inherit'
+    })
     console.log(`published ${id}`)
   }
 }

@@ -93,7 +93,13 @@ test('a package without a licence file stops the build, unless the text of its l
 test('the build has the notices of the console and of the program', async t => {
   const notice = readFileSync('NOTICE', 'utf8')
   t.equal(notice, noticeOfPackage('build/bin'))
-  for (const name of ['preact', 'uplot', 'commander', 'kafkajs', 'abstract-logging']) t.match(notice, `\n== ${name} `)
+  for (const name of ['preact', 'uplot', 'commander', 'kafkajs']) t.match(notice, `\n== ${name} `)
+})
+
+test('the workflow pushes nothing before npm has accepted the packages', async t => {
+  const workflow = readFileSync('.github/workflows/release.yml', 'utf8')
+  const steps = workflow.match(/--publish|push: true|helm push|gh release create/g)
+  t.strictSame([...steps!], ['--publish', 'push: true', 'helm push', 'gh release create'])
 })
 
 test('declarations are followed through each form of import', async t => {

@@ -51,3 +51,9 @@ const kafka = sender.unwrap()
 await Promise.all([sender.close(), app.close()])
 ${REPLAY}`
 }
+
+/** Makes a broker load its HTTP server. */
+export const WITH_HTTP = `import { startBroker } from 'moldau'
+const broker = await startBroker({ schemas: { 'orders-value': { schemaType: 'AVRO', schema: '"string"' } } })
+console.log((await fetch(broker.schemaRegistry + '/subjects')).status)
+await broker.stop()`
