@@ -32,7 +32,7 @@ import {
   decideAlterConfigs,
   decideIncrementalAlterConfigs
 } from '../../replication/controller/configs/configs.ts'
-import { type Decision, isActive, type Rules } from '../../replication/controller/decision.ts'
+import { type Decision, isActive, type Outcome, type Rules } from '../../replication/controller/decision.ts'
 import type { SoftDeletion } from '../../replication/controller/deletions/soft-deleted-entries.ts'
 import { mustDelayDeparture, WAITS_FOR_OTHERS } from '../../replication/controller/elections/isr-departure.ts'
 import { decideAllocateProducerIds, type ElectionRequest } from '../../replication/controller/elections/leaders.ts'
@@ -48,6 +48,7 @@ import {
 import type { Broker, MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import { knowsReplicationDefaults } from '../../replication/metadata/min-isr.ts'
+import { isOfOldRelease } from '../../replication/metadata/programs.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
 import { pause } from '../../storage/files/pause.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -116,6 +117,8 @@ export class Controller implements MachineState<MetadataRecord> {
   #growth: ReplicaGrowth | null = null
   #demotedFor = ''
   #activatedMs = 0
+  /** The processes of old releases whose refusal is in the log. They repeat their requests many times a second. */
+  readonly #refusedProcesses = new Map<string, Uuid>()
 
   constructor(o: ControllerOptions) {
     const { metadataLog, clock, stalls, logger, config, probe } = o
@@ -477,6 +480,9 @@ export class Controller implements MachineState<MetadataRecord> {
     })
     if (response.errorCode === ErrorCode.NONE)
       this.#growth?.reported(brokerId, request, this.#newest, this.metadataLog.logEndOffset)
+    const broker = this.#newest.brokers.get(brokerId)
+    if (broker && response.errorCode === ErrorCode.UNSUPPORTED_VERSION)
+      this.#logOldNode('broker', brokerId, broker.incarnationId, response)
     if (mayHaveMissedElections) this.#leaderless.electWherePossible()
     if (response.errorCode === ErrorCode.NONE && response.isFenced !== wasFenced) {
       logger.info({ brokerId }, response.isFenced ? 'broker-fenced' : 'broker-unfenced')
@@ -495,8 +501,17 @@ export class Controller implements MachineState<MetadataRecord> {
 
   async registerController(request: RequestOf<typeof controllerRegistration>) {
     const response = await this.decide(image => decideRegisterController(image, request))
+    if (isOfOldRelease(request)) this.#logOldNode('controller', request.controllerId, request.incarnationId, response)
     this.#fenceEarlierIncarnation(request.controllerId)
     return response
+  }
+
+  #logOldNode(role: 'broker' | 'controller', nodeId: BrokerId, incarnationId: Uuid, { errorMessage }: Outcome): void {
+    const node = `${role} ${nodeId}`
+    if (this.#refusedProcesses.get(node) === incarnationId) return
+    this.#refusedProcesses.set(node, incarnationId)
+    const event = role === 'broker' ? 'broker-registration-refused' : 'controller-registration-failed'
+    this.#o.logger.warn({ [`${role}Id`]: nodeId, errorMessage }, event)
   }
 
   unregisterBroker(brokerId: BrokerId) {

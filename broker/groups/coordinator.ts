@@ -281,9 +281,9 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
       if (shard.status === 'active') shard.kafkajs.topicGrew(topic, before, count)
   }
 
-  topicRecreated(topic: string, deletedId: Uuid, mayDefer: boolean): void {
+  topicRecreated(topic: string, deletedId: Uuid): void {
     for (const shard of this.shards.values())
-      if (shard.status === 'active') shard.kafkajs.topicRecreated(topic, deletedId, mayDefer)
+      if (shard.status === 'active') shard.kafkajs.topicRecreated(topic, deletedId)
   }
 
   nameTakenOver(topic: string): void {

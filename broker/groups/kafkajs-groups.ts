@@ -103,14 +103,13 @@ export class KafkajsGroups {
   }
 
   /** Called when a new topic has got the name of a soft-deleted one. All its records are newer than the subscription.
-   *  Members would skip the first ones, either from their old positions or by a reset to the end. Without
-   *  `mayDefer`, the next coordinator may be one that ignores a deferred start. */
-  topicRecreated(topic: string, deletedId: Uuid, mayDefer: boolean): void {
+   *  Members would skip the first ones, either from their old positions or by a reset to the end. */
+  topicRecreated(topic: string, deletedId: Uuid): void {
     const { state, live, stalePositions } = this.#owner
     const start = (groupId: string): void =>
-      mayDefer && !this.#isReading(groupId, topic)
-        ? this.#append(groupId, deferredStart(state, groupId, topic))
-        : this.#store(groupId, this.#beginningsOf(topic), this.#startMsOf(groupId, topic))
+      this.#isReading(groupId, topic)
+        ? this.#store(groupId, this.#beginningsOf(topic), this.#startMsOf(groupId, topic))
+        : this.#append(groupId, deferredStart(state, groupId, topic))
     for (const [groupId, group] of live().all) {
       if (!state.offsets.get(groupId)?.has(softDeletedName(deletedId))) continue
       if (this.#added.has(group)) stalePositions.removeReaders(groupId, topic)

@@ -6,7 +6,6 @@ import type { TopicPartition, Uuid } from '../../protocol/types.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { DEFERS_STARTS, nodeWithout } from '../../replication/metadata/programs.ts'
 import { takeoverEpochOf } from '../../replication/metadata/replacements.ts'
 import {
   haveSoftDeletedTopicsChanged,
@@ -78,13 +77,12 @@ export function coordinateGroups(parts: GroupParts): GroupCoordinator {
 function followReusedNames(coordinator: GroupCoordinator, image: MetadataImage, delta: MetadataDelta): void {
   const undeleted = new Set([...noLongerSoftDeleted(image, delta), ...delta.deletedTopics.keys()])
   const lastDeleted = new Map(softDeletedTopics(image).map(each => [each.name, each.topicId]))
-  const mayDefer = nodeWithout(DEFERS_STARTS, image, []) === null
   for (const topicId of delta.createdTopics) {
     const { name } = image.topicsById.get(topicId)!
     const deletedId = lastDeleted.get(name)
     if (isStagedName(name)) continue
     if (takeoverEpochOf(image, topicId) >= 0) coordinator.nameTakenOver(name)
-    else if (deletedId !== undefined && !undeleted.has(topicId)) coordinator.topicRecreated(name, deletedId, mayDefer)
+    else if (deletedId !== undefined && !undeleted.has(topicId)) coordinator.topicRecreated(name, deletedId)
   }
 }
 

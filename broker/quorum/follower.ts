@@ -395,7 +395,6 @@ function truncated(log: QuorumLog): Input {
 
 interface Fetched extends Uncommitted {
   readonly baseOffset: Offset
-  readonly leaderEpoch: LeaderEpoch
 }
 
 /** Throws if there is a gap between the batches, or if a batch has a later epoch than the leader's. */

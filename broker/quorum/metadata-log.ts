@@ -5,6 +5,7 @@
 
 import { MoldauError } from '../../protocol/failure.ts'
 import type { fetch } from '../../protocol/messages/fetch.ts'
+import { oldReleaseRefusal } from '../../protocol/previous-release.ts'
 import type { RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, Offset, TimestampMs, Uuid } from '../../protocol/types.ts'
 import { clusterIdOf } from '../../replication/controller/activation.ts'
@@ -12,6 +13,7 @@ import { checkFeatures } from '../../replication/controller/features/features.ts
 import { leaderChangeBatch, metadataBatch, votersBatch } from '../../replication/metadata/batches.ts'
 import { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
+import { isOfOldRelease } from '../../replication/metadata/programs.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
 import { recoveryOffsetOf } from '../../replication/metadata/recovery-state.ts'
 import { leaderHighWatermark, type Quorum, type QuorumTimeouts } from '../../replication/quorum/state.ts'
@@ -37,7 +39,7 @@ import { ReadAhead } from './read-ahead.ts'
 import { MetadataSnapshots } from './stored/metadata-snapshots.ts'
 import { QuorumLog } from './stored/quorum-log.ts'
 import { SnapshotSchedule } from './stored/snapshot-schedule.ts'
-import type { UncommittedBatches } from './stored/uncommitted.ts'
+import type { Uncommitted, UncommittedBatches } from './stored/uncommitted.ts'
 
 const NO_LISTENER: QuorumListener = { lead() {}, resign() {}, committed() {} }
 
@@ -380,15 +382,16 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
 
   #append(batch: Buffer, records: readonly MetadataRecord[], nowMs: TimestampMs): void {
     const { log, clock } = this.#o
+    const { leaderEpoch } = this
     const baseOffset = log.logEndOffset
-    const result = log.appendAsLeader(batch, { leaderEpoch: this.leaderEpoch, origin: 'quorum', nowMs })
+    const result = log.appendAsLeader(batch, { leaderEpoch, origin: 'quorum', nowMs })
     if (result.kind !== 'appended') {
       const why = result.kind === 'refused' ? result.errorMessage : result.kind
       throw new MoldauError('ERR_STORAGE', `the metadata log rejected records: ${why}`)
     }
     const endOffset = log.logEndOffset
     this.counts.appended(baseOffset, endOffset, clock.monotonicMs())
-    this.#uncommitted.push({ endOffset, maxTimestamp: nowMs, sizeInBytes: batch.length, records })
+    this.#uncommitted.push({ endOffset, leaderEpoch, maxTimestamp: nowMs, sizeInBytes: batch.length, records })
     this.#participant.runner.take({ kind: 'appended', ...this.#log.end })
   }
 
@@ -399,9 +402,20 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     this.#committedEnd = Math.max(this.#committedEnd, batches.at(-1)?.endOffset ?? upto)
     this.#log.voters.commit(this.#committedEnd)
     this.#apply(records, Math.max(this.cache.endOffset, this.#committedEnd))
+    this.#checkLeadersRelease(batches)
     this.#snapshots.committed(batches)
     this.#maybeTellLead()
     if (this.#isLeading) this.#on.committed()
+  }
+
+  /** A controller registers with the first records of its epoch. Until they are committed, its registration may be that
+   *  of an earlier process, as after an upgrade with a full stop. */
+  #checkLeadersRelease(committed: readonly Uncommitted[]): void {
+    const { epoch, leaderId } = this.#participant.view
+    if (!committed.some(batch => batch.leaderEpoch === epoch && batch.records.length > 0)) return
+    const leader = this.cache.image.controllers.get(leaderId)
+    if (leader && isOfOldRelease(leader))
+      throw new MoldauError('ERR_UNSUPPORTED_VERSION', oldReleaseRefusal(`the active controller ${leaderId}`))
   }
 
   #apply(records: readonly MetadataRecord[], endOffset: Offset): void {

@@ -196,7 +196,7 @@ export type LogEvent =
   // The controller copies these `partitions` to further machines, or gives the reason why it cannot.
   | 'replicas-adding'
   | 'replicas-not-added'
-  // The controller rejected a broker. The line gives the reason, such as a node id that is in use.
+  // The controller rejected a broker. The line gives the reason, such as an old release or a node id that is in use.
   | 'broker-registration-refused'
   // This node's clock is `offsetMs` ahead of most brokers' clocks, so the node [uses their
   // time](docs/reference/operating-systems-and-networks.md#clocks). `clock-right` follows when the clocks agree again.

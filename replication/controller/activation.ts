@@ -5,6 +5,7 @@
 import { ResourceType } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import type { controllerRegistration } from '../../protocol/messages/controller-registration.ts'
+import { oldReleaseRefusal } from '../../protocol/previous-release.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import { REPLICA_STATE } from '../metadata/feature-state.ts'
@@ -12,6 +13,7 @@ import type { MetadataImage } from '../metadata/image.ts'
 import { givenMinIsrOf, MIN_ISR, minIsrMark } from '../metadata/min-isr.ts'
 import { droppedStoreEntries, kafkaJoinRefusal } from '../metadata/own-features.ts'
 import {
+  isOfOldRelease,
   KEEPS_TOPICS,
   KNOWS_HEALTH,
   KNOWS_MIRRORS,
@@ -110,6 +112,11 @@ export function decideRegisterController(
   request: RequestOf<typeof controllerRegistration>
 ): Decision<Outcome> {
   const { controllerId, incarnationId, listeners, features } = request
+  if (isOfOldRelease(request)) {
+    // The node would take UNSUPPORTED_VERSION for a low metadata.version, and finish its start.
+    const message = oldReleaseRefusal(`controller ${controllerId}`)
+    return { records: [], response: refused(ErrorCode.INVALID_REGISTRATION, message) }
+  }
   if (image.metadataVersion < LEVEL_WITH_CONTROLLERS) {
     const message = `Controllers register from metadata.version ${LEVEL_WITH_CONTROLLERS} on.`
     return { records: [], response: refused(ErrorCode.UNSUPPORTED_VERSION, message) }

@@ -1,6 +1,6 @@
-// Which nodes run Apache Kafka, according to their registrations. moldau lists marks among the features that it
-// supports: Kafka's controllers keep features that they do not know, also in their snapshots, but drop unknown tagged
-// fields. Each start replaces a node's registration, so a node that goes back to Kafka loses its marks.
+// Which program a node runs, according to its registration. moldau lists marks among the features that it supports:
+// Kafka's controllers keep features that they do not know, also in their snapshots, but drop unknown tagged fields.
+// Each start replaces a node's registration, so a node that goes back to Kafka loses its marks.
 import type { BrokerId } from '../../protocol/types.ts'
 import type { MetadataImage } from './image.ts'
 
@@ -27,6 +27,12 @@ const LEVEL_WITH_REGISTERED_CONTROLLERS = 15
 export function runsKafka({ features }: Registration): boolean {
   if (features.some(({ name }) => name.startsWith('moldau.'))) return false
   return features.map(({ name }) => name).join() !== FEATURES_OF_UNMARKED_RELEASES
+}
+
+/** Whether a release of moldau before PREVIOUS_RELEASE has made this registration. Such a node is refused, so a
+ *  stored registration only shows that the node has not started since an upgrade with a full stop. */
+export function isOfOldRelease(registration: Registration): boolean {
+  return !hasMark(registration, SINCE_PREVIOUS_RELEASE) && !runsKafka(registration)
 }
 
 /** The registered brokers, running or not, and the voters whose last start was one of Kafka, in ascending order. A voter
@@ -73,6 +79,8 @@ export function mayDropRegistration(image: MetadataImage, brokerId: BrokerId, pr
 
 /** Only for registrations. A mark never gets a level. */
 export const mark = (name: string) => ({ name, minSupportedVersion: 0, maxSupportedVersion: 1 })
+/** Every broker and controller has this from PREVIOUS_RELEASE on. */
+export const SINCE_PREVIOUS_RELEASE = mark('moldau.lists.queue.topics')
 export const KNOWS_MIRRORS = mark('moldau.knows.mirrors')
 /** The node knows topics that were promoted on their own, reversals, and new sources. */
 export const MOVES_MIRRORS = mark('moldau.moves.mirrors')

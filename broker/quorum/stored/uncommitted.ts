@@ -1,12 +1,13 @@
 // The uncommitted batches in this node's log. Each batch is decoded once, when it is appended, fetched or loaded. A
 // batch is removed when the high watermark passes it, or when the log is truncated.
 
-import type { Offset, TimestampMs } from '../../../protocol/types.ts'
+import type { LeaderEpoch, Offset, TimestampMs } from '../../../protocol/types.ts'
 import type { MetadataRecord } from '../../../replication/metadata/records.ts'
 
 export interface Uncommitted {
   /** The offset after the last record of the batch. */
   readonly endOffset: Offset
+  readonly leaderEpoch: LeaderEpoch
   readonly maxTimestamp: TimestampMs
   readonly sizeInBytes: number
   /** Empty for a control batch. */

@@ -1,4 +1,5 @@
 // The connection flags shared by all commands that talk to a cluster, and the code that connects with these flags.
+
 import { type Command, Option } from 'commander'
 import { readSettingsFile } from '../../../broker/config/sources/file-text.ts'
 import { withProvidedValues } from '../../../broker/config/sources/providers.ts'
@@ -15,6 +16,7 @@ import {
   parseAddresses
 } from '../../operations/requests/addresses.ts'
 import { localPeersOf } from '../../operations/requests/local-peers.ts'
+import { refuseOldRelease } from '../../operations/requests/old-release.ts'
 import { NoBrokerError, Remote, type RemoteOptions } from '../../operations/requests/remote.ts'
 import { timeLimits } from '../../operations/requests/time-limits.ts'
 import { hint, note } from './print.ts'
@@ -121,7 +123,10 @@ export async function withRemote<T>(
   }
   const connecting = given === null ? connectToDefault(options) : Remote.connect(options)
   const remote = await connecting.catch(error => withAdvice(error, profile))
-  return await remote.closingAfter(() => action(remote, properties))
+  return await remote.closingAfter(async () => {
+    await refuseOldRelease(remote)
+    return await action(remote, properties)
+  })
 }
 
 async function connectToDefault(options: RemoteOptions): Promise<Remote> {

@@ -8,13 +8,14 @@ import { LOST_DIRECTORY, UNASSIGNED_DIRECTORY } from '../../../protocol/constant
 import { ErrorCode } from '../../../protocol/errors.ts'
 import type { brokerHeartbeat } from '../../../protocol/messages/broker-heartbeat.ts'
 import type { brokerRegistration } from '../../../protocol/messages/broker-registration.ts'
+import { oldReleaseRefusal } from '../../../protocol/previous-release.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import { type BrokerId, type Offset, type Uuid, ZERO_UUID } from '../../../protocol/types.ts'
 import type { Broker, MetadataImage } from '../../metadata/image.ts'
 import { isPromoted, mirrorsOf } from '../../metadata/mirror-state.ts'
 import { kafkaJoinRefusal } from '../../metadata/own-features.ts'
 import { directoryOf, isDirectoryOnline, NO_LEADER } from '../../metadata/partition.ts'
-import { hasMark, KNOWS_MIRRORS, runsKafka } from '../../metadata/programs.ts'
+import { hasMark, isOfOldRelease, KNOWS_MIRRORS, runsKafka } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { droppedForKafka, raisedMinIsr } from '../activation.ts'
 import {
@@ -131,6 +132,7 @@ function registrationRefusal(
     const message = `Expected cluster ID ${o.clusterId}, but got cluster ID ${request.clusterId}`
     return refused(ErrorCode.INCONSISTENT_CLUSTER_ID, message)
   }
+  if (isOfOldRelease(request)) return oldBrokerRefusal(request.brokerId)
   const existing = image.brokers.get(request.brokerId)
   if (existing && o.hasSession && existing.incarnationId !== request.incarnationId) {
     return refused(ErrorCode.DUPLICATE_BROKER_REGISTRATION, 'Another broker is registered with that broker id.')
@@ -166,6 +168,10 @@ function registrationRefusal(
   return null
 }
 
+function oldBrokerRefusal(brokerId: BrokerId): Outcome {
+  return refused(ErrorCode.UNSUPPORTED_VERSION, oldReleaseRefusal(`broker ${brokerId}`))
+}
+
 export interface Heartbeat extends Outcome {
   readonly isCaughtUp: boolean
   readonly isFenced: boolean
@@ -185,10 +191,13 @@ export function decideHeartbeat(
 ): Decision<Heartbeat> {
   const { brokerId, wantFence, wantShutDown } = request
   const broker = image.brokers.get(brokerId)
-  const stale = brokerEpochRefusal(image, brokerId, request.brokerEpoch)
-  if (stale || !broker) {
+  // A broker of an old release may have registered with an earlier controller.
+  const refusal =
+    brokerEpochRefusal(image, brokerId, request.brokerEpoch) ??
+    (broker && isOfOldRelease(broker) ? oldBrokerRefusal(brokerId) : null)
+  if (refusal || !broker) {
     const fenced = { isCaughtUp: false, isFenced: true, isInControlledShutdown: false, shouldShutDown: false }
-    return { records: [], response: { ...(stale ?? refused(ErrorCode.BROKER_ID_NOT_REGISTERED)), ...fenced } }
+    return { records: [], response: { ...(refusal ?? refused(ErrorCode.BROKER_ID_NOT_REGISTERED)), ...fenced } }
   }
   const isCaughtUp = request.currentMetadataOffset >= broker.brokerEpoch
   const { fenced: isFenced, inControlledShutdown: isInControlledShutdown } = broker

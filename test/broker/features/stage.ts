@@ -18,14 +18,14 @@ import { produce } from '../../../protocol/messages/produce.ts'
 import { unregisterBroker } from '../../../protocol/messages/unregister-broker.ts'
 import { buildBatch } from '../../../protocol/records/builder.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
-import { DEFERS_STARTS, LISTS_QUEUE_TOPICS } from '../../../replication/metadata/programs.ts'
 import { MemoryStore } from '../../../storage/store/memory-store.ts'
+import { KAFKA_FEATURES } from '../../replication/controller/cluster.ts'
 
 export type Settings = Readonly<Record<string, string | number | boolean>>
 
 export const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
 const LIMIT_MS = 120_000
-const OLD_BROKER = 9
+const KAFKA_BROKER = 9
 const SETTINGS = {
   'offsets.topic.num.partitions': 1,
   'share.coordinator.state.topic.num.partitions': 3,
@@ -138,17 +138,15 @@ export class Stage {
     return errorName(response.errorCode || response.responses[0]!.partitions[0]!.errorCode)
   }
 
-  /** Registers a broker that neither lists the topics of queues nor defers starts. Returns the function that removes it. */
-  async addOldBroker(): Promise<() => Promise<void>> {
-    const { channel, clusterId, random, metadata, nodeId } = this.services()
-    const unknown = [LISTS_QUEUE_TOPICS.name, DEFERS_STARTS.name]
-    const features = metadata.image.brokers.get(nodeId)!.features.filter(each => !unknown.includes(each.name))
-    const listeners = [{ name: 'PLAINTEXT', host: 'old-broker', port: BROKER_PORT, securityProtocol: 0 }]
-    const identity = { brokerId: OLD_BROKER, clusterId, incarnationId: random.uuid(), logDirs: [random.uuid()] }
-    assertNoErrors([await this.done(channel.registerBroker({ ...identity, listeners, features }))])
+  /** Registers a broker with the features of Apache Kafka. Returns the function that removes it. */
+  async addKafkaBroker(): Promise<() => Promise<void>> {
+    const { channel, clusterId, random } = this.services()
+    const listeners = [{ name: 'PLAINTEXT', host: 'kafka-broker', port: BROKER_PORT, securityProtocol: 0 }]
+    const identity = { brokerId: KAFKA_BROKER, clusterId, incarnationId: random.uuid(), logDirs: [random.uuid()] }
+    assertNoErrors([await this.done(channel.registerBroker({ ...identity, listeners, features: KAFKA_FEATURES }))])
     await this.world.run(1000)
     return async () => {
-      assertNoErrors([await this.send(unregisterBroker, 0, { brokerId: OLD_BROKER })])
+      assertNoErrors([await this.send(unregisterBroker, 0, { brokerId: KAFKA_BROKER })])
       await this.world.run(1000)
     }
   }

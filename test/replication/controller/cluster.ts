@@ -3,14 +3,15 @@
 
 import assert from 'node:assert/strict'
 import { ErrorCode } from '../../../protocol/errors.ts'
-import { decideActivation } from '../../../replication/controller/activation.ts'
+import { decideActivation, OWN_FEATURES } from '../../../replication/controller/activation.ts'
 import { decideHeartbeat, decideRegisterBroker } from '../../../replication/controller/brokers/brokers.ts'
 import { type Decision, isActive, type Rules } from '../../../replication/controller/decision.ts'
 import type { LogEnd } from '../../../replication/controller/elections/best-log.ts'
 import { decideLeaderless, needsElection } from '../../../replication/controller/elections/leaderless.ts'
-import { FEATURES, METADATA_VERSION } from '../../../replication/controller/features/features.ts'
+import { METADATA_VERSION } from '../../../replication/controller/features/features.ts'
 import { decideCreateTopics } from '../../../replication/controller/topics/topics.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
+import { SINCE_PREVIOUS_RELEASE } from '../../../replication/metadata/programs.ts'
 import { seededRandom } from '../../harness/random.ts'
 
 export const CLUSTER_ID = 'cluster-of-this-test-00'
@@ -93,11 +94,7 @@ export function registration(
     previousBrokerEpoch,
     isMigratingZkBroker: false,
     listeners: [{ name: 'PLAINTEXT', host: `host-${brokerId}`, port: 9092, securityProtocol: 0 }],
-    features: FEATURES.map(({ name, minVersion, maxVersion }) => ({
-      name,
-      minSupportedVersion: minVersion,
-      maxSupportedVersion: maxVersion
-    })),
+    features: [...OWN_FEATURES, SINCE_PREVIOUS_RELEASE],
     logDirs: [o.directory ?? directoryOf(brokerId)]
   }
 }
@@ -210,11 +207,11 @@ export const partition = (on: ControllerState) =>
 type Features = ReturnType<typeof registration>['features']
 
 /** What Kafka 4.4 supports: the same as moldau, without marks and in another order. */
-export const KAFKA_FEATURES: Features = registration(0).features.toSorted((a, b) => a.name.localeCompare(b.name))
+export const KAFKA_FEATURES: Features = OWN_FEATURES.toSorted((a, b) => a.name.localeCompare(b.name))
 
 /** Registers a new process of a broker that lists these features. */
-export function restartAs(on: ControllerState, brokerId: number, features: Features) {
-  const request = { ...registration(brokerId, { incarnationId: on.rules.random.uuid() }), features }
+export function restartAs(on: ControllerState, brokerId: number, features: Readonly<Features>) {
+  const request = { ...registration(brokerId, { incarnationId: on.rules.random.uuid() }), features: [...features] }
   const facts = { clusterId: CLUSTER_ID, endOffset: on.endOffset, hasSession: false }
   return run(on, decideRegisterBroker(on.image, request, facts, on.rules))
 }

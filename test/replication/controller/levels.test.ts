@@ -4,10 +4,10 @@ import { test } from 'tap'
 import { onCreateDelegationToken } from '../../../broker/handlers/security/delegation-tokens.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import {
+  controllerFeatures,
   decideActivation,
   decideRegisterController,
-  decideUnregisterController,
-  OWN_FEATURES
+  decideUnregisterController
 } from '../../../replication/controller/activation.ts'
 import { initialFeatureRecords, transactionsRefusal } from '../../../replication/controller/features/features.ts'
 import { decideUpdateFeatures } from '../../../replication/controller/features/update-features.ts'
@@ -60,7 +60,7 @@ test('an old metadata version gets no records that Apache Kafka could not write 
   const on = begunAt(33, [recordAt(7, 'FeatureLevelRecord', { name: 'metadata.version', featureLevel: 7 })])
   const other = { controllerId: 101, incarnationId: idOf('other'), listeners: [], zkMigrationReady: false }
   const registerOther = () =>
-    run(on, decideRegisterController(on.image, { ...other, features: OWN_FEATURES })).errorCode
+    run(on, decideRegisterController(on.image, { ...other, features: controllerFeatures(true) })).errorCode
   const user = { name: 'ann', mechanism: 1, iterations: 4096, salt: Buffer.alloc(16), saltedPassword: Buffer.alloc(32) }
   const addUser = () => run(on, decideAlterUsers(on.image, { deletions: [], upsertions: [user] }))[0]?.errorCode
   t.strictSame([registerOther(), addUser()], [ErrorCode.UNSUPPORTED_VERSION, ErrorCode.UNSUPPORTED_VERSION])
@@ -112,14 +112,17 @@ test('a running cluster gets a newer metadata version once every broker and cont
   const old = { controllerId: 101, incarnationId: idOf('old'), listeners: [], features, zkMigrationReady: false }
   run(on, decideRegisterController(on.image, old))
   t.equal(raise(on, 33).errorCode, ErrorCode.INVALID_UPDATE_VERSION, 'controller 101 does not support the level')
-  run(on, decideRegisterController(on.image, { ...old, incarnationId: idOf('new'), features: OWN_FEATURES }))
+  run(
+    on,
+    decideRegisterController(on.image, { ...old, incarnationId: idOf('new'), features: controllerFeatures(true) })
+  )
   t.equal(raise(on, 33).errorCode, ErrorCode.NONE)
   t.equal(on.image.metadataVersion, 33)
 })
 
 test('from metadata version 33 on, any controller except the active controller can be unregistered', async t => {
   const on = begunAt(30)
-  const other = { controllerId: 101, incarnationId: idOf('other'), listeners: [], features: OWN_FEATURES }
+  const other = { controllerId: 101, incarnationId: idOf('other'), listeners: [], features: controllerFeatures(true) }
   run(on, decideRegisterController(on.image, { ...other, zkMigrationReady: false }))
   const unregister = (id: number) => run(on, decideUnregisterController(on.image, id, 100)).errorCode
   t.equal(unregister(100), ErrorCode.INVALID_REQUEST)

@@ -1,14 +1,12 @@
 // A topic can be tiered only while every node knows tiering and every broker has a store.
 import { test } from 'tap'
-import { ErrorCode } from '../../../protocol/errors.ts'
-import { decideRegisterBroker } from '../../../replication/controller/brokers/brokers.ts'
 import { decideIncrementalAlterConfigs } from '../../../replication/controller/configs/configs.ts'
 import {
   type TieringFacts,
   tieredTopicRefusal,
   tieringMarks
 } from '../../../replication/controller/object-store/tiering-checks.ts'
-import { registration, run, withTopic } from './cluster.ts'
+import { run, withTopic } from './cluster.ts'
 
 const ON = { 'remote.storage.enable': 'true' }
 const WITH_STORE = { startsWithStore: true, refusesTiering: false }
@@ -22,11 +20,6 @@ function twoBrokers() {
   }
   return {
     image: on.image,
-    registerOld() {
-      const request = registration(3)
-      const facts = { clusterId: request.clusterId, endOffset: on.endOffset, hasSession: false }
-      return decideRegisterBroker(on.image, request, facts, on.rules).response.errorCode
-    },
     topic: (settings: Record<string, string | null>) => alter(2, 'a', settings),
     brokers: (settings: Record<string, string | null>) => alter(4, '', settings),
     restart(id: number, facts?: TieringFacts) {
@@ -72,12 +65,4 @@ test('a tiered topic stays tiered unless its remote records may be deleted, and 
     t.match(topic({ 'remote.storage.enable': value }), /needs remote\.log\.delete\.on\.disable=true/)
   t.equal(topic({ 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' }), null)
   t.equal(brokers({ 'log.cleanup.policy': 'compact' }), null)
-})
-
-test('a broker of an older release cannot join while a topic is tiered', async t => {
-  const { topic, restart, registerOld } = twoBrokers()
-  for (const id of [1, 2]) restart(id, WITH_STORE)
-  t.equal(registerOld(), ErrorCode.NONE)
-  topic(ON)
-  t.equal(registerOld(), ErrorCode.UNSUPPORTED_VERSION)
 })

@@ -81,14 +81,6 @@ test('a seek in one partition leaves the others at their beginning', async t => 
   t.strictSame(await read(), ['1:0', '2:0'])
 })
 
-test('beside an old broker, each partition gets a start that the old broker knows', async t => {
-  const { stage, read, recreate, storedOffsets } = await started(t)
-  await stage.addOldBroker()
-  await recreate()
-  t.equal(storedOffsets(), 2 * REPLICAS.length)
-  t.strictSame(await read(), EVERYTHING)
-})
-
 test('a stopped group expires on time while its topic is created again and again', async t => {
   const { stage, recreate, storedOffsets } = await started(t, {
     'offsets.retention.minutes': 1,

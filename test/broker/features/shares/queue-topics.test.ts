@@ -4,8 +4,8 @@ import { CONTROLLER_PORT } from '../../../../clients/simulate/world/layout.ts'
 import { deleteGroups } from '../../../../protocol/messages/delete-groups.ts'
 import { deleteShareGroupOffsets } from '../../../../protocol/messages/delete-share-group-offsets.ts'
 import { controllerFeatures } from '../../../../replication/controller/activation.ts'
-import { LISTS_QUEUE_TOPICS } from '../../../../replication/metadata/programs.ts'
 import { areQueueTopicsListed, queueTopicsTable } from '../../../../replication/metadata/queue-topics.ts'
+import { KAFKA_FEATURES } from '../../../replication/controller/cluster.ts'
 import { assertNoErrors, DEAD_LETTER_TOPIC, Stage } from '../stage.ts'
 import { ENABLE, GROUP } from './fixture.ts'
 
@@ -43,29 +43,29 @@ test('a queue that gets dead letters while it is stopped guards its topic', asyn
   t.strictSame([await expire('mails'), await expire('jobs')], [0, 1])
 })
 
-test('a queue without an entry guards its topic, and gets an entry when the last old broker is gone', async t => {
+test('a queue without an entry guards its topic, and gets an entry when the last Kafka broker is gone', async t => {
   const { stage, setDeadLetters, listed, expire } = await started(t)
-  const removeOldBroker = await stage.addOldBroker()
+  const removeKafkaBroker = await stage.addKafkaBroker()
   await setDeadLetters('dlq.all')
   t.equal(await listed(), undefined)
   t.strictSame([await expire('mails'), await expire('jobs')], [0, 1])
-  await removeOldBroker()
+  await removeKafkaBroker()
   t.strictSame(await listed(), ['jobs'])
 })
 
-test('beside an old broker, an entry may be outdated, and does not count', async t => {
+test('beside a Kafka broker, an entry may be outdated, and does not count', async t => {
   const { stage, setDeadLetters, listed, expire } = await started(t)
   await setDeadLetters('dlq.all')
   await listed()
-  const removeOldBroker = await stage.addOldBroker()
+  const removeKafkaBroker = await stage.addKafkaBroker()
   t.equal(await stage.subscribe(GROUP, 'mails'), 'NONE')
   t.strictSame(await listed(), ['jobs'])
   t.equal(await expire('mails'), 1)
-  await removeOldBroker()
+  await removeKafkaBroker()
   t.strictSame(await listed(), ['jobs', 'mails'])
 })
 
-test('entries are not used while a voter that is only a controller is too old for them', async t => {
+test('entries are not used while a voter that is only a controller runs Apache Kafka', async t => {
   const { stage } = await started(t)
   const { channel, metadata, random } = stage.services()
   const register = async (features: ReturnType<typeof controllerFeatures>): Promise<boolean[]> => {
@@ -75,8 +75,7 @@ test('entries are not used while a voter that is only a controller is too old fo
     await stage.world.run(1000)
     return [[1, 2, 3], [1, 2, 7], []].map(voters => areQueueTopicsListed(metadata.image, voters))
   }
-  const older = controllerFeatures(false).filter(each => each !== LISTS_QUEUE_TOPICS)
-  t.strictSame(await register(older), [true, false, false])
+  t.strictSame(await register(KAFKA_FEATURES), [true, false, false])
   t.strictSame(await register(controllerFeatures(false)), [true, true, true])
 })
 
