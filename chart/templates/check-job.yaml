@@ -27,10 +27,6 @@
       volumes:
         {{- include "moldau.volumes" (list . true) | nindent 8 }}
         - name: config
-          projected:
-            sources:
-              # The charts up to 0.4.0 have the file in the first ConfigMap. If both have it, the last one counts.
-              - configMap: { name: {{ $name }}, optional: true }
-              - configMap: { name: {{ $name }}-apply, optional: true }
+          configMap: { name: {{ $name }}-apply, optional: true }
 {{- end }}
 {{- end }}
