@@ -32,7 +32,7 @@ export interface LinkTiming extends Timing {
   readonly overdueMs: number
 }
 
-/** Averages over the last seconds. Both are 0 from release 0.5.0 and earlier. */
+/** Averages over the last seconds. */
 export interface Utilization {
   /** The time in which the event loop had work, including its waits for a CPU. */
   readonly busyMsPerSecond: number

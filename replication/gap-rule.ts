@@ -21,7 +21,7 @@ export interface CopySource extends LogVersion {
   readonly leaderId: BrokerId
 }
 
-/** Apache Kafka and releases before 0.5.0 send no version. They may have compacted all that is committed. */
+/** Apache Kafka sends no version. It may have compacted all that is committed. */
 export function sourceOf(leaderId: BrokerId, sent: LogVersion, highWatermark: Offset): CopySource {
   const { removalEndOffset, firstLedEpoch, removalCount } = sent
   return {

@@ -1,4 +1,4 @@
-// Asks a broker for the end offsets of its own replicas, with a request that Apache Kafka and older releases answer
+// Asks a broker for the end offsets of its own replicas, with a request that Apache Kafka answers
 // also for a partition without a leader: ListOffsets with the debugging replica id. It does not tell the last epoch.
 import { LATEST } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'

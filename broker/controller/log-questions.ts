@@ -1,6 +1,6 @@
 // Asks the replicas of partitions without a leader where their logs end. The question goes out in the response to a
 // heartbeat, and the next heartbeat has the answer, because a controller-only node cannot log in to the brokers'
-// listeners. Apache Kafka and older releases do not know these fields, and are asked with ListOffsets.
+// listeners. Apache Kafka does not know these fields, and is asked with ListOffsets.
 import type { AskedLogEnds, brokerHeartbeat, LogEnds } from '../../protocol/messages/broker-heartbeat.ts'
 import type { RequestOf } from '../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, Uuid } from '../../protocol/types.ts'

@@ -11,7 +11,6 @@ import type { controllerRegistration } from '../../protocol/messages/controller-
 import type { RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import type { BrokerId, Offset, Uuid } from '../../protocol/types.ts'
 import { controllerFeatures, type Endpoint, OWN_FEATURES } from '../../replication/controller/activation.ts'
-import { CHECKS_SCHEMAS } from '../../replication/controller/configs/schema-checks.ts'
 import { type TieringFacts, tieringMarks } from '../../replication/controller/object-store/tiering-checks.ts'
 import type { GrowthReport } from '../../replication/controller/partitions/added-replicas.ts'
 import type { MetadataDelta } from '../../replication/metadata/delta.ts'
@@ -21,19 +20,13 @@ import { minIsrMark } from '../../replication/metadata/min-isr.ts'
 import { NO_LEADER } from '../../replication/metadata/partition.ts'
 import {
   CHECKS_STAMPS,
-  DEFERS_STARTS,
   FINDS_CONSUMERS,
-  KEEPS_TOPICS,
   KNOWS_HEALTH,
   KNOWS_KAFKAJS,
-  KNOWS_MIRRORS,
   kafkaNodes,
-  LISTS_QUEUE_TOPICS,
-  MOVES_MIRRORS,
+  MARKS_FOR_PREVIOUS_RELEASE,
   mayDropRegistration,
-  ORDERS_QUEUES,
-  REPLACES_TOPICS,
-  REWINDS_QUEUES,
+  SINCE_PREVIOUS_RELEASE,
   WIDENS_DELIVERY_LIMITS
 } from '../../replication/metadata/programs.ts'
 import type { Health } from '../health/health.ts'
@@ -344,18 +337,11 @@ export class Registration {
   #self() {
     const { nodeId, clusterId, incarnationId, endpoints, rack, machine, directories, health } = this.#o
     const marks = [
-      CHECKS_SCHEMAS,
       KNOWS_KAFKAJS,
       CHECKS_STAMPS,
       FINDS_CONSUMERS,
-      KNOWS_MIRRORS,
-      MOVES_MIRRORS,
-      KEEPS_TOPICS,
-      ORDERS_QUEUES,
-      REPLACES_TOPICS,
-      REWINDS_QUEUES,
-      LISTS_QUEUE_TOPICS,
-      DEFERS_STARTS,
+      SINCE_PREVIOUS_RELEASE,
+      ...MARKS_FOR_PREVIOUS_RELEASE,
       WIDENS_DELIVERY_LIMITS,
       ...(health ? [KNOWS_HEALTH] : [])
     ]

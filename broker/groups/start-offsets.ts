@@ -1,5 +1,5 @@
 // Where a kafkajs group has begun to read a partition for which it has no commit (broker/features/kafkajs/start-offsets.ts). A
-// start is stored in the metadata of a commit of the offset -1, which Apache Kafka, older releases and all clients take
+// start is stored in the metadata of a commit of the offset -1, which Apache Kafka and all clients take
 // for no commit. The first real commit replaces it.
 import { INITIAL_COMMIT } from '../../protocol/constants.ts'
 import { type Offset, type TimestampMs, type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.ts'

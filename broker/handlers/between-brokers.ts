@@ -40,9 +40,6 @@ const ANSWERS = new Map([
     if (connection.forwardedFor !== null) kafkajs.clientOf(connection).nextStamp = stamp
     return { clockMs: clock.monotonicMs() }
   }),
-  // With these answers, a stopping broker of release 0.4.0 stores each write that it refuses, and no repeat is dropped.
-  entry(messages.findProducer, () => ({ isFound: true, heldForMs: -1 })),
-  entry(messages.expectRepeats, () => ({})),
   entry(messages.findListedOffsets, (request, { kafkajs }) => ({ offsets: kafkajs.startOffsets.listedFor(request) })),
   entry(messages.findConsumers, ({ clientId }, { kafkajs }) => kafkajs.lostMembers.reportOn(clientId)),
   entry(messages.memberMoved, ({ memberId }, { kafkajs }) => {

@@ -22,7 +22,7 @@ export interface Applicant {
 /** A node has about ten connections to each other node. */
 const RESERVE_MAX = 512
 const RESERVE_SHARE = 1 / 8
-/** Apache Kafka and older releases are recognised only after a TLS handshake, which is wasted on a client. */
+/** Apache Kafka is recognised only after a TLS handshake, which is wasted on a client. */
 const UNKNOWN_HANDSHAKES_PER_SECOND = 10
 const REFUSALS_QUIET_MS = 10_000
 const RECENT_MS = 60_000

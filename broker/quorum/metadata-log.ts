@@ -331,10 +331,6 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     return this.#snapshots.maybe()
   }
 
-  get awaitsSnapshot(): boolean {
-    return this.#snapshots.lacksUndelete
-  }
-
   #leaderChanged(): void {
     for (const listener of [...this.#leaderListeners]) listener()
   }

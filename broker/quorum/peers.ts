@@ -29,7 +29,7 @@ import type { NamedCluster } from './named-cluster.ts'
 import { askForPreVote } from './pre-vote.ts'
 
 // Asks the other voters for the highest metadata.version that each of them supports. A new cluster needs these versions
-// before it writes its first record, because a voter of an earlier release could not read a higher version.
+// before it writes its first record, because a voter that runs Apache Kafka may not be able to read a higher version.
 
 const API_VERSIONS_VERSION = 3
 const SELF = { clientSoftwareName: 'moldau', clientSoftwareVersion: VERSION }

@@ -157,7 +157,7 @@ export async function purgeJustDeleted(remote: Remote, name: string, topicId: Uu
     if (hasEarlier)
       note(`an earlier deleted topic ${name} is still retained; to erase it too: moldau topic purge ${name}`)
   } catch (error) {
-    // A cluster with such a broker has kept nothing.
+    // A cluster with a Kafka broker has kept nothing.
     if (isFailure(error, 'ERR_UNSUPPORTED_VERSION')) return
     if (isFailure(error)) error.message += `; it is deleted, but may still be retained: moldau topic purge ${name}`
     throw error

@@ -1,7 +1,7 @@
 // Lists, undeletes and purges deleted topics that the cluster still keeps. Any broker answers for all.
 
 import { servedOutcome, unpackOutcome } from '../../protocol/calls/outcome.ts'
-import { type UndeleteAnswers, uncheckedExpiryNote } from '../../protocol/calls/undelete.ts'
+import type { UndeleteAnswers } from '../../protocol/calls/undelete.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
@@ -30,12 +30,8 @@ export function undeleteTopic(remote: AnyBroker, wanted: Undeletion): Promise<Un
   return askAboutDeleted(remote, 'undelete', wanted, permissionsToUndelete(wanted))
 }
 
-export async function previewUndeletion(remote: AnyBroker, wanted: Undeletion): Promise<UndeleteAnswers['preview']> {
-  const preview = await askAboutDeleted(remote, 'preview', wanted, permissionsToUndelete(wanted))
-  if (preview.expired !== undefined) return preview
-  if (wanted.keepsExpired)
-    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker cannot keep expired records; upgrade it')
-  return { ...preview, notes: [...preview.notes, uncheckedExpiryNote('the broker is')] }
+export function previewUndeletion(remote: AnyBroker, wanted: Undeletion): Promise<UndeleteAnswers['preview']> {
+  return askAboutDeleted(remote, 'preview', wanted, permissionsToUndelete(wanted))
 }
 
 function permissionsToUndelete({ name, newName = name }: Undeletion): string {
@@ -70,10 +66,6 @@ export async function askAboutDeleted<Action extends keyof UndeleteAnswers>(
   }
   const answer = servedOutcome(unpackOutcome(response, 'undeleteResponse', action), 'soft delete')
   if (answer.report !== undefined) return answer.report
-  if (answer.failure === 'ERR_USAGE' && action === 'preview')
-    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker has no dry run of an undelete; upgrade it')
-  if (answer.failure === 'ERR_USAGE' && action === 'inspect')
-    throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker cannot replace a topic; upgrade it')
   throw new MoldauError(
     answer.failure === 'ERR_UNKNOWN_NAME' ? answer.failure : 'ERR_REQUEST_FAILED',
     `${what}: ${answer.message}`

@@ -48,7 +48,7 @@ function repeatsJobs(view: LeaderView, to: Offset): boolean {
 }
 
 /** Null if they are too many to list, or if a broker would forget their delays. */
-export async function notDueBefore(
+async function notDueBefore(
   remote: Remote,
   view: LeaderView,
   to: Offset,
@@ -68,7 +68,6 @@ export async function notDueBefore(
       notBeforeMs,
       isOwnDelay: cause === 'worker'
     }))
-  if (delayed.length > 0 && !view.canKeepDelays) return null
   // A leader reads the header of a record only when a fetch reaches it.
   const scheduled: { from: Offset; to: Offset }[] = []
   const span = { topic: view.topic, partition: view.partition, from: view.startOffset, to }

@@ -51,7 +51,7 @@ export async function setPaused(remote: Remote, group: string, isPaused: boolean
   // The setting can exist without the group, and must be removable then.
   if (isPaused || !current?.isSetHere) await checkIsQueue(remote, group)
   if (settings !== undefined && current === undefined) {
-    const message = 'pausing a queue needs moldau 0.5 or later on every broker; stop its workers instead'
+    const message = 'pausing a queue needs moldau on every broker; on Apache Kafka, stop its workers instead'
     throw new MoldauError('ERR_UNSUPPORTED_VERSION', message)
   }
   // Resuming removes the setting, because any setting of moldau's own prevents a move to Apache Kafka.

@@ -33,7 +33,7 @@ export interface Lookups {
   /** The offset of the first record with this timestamp or a later one, or -1. Open transactions count. */
   offsetsAt(partitions: readonly TopicPartition[], timestamp: TimestampMs): Promise<readonly Offset[]>
   stableEnds(partitions: readonly TopicPartition[]): Promise<readonly Offset[]>
-  /** Undefined for a leader that is Apache Kafka, or a release before 0.6.0. The times are finite. */
+  /** Undefined for a leader that is Apache Kafka. The times are finite. */
   timeFacts(partitions: readonly TopicPartition[], times: Times): Promise<readonly (TimeFacts | undefined)[]>
 }
 

@@ -363,10 +363,7 @@ class Redrive {
       true
     )
     if (stored?.finished === undefined)
-      throw new MoldauError(
-        'ERR_UNSUPPORTED_VERSION',
-        'only moldau from 0.6.0 on can remember single dead letters; redrive all'
-      )
+      throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'Apache Kafka cannot remember single dead letters; redrive all')
   }
 
   /** Removes the dead letters for the next step from `letters`, and returns them without duplicates. A leader change

@@ -1,15 +1,17 @@
 // Asks every broker what stands in the way of a rollback. Whatever cannot be checked makes the rollback unsafe.
-import { isBefore, type Release, type RollbackFinding } from '../../broker/features/rollback/releases.ts'
+
+import type { RollbackFinding } from '../../broker/features/rollback/releases.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
+import { PREVIOUS_RELEASE } from '../../protocol/previous-release.ts'
 import type { NodeState } from './checks/conditions.ts'
 import { diagnose } from './checks/index.ts'
 import type { Remote } from './requests/remote.ts'
 import { commandText } from './shell-command.ts'
 
 export interface RollbackReport {
-  readonly release: Release
+  readonly release: string
   readonly isSafe: boolean
   readonly findings: readonly (Pick<RollbackFinding, 'level' | 'text'> & {
     readonly advice: string | null
@@ -25,13 +27,16 @@ const DENIED: RollbackFinding = {
 
 const outage = (text: string): RollbackFinding => ({ level: 'unchecked', text, commands: [['doctor']] })
 
-export async function checkRollback(remote: Remote, release: Release, silenceMs?: number): Promise<RollbackReport> {
+export async function checkRollback(remote: Remote, silenceMs?: number): Promise<RollbackReport> {
   const { nodes, hasController } = await diagnose(remote, silenceMs)
-  const ofNodes = await Promise.all(nodes.map(node => findingsOf(remote, node, release)))
+  const ofNodes = await Promise.all(nodes.map(node => findingsOf(remote, node)))
   const all = ofNodes.flatMap(each => each ?? [])
   if (!hasController) all.unshift(outage('the cluster has no controller, so its metadata may be outdated'))
   if (nodes.every((node, index) => !node.isBroker || ofNodes[index] === null))
-    all.push({ level: 'unchecked', text: `no broker runs a version after ${release}, so none can make the check` })
+    all.push({
+      level: 'unchecked',
+      text: `no broker runs a version after ${PREVIOUS_RELEASE}, so none can make the check`
+    })
   const worded = all.map(({ level, text, advice, commands = [] }) => ({
     level,
     text,
@@ -41,26 +46,26 @@ export async function checkRollback(remote: Remote, release: Release, silenceMs?
   // Every broker reports what it finds in the metadata.
   const findings = [...new Map(worded.map(each => [JSON.stringify(each), each])).values()]
   findings.sort((a, b) => ORDER.indexOf(a.level) - ORDER.indexOf(b.level))
-  return { release, isSafe: findings.every(each => each.level === 'note'), findings }
+  return { release: PREVIOUS_RELEASE, isSafe: findings.every(each => each.level === 'note'), findings }
 }
 
 /** Null for a broker that has been rolled back already. */
-async function findingsOf(remote: Remote, node: NodeState, release: Release): Promise<RollbackFinding[] | null> {
+async function findingsOf(remote: Remote, node: NodeState): Promise<RollbackFinding[] | null> {
   const { id, condition } = node
   if (condition !== 'running') return [outage(`node ${id} is ${condition}`)]
   if (!node.isBroker) {
     const text = `node ${id} is only a controller, so clients cannot read its static settings`
-    return [{ level: 'note', text, advice: `remove those that 'moldau config' of ${release} does not list` }]
+    return [{ level: 'note', text, advice: `remove those that 'moldau config' of ${PREVIOUS_RELEASE} does not list` }]
   }
   try {
-    // A broker that does not know the check responds with its version.
-    const response = await remote.to(id, describeCluster, { rollbackTo: release, includeMeasures: true })
+    // A broker of another release responds with its version.
+    const response = await remote.to(id, describeCluster, { rollbackTo: PREVIOUS_RELEASE })
     if (response.errorCode === ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return [DENIED]
     const [answer] = response.rollbackResponse
     if (answer !== undefined) return JSON.parse(answer.findings.toString())
     const version = response.measures[0]?.version
-    if (version !== undefined && !isBefore(release, version)) return null
-    const text = `broker ${id} runs ${version ?? 'Apache Kafka or an unknown release'}, which cannot make this check`
+    if (version === PREVIOUS_RELEASE) return null
+    const text = `broker ${id} runs ${version ?? 'Apache Kafka'}, which cannot make this check`
     return [{ level: 'unchecked', text, advice: 'follow the manual page "Version compatibility"' }]
   } catch (error) {
     if (!isFailure(error)) throw error

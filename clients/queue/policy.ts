@@ -29,7 +29,7 @@ const NEEDED_BROKER: Readonly<Record<PolicyOption, string>> = {
   deadLetters: 'moldau or Apache Kafka 4.4',
   delays: 'moldau',
   isolation: 'moldau or a later Apache Kafka',
-  order: 'moldau 0.5 or later'
+  order: 'moldau'
 }
 
 /** Apache Kafka refuses ApiVersions 3 without these. */

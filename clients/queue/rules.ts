@@ -1,5 +1,5 @@
 // What a leader does with the group's failed and delayed jobs. moldau says it in each ShareFetch response. For Apache
-// Kafka and moldau up to 0.4, the worker derives it from the group's settings.
+// Kafka, the worker derives it from the group's settings.
 import type { Clock } from '../../broker/runtime/clock.ts'
 import { DEAD_LETTER_TOPIC } from '../../protocol/dead-letters.ts'
 import { ofGroup, type RemoteSetting, settingsOf } from '../operations/requests/configs.ts'

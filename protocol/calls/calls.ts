@@ -158,8 +158,8 @@ export const COMMANDS = {
     }).tag(1069, 0),
     results: { claimResponse: array({ lastRun: text, principal: text, clientHost: text }).tag(1069, 0) }
   },
-  /** Asks what prevents a rollback to a release. The findings are a list of `RollbackFinding` as JSON. A broker that
-   *  does not know the release responds with `measures`. */
+  /** Asks what prevents a rollback to a release. The findings are a list of `RollbackFinding` as JSON. For any release
+   *  but its previous one, a broker responds with `measures`. */
   rollbackTo: {
     name: 'rollback',
     argument: optionalText.tag(1080, 0),

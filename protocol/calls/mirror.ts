@@ -83,10 +83,10 @@ export interface MirrorReport {
   readonly mirror: Mirror
   /** All mirrored topics, according to this broker's metadata. */
   readonly topics: readonly { readonly name: string; readonly partitionCount: number; readonly isPromoted?: boolean }[]
-  /** Absent in 0.3.0, which cannot promote single topics. */
+  /** Absent if a mirror asks its source, and that cluster runs 0.3.0. */
   readonly promoted?: readonly PromotedTopic[]
-  /** A node that runs 0.3.0, as in "broker 2". Absent if this one does. */
-  readonly oldNode?: string | null
+  /** Only the commands of 0.7.0 read this. Without it, they refuse to verify a mirror or to promote single topics. */
+  readonly oldNode: null
   /** The partitions that this broker leads. */
   readonly partitions: readonly PartitionReport[]
   /** Of topics, settings and ACLs. Only the live broker with the lowest id has it. */
@@ -174,11 +174,6 @@ export interface Verified {
 
 export type VerifyState =
   { readonly isDone: false; readonly progress: string } | { readonly isDone: true; readonly result: Verified }
-
-/** `what` completes "cannot". */
-export function oldNodeRefusal(node: string, what: string): string {
-  return `${node} runs 0.3.0, which cannot ${what}; upgrade it first, or unregister it if it is gone`
-}
 
 const NAMES_SHOWN = 5
 

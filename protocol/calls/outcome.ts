@@ -45,7 +45,7 @@ export function unpackOutcome<Key extends keyof Reports, Action extends keyof Re
 /** For tools. Throws if the broker lacks the feature. A broker that is stopping counts as one that is gone. */
 export function servedOutcome<Report>(outcome: Outcome<Report> | undefined, feature: string): Outcome<Report> {
   if (outcome === undefined)
-    throw new MoldauError('ERR_UNSUPPORTED_VERSION', `the broker is Apache Kafka, or a moldau without ${feature}`)
+    throw new MoldauError('ERR_UNSUPPORTED_VERSION', `the broker runs Apache Kafka, which lacks ${feature}`)
   if (outcome.failure === 'ERR_CLOSED') throw new MoldauError('ERR_DISCONNECTED', outcome.message)
   return outcome
 }

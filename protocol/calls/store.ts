@@ -56,8 +56,8 @@ export interface BrokerReport {
   readonly backup: BackupStatus | null
   /** Why restored compacted partitions cannot be filled from damaged objects. */
   readonly damagedCopies: readonly string[]
-  /** Why a partition is not led yet, or null. Brokers of 0.4.0 do not report it. */
-  readonly delay?: string | null
+  /** Why a partition is not led yet, or null. */
+  readonly delay: string | null
 }
 
 export interface RestoreOptions {
@@ -83,17 +83,17 @@ export interface TopicRestoreOptions extends Pick<RestoreOptions, 'acceptsLosses
 export interface TopicRestoreReport extends Pick<RestoreReport, 'notes' | 'losses' | 'refusals'> {
   readonly cutMs: TimestampMs
   readonly topic: TopicCoverage
-  /** The id that the topic had in the snapshot. Brokers of 0.4.0 report neither this nor `groups`. */
-  readonly originalId?: Uuid
+  /** The id that the topic had in the snapshot. */
+  readonly originalId: Uuid
   /** The offsets in the snapshot, under the new name. The command commits them. */
-  readonly groups?: readonly GroupOffsets[]
-  /** The offsets that none of the snapshots has. Brokers of 0.5.0 report neither these nor the fields below. */
-  readonly gaps?: readonly PartitionRange[]
+  readonly groups: readonly GroupOffsets[]
+  /** The offsets that none of the snapshots has. */
+  readonly gaps: readonly PartitionRange[]
   /** The offsets that have records of open transactions, which the restore aborts. */
-  readonly undecided?: readonly PartitionRange[]
+  readonly undecided: readonly PartitionRange[]
   /** Whether the topic is a compacted one in a later snapshot. */
-  readonly wasCompacted?: boolean
-  readonly settings?: Readonly<Record<string, string>>
+  readonly wasCompacted: boolean
+  readonly settings: Readonly<Record<string, string>>
 }
 
 export interface TakenSnapshot {
@@ -184,9 +184,9 @@ export interface VerifyReport {
   readonly sizeInBytes: number
   /** Null if the store has no back-up. */
   readonly backedUpMs: TimestampMs | null
-  /** The times of the oldest and the newest whole snapshot; null without snapshots. Brokers of 0.3.0 report neither these nor `uncovered`. */
-  readonly cuts?: { readonly oldestMs: TimestampMs; readonly newestMs: TimestampMs } | null
-  readonly uncovered?: readonly UncoveredTopic[]
+  /** The times of the oldest and the newest whole snapshot; null without snapshots. */
+  readonly cuts: { readonly oldestMs: TimestampMs; readonly newestMs: TimestampMs } | null
+  readonly uncovered: readonly UncoveredTopic[]
   readonly problems: readonly Problem[]
   /** Problems beyond those that are listed. */
   readonly moreProblems: number

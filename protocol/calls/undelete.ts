@@ -57,8 +57,7 @@ export interface SoftDeletedPositions {
 
 export interface UndeletePreview {
   readonly ends: readonly Offset[]
-  /** Missing before 0.7.0. */
-  readonly expired?: readonly PartitionRange[]
+  readonly expired: readonly PartitionRange[]
   readonly settings: Readonly<Record<string, string>>
   readonly groups: readonly SoftDeletedPositions[]
   readonly notes: readonly string[]
@@ -79,8 +78,4 @@ export interface UndeleteAnswers extends ReplacementAnswers {
 
 export function lastOfNameNote(count: number): string {
   return `this is the last of ${count} deleted topics of that name; 'moldau topic list --deleted' shows the others`
-}
-
-export function uncheckedExpiryNote(subject: string): string {
-  return `expiry could not be checked, because ${subject} older than 0.7.0; records past their retention.ms are deleted right after the undelete`
 }

@@ -4,9 +4,6 @@ import { api, array, bool, f64, i32, i64, type RequestOf, text } from '../schema
 
 const OWN = { versions: [0, 0], flexibleFrom: null, listeners: ['broker'] } as const
 
-/** Partitions for which a producer writes to a broker that forwards them. */
-const FORMER_LEADERS = array({ topic: text, partition: i32, brokerId: i32 })
-
 /** The first request of a connection. All later ones are those of this client, and are not forwarded again. */
 export const forwardFor = api({
   ...OWN,
@@ -54,29 +51,6 @@ export const stopNotice = api({
     throttledProducers: array({ clientId: text, producerId: i64 })
   },
   response: { isStopping: bool }
-})
-
-/** Asks whether a producer has written to the receiver lately. Only release 0.4.0 sends it. */
-export const findProducer = api({
-  ...OWN,
-  key: 10_002,
-  name: 'FindProducer',
-  request: { clientId: text, producerId: i64 },
-  // `heldForMs` is the age of its oldest write whose response is held back for a stop, or -1.
-  response: { isFound: bool, formerLeaders: FORMER_LEADERS, heldForMs: i32 }
-})
-
-/** Names batches that are stored, although their idempotent producer has got an error. Only release 0.4.0 sends it. */
-export const expectRepeats = api({
-  ...OWN,
-  key: 10_003,
-  name: 'ExpectRepeats',
-  request: {
-    producerId: i64,
-    batches: array({ topic: text, partition: i32, digest: text, baseOffset: i64 }),
-    formerLeaders: FORMER_LEADERS
-  },
-  response: {}
 })
 
 /** Asks which earliest and latest offsets the receiver has told to consumers with this name. */

@@ -76,7 +76,7 @@ const sharePartitions = array({
   lastErrors: array({ offset: i64, error: text }).tag(1010, 6),
   /** All brokers know `isRewind` of AlterShareGroupOffsets. */
   canRewind: bool.tag(1020, 6),
-  /** All brokers know `delayed` of AlterShareGroupOffsets. */
+  /** Always true. Without it, the commands of 0.7.0 do not send `delayed` of AlterShareGroupOffsets. */
   canKeepDelays: bool.tag(1021, 6)
 })
 

@@ -14,15 +14,11 @@ import { givenMinIsrOf, MIN_ISR, minIsrMark } from '../metadata/min-isr.ts'
 import { droppedStoreEntries, kafkaJoinRefusal } from '../metadata/own-features.ts'
 import {
   isOfOldRelease,
-  KEEPS_TOPICS,
   KNOWS_HEALTH,
-  KNOWS_MIRRORS,
-  LISTS_QUEUE_TOPICS,
-  MOVES_MIRRORS,
+  MARKS_FOR_PREVIOUS_RELEASE,
   machineMarks,
-  ORDERS_QUEUES,
-  REPLACES_TOPICS,
   runsKafka,
+  SINCE_PREVIOUS_RELEASE,
   WIDENS_DELIVERY_LIMITS
 } from '../metadata/programs.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
@@ -183,13 +179,9 @@ export function controllerFeatures(
   return [
     ...OWN_FEATURES,
     KNOWS_TIERING,
-    KNOWS_MIRRORS,
     KNOWS_HEALTH,
-    MOVES_MIRRORS,
-    KEEPS_TOPICS,
-    ORDERS_QUEUES,
-    REPLACES_TOPICS,
-    LISTS_QUEUE_TOPICS,
+    SINCE_PREVIOUS_RELEASE,
+    ...MARKS_FOR_PREVIOUS_RELEASE,
     WIDENS_DELIVERY_LIMITS,
     ...(isBroker ? [] : [WITHOUT_BROKER]),
     ...machineMarks(machine),

@@ -9,6 +9,7 @@ import { topicNameRefusal } from '../../protocol/topic-names.ts'
 import type { TimestampMs, Uuid } from '../../protocol/types.ts'
 import { STORE_STATE } from '../metadata/feature-state.ts'
 import { type MetadataImage, quotaKeyOf } from '../metadata/image.ts'
+import { kafkaNodeRefusal } from '../metadata/programs.ts'
 import type { MetadataRecord } from '../metadata/records.ts'
 import { type ReplicationGoal, replicationGoals } from '../metadata/replication-goals.ts'
 import { isSoftDeleted } from '../metadata/soft-deleted-topics.ts'
@@ -25,7 +26,6 @@ import { type ConfigAlteration, decideIncrementalAlterConfigs } from './configs/
 import { type Decision, type Outcome, type Rules, recordFor } from './decision.ts'
 import { takeoverRecords } from './deletions/soft-deleted-entries.ts'
 import { cancelledStoreDeletion } from './deletions/store-deletions.ts'
-import { oldNodeRefusal } from './object-store/tiering-checks.ts'
 import { decideCreateAcls } from './security/acls.ts'
 import { decideCreateTopics } from './topics/topics.ts'
 
@@ -166,7 +166,7 @@ export function restoreRefusal(image: MetadataImage, from: string): string | nul
 }
 
 function begin(image: MetadataImage, wanted: Omit<Restore, 'sequence'>, rules: Rules): Taken {
-  const refusal = oldNodeRefusal(image, rules.voters) ?? restoreRefusal(image, wanted.from)
+  const refusal = kafkaNodeRefusal(image, rules.voters) ?? restoreRefusal(image, wanted.from)
   if (refusal !== null) return refuse(refusal)
   const running = restoreOf(image)
   const restore: Restore = {
@@ -199,7 +199,7 @@ function createTopic(image: MetadataImage, topic: RestoredTopic, rules: Rules): 
     each.type === 'PartitionRecord' ? { ...each, record: { ...each.record, leaderEpoch } } : each
   const [reason] = response.flatMap(reasonsOf)
   const goal = topic.replicationGoal ? [replicationGoals.entry(topicId).record(image, topic.replicationGoal)] : []
-  const takeover = restoreOf(image) === null ? takeoverRecords(image, topic, leaderEpoch, rules.voters) : []
+  const takeover = restoreOf(image) === null ? takeoverRecords(image, topic, leaderEpoch) : []
   return reason === undefined
     ? {
         records: [...takeover, ...records.map(withEpoch), ...goal, ...cancelled, ...failoverRecords(image, topic)],

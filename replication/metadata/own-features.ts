@@ -8,7 +8,7 @@ import { DELIVERY_LIMIT, isBeyondKafka, KAFKA_DELIVERY_LIMITS } from '../../prot
 import type { BrokerId } from '../../protocol/types.ts'
 import { MIRROR_STATE, STORE_STATE } from './feature-state.ts'
 import type { MetadataImage } from './image.ts'
-import { kafkaNodeRefusal, nodeWithout, ORDERS_QUEUES, runsKafka, WIDENS_DELIVERY_LIMITS } from './programs.ts'
+import { firstNode, hasMark, kafkaNodeRefusal, runsKafka, WIDENS_DELIVERY_LIMITS } from './programs.ts'
 import type { MetadataRecord } from './records.ts'
 import { isRestoring } from './store-state.ts'
 
@@ -17,10 +17,6 @@ const KINDS: Readonly<Record<number, string>> = {
   [ResourceType.TOPIC]: 'topic',
   [ResourceType.GROUP]: 'group'
 }
-const QUEUE_CONTROLS = new Map([
-  ['moldau.share.order', 'key'],
-  ['moldau.share.paused', 'true']
-])
 const TIERED = "is tiered, and Kafka cannot read moldau's store; copy the topic, or turn its tiering off"
 const SHARED_MACHINE =
   "has several brokers on one machine, where Kafka's controller would put replicas of the same partition; drain and unregister the additional brokers"
@@ -65,23 +61,19 @@ export function ownSettingRefusal(
   return null
 }
 
-/** An older leader would ignore the order or the pause of a share group, or apply another delivery limit. */
-export function queueSettingRefusal(
+/** A leader that runs Apache Kafka or 0.7.0 would apply another delivery limit. */
+export function deliveryLimitRefusal(
   image: MetadataImage,
   changes: ReadonlyMap<string, string | null>,
   { voters, givenDeliveryLimitMax }: { voters: readonly BrokerId[]; givenDeliveryLimitMax?: number | undefined }
 ): string | null {
-  for (const [key, value] of changes) {
-    const isControl = value !== null && value.trim().toLowerCase() === QUEUE_CONTROLS.get(key)
-    const isWide = key === DELIVERY_LIMIT && isBeyondKafka(value, givenDeliveryLimitMax)
-    if (!isControl && !isWide) continue
-    const old = nodeWithout(isWide ? WIDENS_DELIVERY_LIMITS : ORDERS_QUEUES, image, voters)
-    if (old === null) continue
-    const reason =
-      kafkaNodeRefusal(image, voters) ?? `${old} runs an older release; upgrade it, or unregister it if it is gone`
-    return `${key}=${value}: ${reason}`
-  }
-  return null
+  const limit = changes.get(DELIVERY_LIMIT)
+  if (!isBeyondKafka(limit, givenDeliveryLimitMax)) return null
+  const old = firstNode(image, voters, each => !hasMark(each, WIDENS_DELIVERY_LIMITS))
+  if (old === null) return null
+  const reason =
+    kafkaNodeRefusal(image, voters) ?? `${old} runs an older release; upgrade it, or unregister it if it is gone`
+  return `${DELIVERY_LIMIT}=${limit}: ${reason}`
 }
 
 /** Why this node cannot begin to run Kafka, or null. One that runs it already is never refused: cutting it off would

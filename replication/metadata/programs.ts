@@ -8,9 +8,9 @@ interface Registration {
   readonly features: readonly { readonly name: string }[]
 }
 
-/** Releases up to 0.2.0 have no marks, and list exactly these features in this order. Kafka lists its own in the order
- *  of a hash table, which is another one. A snapshot by Kafka also reorders those of such a release, which then counts as
- *  Kafka until it registers again. That is the safe error. */
+/** The stored registrations of releases up to 0.2.0 have no marks, and list exactly these features in this order.
+ *  Kafka lists its own in the order of a hash table, which is another one. A snapshot by Kafka also reorders those of
+ *  such a release, which then counts as Kafka until it registers again. That is the safe error. */
 const FEATURES_OF_UNMARKED_RELEASES = [
   'metadata.version',
   'kraft.version',
@@ -81,29 +81,27 @@ export function mayDropRegistration(image: MetadataImage, brokerId: BrokerId, pr
 export const mark = (name: string) => ({ name, minSupportedVersion: 0, maxSupportedVersion: 1 })
 /** Every broker and controller has this from PREVIOUS_RELEASE on. */
 export const SINCE_PREVIOUS_RELEASE = mark('moldau.lists.queue.topics')
-export const KNOWS_MIRRORS = mark('moldau.knows.mirrors')
-/** The node knows topics that were promoted on their own, reversals, and new sources. */
-export const MOVES_MIRRORS = mark('moldau.moves.mirrors')
 /** The node answers pings and requests for committed metadata, and reports its health in heartbeats. */
 export const KNOWS_HEALTH = mark('moldau.knows.health')
-export const KNOWS_BACKUP_SNAPSHOTS = mark('moldau.knows.cuts')
-export const KEEPS_TOPICS = mark('moldau.keeps.topics')
 export const KNOWS_KAFKAJS = mark('moldau.knows.kafkajs')
 /** The broker checks the stamps of forwarded requests. */
 export const CHECKS_STAMPS = mark('moldau.checks.stamps')
 export const FINDS_CONSUMERS = mark('moldau.finds.consumers')
-/** The node knows ordered and paused share groups, and the pages of a share state. */
-export const ORDERS_QUEUES = mark('moldau.orders.queues')
 /** The broker applies delivery limits beyond Kafka's bounds (protocol/delivery-limit.ts). */
 export const WIDENS_DELIVERY_LIMITS = mark('moldau.widens.delivery.limits')
-/** The broker can reset the offsets of a share group and keep the state of earlier records. */
-export const REWINDS_QUEUES = mark('moldau.rewinds.queues')
-/** The node keeps the entries of queue-topics.ts up to date, and can keep the delays of jobs when it resets offsets. */
-export const LISTS_QUEUE_TOPICS = mark('moldau.lists.queue.topics')
-/** The broker knows the deferred starts of stopped groups (broker/groups/start-offsets.ts). */
-export const DEFERS_STARTS = mark('moldau.defers.starts')
-/** The node knows the entries of replacements.ts. */
-export const REPLACES_TOPICS = mark('moldau.replaces.topics')
+
+/** Only 0.7.0 reads these. It turns features off beside a node without them, and for example deletes topics permanently. */
+export const MARKS_FOR_PREVIOUS_RELEASE = [
+  mark('moldau.checks.schemas'),
+  mark('moldau.defers.starts'),
+  mark('moldau.keeps.topics'),
+  mark('moldau.knows.cuts'),
+  mark('moldau.knows.mirrors'),
+  mark('moldau.moves.mirrors'),
+  mark('moldau.orders.queues'),
+  mark('moldau.replaces.topics'),
+  mark('moldau.rewinds.queues')
+]
 
 const MACHINE_PREFIX = 'moldau.machine='
 
@@ -120,16 +118,20 @@ export function hasMark({ features }: Registration, { name }: { name: string }):
   return features.some(each => each.name === name)
 }
 
-/** The first broker or voter without the mark, as in "broker 2", or null. */
-export function nodeWithout(
-  wanted: { name: string },
+/** The first broker or voter whose registration matches, as in "broker 2", or null. */
+export function firstNode(
   image: MetadataImage,
-  voters: readonly BrokerId[]
+  voters: readonly BrokerId[],
+  matches: (registration: Registration) => boolean
 ): string | null {
-  for (const [id, broker] of image.brokers) if (!hasMark(broker, wanted)) return `broker ${id}`
+  for (const [id, broker] of image.brokers) if (matches(broker)) return `broker ${id}`
   for (const id of voters) {
     const controller = image.brokers.has(id) ? undefined : image.controllers.get(id)
-    if (controller && !hasMark(controller, wanted)) return `controller ${id}`
+    if (controller && matches(controller)) return `controller ${id}`
   }
   return null
+}
+
+export function hasKafkaBroker(image: MetadataImage): boolean {
+  return image.brokers.values().some(runsKafka)
 }

@@ -3,7 +3,7 @@
 import type { BrokerId, Uuid } from '../../protocol/types.ts'
 import { QUEUE_STATE } from './feature-state.ts'
 import type { MetadataImage } from './image.ts'
-import { LISTS_QUEUE_TOPICS, nodeWithout } from './programs.ts'
+import { firstNode, runsKafka } from './programs.ts'
 
 /** More ids would not fit into an entry. */
 export const QUEUE_TOPICS_MAX = 1000
@@ -16,8 +16,8 @@ export interface QueueStep {
   readonly entries: readonly (readonly [groupId: string, topicIds: readonly Uuid[] | null])[]
 }
 
-/** An older coordinator would let a group read a topic without listing it, and an older controller would list nothing.
+/** Kafka's coordinator would let a group read a topic without listing it, and its controller would list nothing.
  *  A broker may not know the voters. */
 export function areQueueTopicsListed(image: MetadataImage, voters: readonly BrokerId[]): boolean {
-  return nodeWithout(LISTS_QUEUE_TOPICS, image, voters.length > 0 ? voters : [...image.controllers.keys()]) === null
+  return firstNode(image, voters.length > 0 ? voters : [...image.controllers.keys()], runsKafka) === null
 }

@@ -1,6 +1,5 @@
 // All suites, which of them run beside each other, and what must be built for them.
 
-import { isRelease } from '../../broker/features/rollback/releases.ts'
 import { chart } from './chart/chart.ts'
 import { commands } from './clients/commands.ts'
 import { compression } from './clients/compression.ts'
@@ -240,7 +239,7 @@ export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {
     'fault-table': [NEWEST_RELEASE],
     'fault-table-quick': [NEWEST_RELEASE],
     chart: [NEWEST_RELEASE],
-    'last-release': [EARLIER, LATER].filter(isRelease),
+    'last-release': [EARLIER, LATER].includes(NEWEST_RELEASE) ? [NEWEST_RELEASE] : [],
     upgrade: [NEWEST_RELEASE],
     'upgrade-levels': [NEWEST_RELEASE]
   }

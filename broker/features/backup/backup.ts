@@ -5,7 +5,7 @@ import { type BackupStatus, type BrokerReport, lateAfterMs, type TakenSnapshot }
 import { ResourceType } from '../../../protocol/constants.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import type { MetadataDelta } from '../../../replication/metadata/delta.ts'
-import { KNOWS_BACKUP_SNAPSHOTS, nodeWithout } from '../../../replication/metadata/programs.ts'
+import { kafkaNodeRefusal } from '../../../replication/metadata/programs.ts'
 import { havePurgesChanged } from '../../../replication/metadata/soft-deleted-topics.ts'
 import { isRestoring, restoredOf, restoreOf } from '../../../replication/metadata/store-state.ts'
 import { firstBroker, isFirstBroker } from '../../controller/first-broker.ts'
@@ -186,8 +186,7 @@ export class Backup {
     if (!this.#isStarted) return 'the broker is starting or stopping'
     if (config.get(BACKUP_INTERVAL) < 0) return `backups are turned off: ${BACKUP_INTERVAL}=-1`
     if (isRestoring(metadata.image)) return 'a restore is unfinished; repeat it'
-    const old = nodeWithout(KNOWS_BACKUP_SNAPSHOTS, metadata.image, [])
-    return old && `${old} cannot take part in a snapshot; upgrade it, or unregister it if it is gone`
+    return kafkaNodeRefusal(metadata.image, [])
   }
 
   /** Without snapshots, each partition and each coordinator is saved alone, so that one partition without a leader does not

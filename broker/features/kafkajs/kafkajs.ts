@@ -67,7 +67,7 @@ export class Kafkajs {
     return [...new Set(producers.map(client => client.clientId))].sort().slice(0, NAMED_PRODUCERS_MAX)
   }
 
-  /** False beside a node of Apache Kafka or of an older release. */
+  /** False beside a node of Apache Kafka. */
   get isKnownToAll(): boolean {
     return this.#others.allKnowKafkajs
   }

@@ -17,7 +17,6 @@ import {
   topicsAmong
 } from '../../../replication/metadata/mirror-state.ts'
 import type { Topic } from '../../../replication/metadata/partition.ts'
-import { MOVES_MIRRORS, nodeWithout } from '../../../replication/metadata/programs.ts'
 import { openMirroredTransactions } from '../../partitions/mirrored-transactions.ts'
 import { Jobs } from '../backup/jobs.ts'
 import type { OwnTopic } from './context.ts'
@@ -57,11 +56,6 @@ export class Mirrors {
     this.#follow()
   }
 
-  /** A registered node of 0.3.0, running or not, as in "broker 2". */
-  get oldNode(): string | null {
-    return nodeWithout(MOVES_MIRRORS, this.parts.metadata.image, this.parts.voters())
-  }
-
   reports(isChosen: Matcher = () => true): readonly MirrorReport[] {
     const { image } = this.parts.metadata
     return mirrorsOf(image).map(mirror => {
@@ -80,7 +74,7 @@ export class Mirrors {
       }))
       const work = this.#running.get(mirror.id)?.workFor(isChosen) ?? NO_WORK
       const partitions = [...work.partitions, ...all.filter(isOpened).flatMap(each => this.#promotedPartitions(each))]
-      return { mirror, topics, promoted, oldNode: this.oldNode, ...work, partitions }
+      return { mirror, topics, promoted, oldNode: null, ...work, partitions }
     })
   }
 

@@ -1,12 +1,6 @@
 // Carries out what `moldau mirror` asks of a broker.
 
-import {
-  type BrokerMirrors,
-  type MirrorRequest,
-  oldNodeRefusal,
-  type Preview,
-  type SourceProperties
-} from '../../../protocol/calls/mirror.ts'
+import type { BrokerMirrors, MirrorRequest, Preview, SourceProperties } from '../../../protocol/calls/mirror.ts'
 import type { Mirror, MirrorSettings, TopicEnds } from '../../../protocol/calls/mirror-description.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { ZERO_UUID } from '../../../protocol/types.ts'
@@ -70,7 +64,6 @@ async function create(
   if (present === null) refuse([newMirrorRefusal(metadata.image, parts.voters())])
   else if (!isRepeated(parts, present, settings, properties))
     refuse([`mirror ${name} exists already; change it with 'moldau mirror update', or delete it`])
-  if (settings.isReverse) refuseBesideOldNode(mirrors, 'reverse a mirror')
   const preview = await look(mirrors, name, settings, properties, present?.sourceClusterId ?? null)
   if (validateOnly || present !== null) return preview
   const { secrets, security } = loginOf(parts, properties)
@@ -112,7 +105,6 @@ async function update(
   const { parts } = mirrors
   const { name, sourceClusterId } = mirror
   if (isPromoted(mirror)) refuse([`mirror ${name} is promoted`])
-  if (movedTopics) refuseBesideOldNode(mirrors, 'follow a new source')
   // Otherwise, whoever may change a mirror could have its password sent to a host of their choice.
   const hasLogin = usesSasl(mirror.security.split(' ')[0]!)
   const isMoved = settings.from !== undefined && JSON.stringify(settings.from) !== JSON.stringify(mirror.settings.from)
@@ -173,14 +165,12 @@ async function promote(mirrors: Mirrors, mirror: Mirror, ends: TopicEnds): Promi
   await skipSchemaIds(mirrors, mirror, ends)
   await take(parts, mirror, { kind: 'promote', nowMs })
   if (!isPromoted(mirror)) parts.logger.info({ mirror: mirror.name }, 'mirror-promoted')
-  // Only a reversal needs the ends. A controller of 0.3.0 would leave them to the next mirror of this name.
-  if (mirrors.oldNode !== null) return
+  // Only a reversal needs the ends.
   for (const topics of inSteps(ends)) await change(parts, mirror, { kind: 'promote-topics', topics, nowMs })
 }
 
 async function promoteTopics(mirrors: Mirrors, mirror: Mirror, ends: TopicEnds): Promise<void> {
   const { parts } = mirrors
-  refuseBesideOldNode(mirrors, 'promote single topics')
   // The source goes on giving ids, which arrive in the records of the topics that are still copied.
   if (ends.some(([name]) => name === registryTopic(parts))) await skipSchemaIds(mirrors, mirror, [])
   for (const topics of inSteps(ends)) {
@@ -283,10 +273,6 @@ function storedProperties({ metadata, config }: MirrorParts, { name }: Mirror): 
 
 async function take(parts: MirrorParts, mirror: Mirror, wanted: MirrorChange): Promise<void> {
   refuse(await change(parts, mirror, wanted))
-}
-
-function refuseBesideOldNode({ oldNode }: Mirrors, what: string): void {
-  refuse([oldNode && oldNodeRefusal(oldNode, what)])
 }
 
 function refuse([refusal]: readonly (string | null)[]): void {

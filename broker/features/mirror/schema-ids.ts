@@ -15,7 +15,7 @@ export async function skipUnknownSchemaIds(parts: MirrorParts, mirror: Mirror): 
   await change(parts, mirror, { kind: 'schema-failover', nowMs: mirror.createdMs })
 }
 
-/** Before the registry's topic is promoted. A controller of 0.3.0 refuses, which must not stop a failover. */
+/** Before the registry's topic is promoted. A refusal must not stop a failover. */
 export async function skipSchemaIds(mirrors: Mirrors, mirror: Mirror, ends: TopicEnds): Promise<void> {
   const { parts } = mirrors
   const topic = registryTopic(parts)

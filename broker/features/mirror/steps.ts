@@ -11,7 +11,7 @@ export async function takeStep(o: MirrorParts, step: MirrorStep): Promise<readon
   const { mirrorOutcome } = await o.channel.alterPartition(stepRequest(o, 'mirrorStep', step))
   const [outcome] = mirrorOutcome
   if (outcome === undefined)
-    throw new MoldauError('ERR_REQUEST_FAILED', 'the active controller does not support mirrors; upgrade it')
+    throw new MoldauError('ERR_REQUEST_FAILED', 'the active controller runs Apache Kafka, which has no mirrors')
   await whenShown(o, outcome.metadataEnd)
   return outcome.refusals
 }

@@ -16,7 +16,7 @@ const REPLICA_MS = 3000
 const STORE_MS = 10_000
 const UNAVAILABLE: Piece = { kind: 'unavailable' }
 
-/** Leaders and followers answer a debugging consumer, also those of older releases and of Apache Kafka. */
+/** Leaders and followers answer a debugging consumer, also those of Apache Kafka. */
 export function replicaSource(brokerId: BrokerId, link: ReplicaLink, { topicId, topicPartition }: Partition): Source {
   return {
     name: `broker ${brokerId}`,

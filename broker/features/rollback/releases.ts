@@ -1,10 +1,4 @@
-// The releases to which a cluster can be rolled back, and the form of the findings about a rollback.
-
-/** Oldest first. */
-export const RELEASES = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0'] as const
-export type Release = (typeof RELEASES)[number]
-
-export const isRelease = (text: string): text is Release => RELEASES.some(each => each === text)
+// The order of releases, and the form of the findings about a rollback.
 
 /** Compares two versions of the form 0.4.0. */
 export function isBefore(version: string, other: string): boolean {

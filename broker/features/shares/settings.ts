@@ -2,7 +2,7 @@
 import { ResourceType } from '../../../protocol/constants.ts'
 import { DEAD_LETTERS_SINCE } from '../../../protocol/dead-letters.ts'
 import type { Offset } from '../../../protocol/types.ts'
-import { nodeWithout, ORDERS_QUEUES } from '../../../replication/metadata/programs.ts'
+import { hasKafkaBroker } from '../../../replication/metadata/programs.ts'
 import { type GroupConfig, groupConfigs } from '../../config/group-config.ts'
 import { whenAcknowledgedIsCommitted } from '../../partitions/acknowledged.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
@@ -51,7 +51,7 @@ export function shareSettings(parts: Pick<ShareParts, 'config' | 'metadata'>): (
     const config = configOf(groupId)
     let settings = cache.get(config)
     if (settings === undefined) {
-      settings = settingsOf(config, shareVersion(parts), nodeWithout(ORDERS_QUEUES, parts.metadata.image, []) === null)
+      settings = settingsOf(config, shareVersion(parts), !hasKafkaBroker(parts.metadata.image))
       cache.set(config, settings)
     }
     latest = { groupId, settings }

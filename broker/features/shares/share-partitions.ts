@@ -5,7 +5,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { NEEDS_MORE_MEMORY } from '../../../protocol/memory-limit.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { DONE, type Outcome, refused } from '../../../replication/controller/decision.ts'
-import { LISTS_QUEUE_TOPICS, nodeWithout, REWINDS_QUEUES } from '../../../replication/metadata/programs.ts'
+import { hasKafkaBroker } from '../../../replication/metadata/programs.ts'
 import type { Partition } from '../../partitions/partition/partition.ts'
 import type { Timer } from '../../runtime/clock.ts'
 import { QuietPeriods } from '../../runtime/quiet-periods.ts'
@@ -109,8 +109,8 @@ export class SharePartitions {
     return await this.#withWindow(groupId, partition, (window, { stall, readableEnd, time, createdMs }) => ({
       ...describeWindow(window, readableEnd, time),
       countedSinceMs: createdMs,
-      canRewind: nodeWithout(REWINDS_QUEUES, this.#parts.metadata.image, []) === null,
-      canKeepDelays: nodeWithout(LISTS_QUEUE_TOPICS, this.#parts.metadata.image, []) === null,
+      canRewind: !hasKafkaBroker(this.#parts.metadata.image),
+      canKeepDelays: true,
       ...(stall && { stall: stall.reason, stalledMs: stall.forMs, stallOffset: stall.offset }),
       ...(withErrors && { lastErrors: window.lastErrors.list() })
     }))

@@ -84,7 +84,7 @@ export class StoreCommits implements StoreState {
     if (storeOutcomes.length !== storeChanges.length)
       throw new MoldauError(
         'ERR_REQUEST_FAILED',
-        'the active controller runs Apache Kafka, or does not know tiered storage; upgrade it'
+        'the active controller runs Apache Kafka, which cannot use the object store'
       )
     if (storeOutcomes.some(each => each.errorCode === ErrorCode.UNSUPPORTED_VERSION))
       throw new MoldauError('ERR_REQUEST_FAILED', 'the object store is not used until no node runs Apache Kafka')

@@ -5,10 +5,10 @@ import type { SoftDeletedPositions } from '../../../protocol/calls/undelete.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'
-import { softDeletionRefusal } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
 import type { UndeleteStep } from '../../../replication/controller/undelete/steps.ts'
 import type { UndeleteOutcome } from '../../../replication/controller/undelete/undelete.ts'
 import type { MetadataCache } from '../../../replication/metadata/metadata-cache.ts'
+import { kafkaNodeRefusal } from '../../../replication/metadata/programs.ts'
 import type { Catalogs } from '../../../storage/catalog/catalogs.ts'
 import type { BrokerConfig } from '../../config/config.ts'
 import type { Channel } from '../../controller/channel.ts'
@@ -61,5 +61,5 @@ export async function takeStep(o: UndeleteParts, step: UndeleteStep): Promise<Un
 
 /** Another broker may have answered a deletion or an undelete a moment ago. */
 export async function catchUp(o: UndeleteParts): Promise<void> {
-  if (softDeletionRefusal(o.metadata.image, []) === null) await takeStep(o, { kind: 'drop', topics: [] })
+  if (kafkaNodeRefusal(o.metadata.image, []) === null) await takeStep(o, { kind: 'drop', topics: [] })
 }

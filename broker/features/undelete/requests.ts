@@ -3,17 +3,11 @@
 import { CLUSTER_NAME } from '../../../protocol/acls.ts'
 import type { PartitionRange } from '../../../protocol/calls/replacement.ts'
 import { finalName, isStagedName } from '../../../protocol/calls/replacement.ts'
-import {
-  type CopiesReport,
-  lastOfNameNote,
-  type UndeleteAnswers,
-  uncheckedExpiryNote
-} from '../../../protocol/calls/undelete.ts'
+import { lastOfNameNote, type UndeleteAnswers } from '../../../protocol/calls/undelete.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { softDeletionRefusal } from '../../../replication/controller/deletions/soft-deleted-entries.ts'
 import { purgeableIds } from '../../../replication/controller/undelete/steps.ts'
 import { decideUndelete } from '../../../replication/controller/undelete/undelete.ts'
-import { hasMark, LISTS_QUEUE_TOPICS, nodeWithout } from '../../../replication/metadata/programs.ts'
+import { kafkaNodeRefusal } from '../../../replication/metadata/programs.ts'
 import {
   aclsOfTopic,
   isSoftDeleted,
@@ -127,7 +121,6 @@ async function preview(
   if (response.refusal !== null || !isSoftDeleted(image, topicId))
     throw new MoldauError('ERR_REQUEST_FAILED', response.refusal ?? 'it has just been undeleted')
   if (!areOfAllBrokers(o, positions)) notes.push('a broker has not reported its groups, so they are not considered')
-  if (!isExpiryKnown(o, reports)) notes.push(uncheckedExpiryNote('all replicas of a partition are on brokers'))
   const ends = new Array<number>(softDeleted.partitionCount).fill(0)
   const expired = new Map<number, PartitionRange>()
   for (const { partition, endOffset, expired: range } of reports.flatMap(each => each.copies)) {
@@ -145,17 +138,6 @@ async function preview(
   }
 }
 
-/** The release that has added the mark also reports expired records. */
-function isExpiryKnown({ metadata: { image } }: UndeleteParts, reports: readonly CopiesReport[]): boolean {
-  const partitionsIn = (some: readonly CopiesReport[]): number =>
-    new Set(some.flatMap(each => each.copies).map(each => each.partition)).size
-  const current = reports.filter(({ brokerId }) => {
-    const broker = image.brokers.get(brokerId)
-    return broker !== undefined && hasMark(broker, LISTS_QUEUE_TOPICS)
-  })
-  return partitionsIn(current) === partitionsIn(reports)
-}
-
 function chosenTopic(
   o: UndeleteParts,
   request: UndeleteRequest,
@@ -165,13 +147,9 @@ function chosenTopic(
   const named = softDeletedTopics(o.metadata.image).filter(each => each.name === request.name)
   const softDeleted = named.findLast(each => request.topicId === null || each.topicId === request.topicId)
   if (softDeleted === undefined) {
-    const advice = softDeletionRefusal(o.metadata.image, []) ?? "see 'moldau topic list --deleted'"
+    const advice = kafkaNodeRefusal(o.metadata.image, []) ?? "see 'moldau topic list --deleted'"
     throw new MoldauError('ERR_UNKNOWN_NAME', `there is no such soft-deleted topic; ${advice}`)
   }
-  // The same release has added both.
-  const older =
-    request.keepsExpired && nodeWithout(LISTS_QUEUE_TOPICS, o.metadata.image, [...o.metadata.image.controllers.keys()])
-  if (older) throw new MoldauError('ERR_REQUEST_FAILED', `--keep-expired needs 0.7.0 on all nodes; upgrade ${older}`)
   if (check) checkReaders(o, softDeleted, name, check.maySeeAcls)
   if (check && isStagedName(name)) checkReaders(o, softDeleted, finalName(name), check.maySeeAcls)
   return { softDeleted, notes: request.topicId === null && named.length > 1 ? [lastOfNameNote(named.length)] : [] }

@@ -143,8 +143,7 @@ export interface Division<Item, Result> {
   readonly allowed: Item[]
   /**
    * Adds the results of the refused items to those of the allowed items. If the handler has kept the order of the
-   * request, the merged list has this order too. A broker of 0.3.0 relies on this order when it forwards a change of
-   * settings to the controller.
+   * request, the merged list has this order too.
    */
   merged<Handled>(results: readonly Handled[] | undefined): (Handled | Result)[]
 }

@@ -1,8 +1,8 @@
 // One broker's part of `moldau cluster can-roll-back`.
 
 import { jsonBytes } from '../../../protocol/calls/json.ts'
-import { ErrorCode } from '../../../protocol/errors.ts'
-import { isRelease, type RollbackFinding } from '../../features/rollback/releases.ts'
+import { PREVIOUS_RELEASE } from '../../../protocol/previous-release.ts'
+import type { RollbackFinding } from '../../features/rollback/releases.ts'
 import type { CallCheck, CallHandler, Part, Situation } from './call.ts'
 import { measuresOf } from './reports.ts'
 
@@ -14,22 +14,17 @@ export const onRollback: CallHandler<'rollbackTo'> = {
 }
 
 async function handle(target: string, { services }: Situation): Promise<Part> {
-  if (!isRelease(target)) return { measures: [measuresOf(services)] }
+  if (target !== PREVIOUS_RELEASE) return { measures: [measuresOf(services)] }
   const { rollbackFindings } = await import('../../features/rollback/rules.ts')
-  const { metadata, config, clusterId, groups, shareState, controller } = services
-  const listed = groups.listGroups({ statesFilter: [], typesFilter: ['share'] })
+  const { metadata, config, groups, controller } = services
   const { groups: all } = groups.listGroups({ statesFilter: [], typesFilter: [] })
   const facts = {
     image: metadata.image,
     config,
-    clusterId,
     kraftVersion: controller.metadataLog.kraftVersion,
-    queues: listed.errorCode === ErrorCode.NONE ? listed.groups.map(each => each.groupId) : null,
-    idleGroups: all.filter(each => groups.idleTopicsOf(each.groupId).size > 0).length,
-    pagedQueues: shareState.coordinator.pagedGroups(),
-    awaitsSnapshot: controller.metadataLog.awaitsSnapshot
+    idleGroups: all.filter(each => groups.idleTopicsOf(each.groupId).size > 0).length
   }
-  return responseWith(rollbackFindings(facts, target))
+  return responseWith(rollbackFindings(facts))
 }
 
 /** A finding about a hidden topic or group loses its details, but still makes the rollback unsafe. */

@@ -5,7 +5,6 @@
 import { CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE } from '../../../protocol/constants.ts'
 import { ErrorCode, errorMessage } from '../../../protocol/errors.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
-import { transactionsRefusal } from '../../../replication/controller/features/features.ts'
 import { isCoordinatorKey } from '../../features/shares/state/operations.ts'
 import type { RequestContext } from '../../net/request-context.ts'
 import { divide, on } from '../base/check.ts'
@@ -16,16 +15,7 @@ import type { Services } from '../base/services.ts'
 /** The parts of the broker that this file uses. */
 type Needs = Pick<
   Services,
-  | 'nodeId'
-  | 'config'
-  | 'hostGateway'
-  | 'metadata'
-  | 'channel'
-  | 'partitions'
-  | 'groups'
-  | 'shareState'
-  | 'transactions'
-  | 'transactionRefusals'
+  'nodeId' | 'config' | 'hostGateway' | 'metadata' | 'channel' | 'partitions' | 'groups' | 'shareState' | 'transactions'
 >
 
 /** The topic for each key type. */
@@ -76,11 +66,7 @@ export const onFindCoordinator = handler({
     const { key, keyType, coordinatorKeys } = request
     // The topic is created before the keys are looked up, because every lookup needs the topic.
     const name = topicOf(keyType, context)
-    if (
-      name !== undefined &&
-      !services.metadata.image.topicsByName.has(name) &&
-      refusalOf(keyType, services) === null
-    ) {
+    if (name !== undefined && !services.metadata.image.topicsByName.has(name)) {
       await services.channel.autoCreate([name])
     }
     if (context.apiVersion < SEVERAL_KEYS_SINCE) return find(key, keyType, context, services)
@@ -98,11 +84,6 @@ async function find(key: string, keyType: number, context: RequestContext, servi
     return noCoordinator(ErrorCode.INVALID_REQUEST, `coordinators of key type ${keyType} are not supported`)
   if (keyType === SHARE && !isCoordinatorKey(key))
     return noCoordinator(ErrorCode.INVALID_REQUEST, 'the key of a share partition has the form group:topicId:partition')
-  const refusal = refusalOf(keyType, services)
-  if (refusal !== null) {
-    services.transactionRefusals.tell(key, refusal)
-    return noCoordinator(ErrorCode.COORDINATOR_NOT_AVAILABLE, refusal)
-  }
   const coordinator = coordinatorOf(keyType, services)
   const leader = services.metadata.image.topicsByName.get(name)?.partitions[coordinator.partitionOf(key)]?.leader
   // This broker names itself as the coordinator only when it can serve the key. Otherwise this broker would refuse the
@@ -124,10 +105,6 @@ function topicOf(keyType: number, { apiVersion }: RequestContext): string | unde
 function coordinatorOf(keyType: number, { groups, transactions, shareState }: Needs) {
   if (keyType === SHARE) return shareState.coordinator
   return keyType === TRANSACTION ? transactions : groups
-}
-
-function refusalOf(keyType: number, { metadata }: Needs): string | null {
-  return keyType === TRANSACTION ? transactionsRefusal(metadata.image) : null
 }
 
 function noCoordinator(errorCode: number, why: string = errorMessage(errorCode)): Found {

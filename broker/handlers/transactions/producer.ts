@@ -8,7 +8,6 @@ import { addOffsetsToTxn } from '../../../protocol/messages/add-offsets-to-txn.t
 import { addPartitionsToTxn } from '../../../protocol/messages/add-partitions-to-txn.ts'
 import { endTxn } from '../../../protocol/messages/end-txn.ts'
 import { initProducerId } from '../../../protocol/messages/init-producer-id.ts'
-import { transactionsRefusal } from '../../../replication/controller/features/features.ts'
 import { isInternalTopic } from '../../partitions/partitions.ts'
 import { nextProducerOf } from '../../transactions/decide.ts'
 import { addPartitions } from '../../transactions/writes/add-partitions.ts'
@@ -17,10 +16,7 @@ import { handler } from '../base/handler.ts'
 import type { Services } from '../base/services.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = Pick<
-  Services,
-  'metadata' | 'producerIds' | 'transactions' | 'transactionRefusals' | 'config' | 'channel' | 'groups'
->
+type Needs = Pick<Services, 'metadata' | 'producerIds' | 'transactions' | 'config' | 'channel' | 'groups'>
 
 const NO_PRODUCER = -1
 const INIT_FENCED_SINCE = 4
@@ -50,11 +46,6 @@ export const onInitProducerId = handler({
     if (transactionalId === null) {
       const fresh = await services.producerIds.next()
       return fresh.errorCode === ErrorCode.NONE ? { ...fresh, producerEpoch: 0 } : refused(fresh.errorCode)
-    }
-    const refusal = transactionsRefusal(services.metadata.image)
-    if (refusal !== null) {
-      services.transactionRefusals.tell(transactionalId, refusal)
-      return refused(ErrorCode.COORDINATOR_NOT_AVAILABLE)
     }
     const expected = producerId === NO_PRODUCER ? null : { producerId, producerEpoch }
     const { errorCode, response } = await services.transactions.initProducer(transactionalId, { timeoutMs, expected })

@@ -157,7 +157,7 @@ export class LeaderLink {
 
   /** Asks the leader to answer the fetch that waits there, because newly added partitions would have to wait for its
    *  response. First waits briefly, in case more partitions are added, and then asks only if `isNeeded` still returns
-   *  true. Apache Kafka and older releases ignore the request, and answer after replica.fetch.wait.max.ms. */
+   *  true. Apache Kafka ignores the request, and answers after replica.fetch.wait.max.ms. */
   interruptSoon(isNeeded: () => boolean, attempt = 1): void {
     if (!this.#isWaiting || this.#interrupt !== null) return
     const waited = this.#o.clock.monotonicMs() - this.#interruptedMs

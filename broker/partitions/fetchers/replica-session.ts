@@ -69,7 +69,7 @@ export class ReplicaSession {
     return this.#asksToContinue
   }
 
-  /** True if the leader has agreed. Apache Kafka and older releases do not. */
+  /** True if the leader has agreed. Apache Kafka does not. */
   get isContinued(): boolean {
     return this.#isContinued
   }

@@ -38,7 +38,7 @@ export class SnapshotSchedule {
    *  limit. */
   #isNeeded = false
   #timer: Timer | null = null
-  /** A snapshot has to cover the last undelete or rename. Kafka or an older release would replay the deletion, and
+  /** A snapshot has to cover the last undelete or rename. Apache Kafka would replay the deletion, and
    *  delete the files. */
   #undeleteEnd: Offset = 0
 
@@ -105,11 +105,6 @@ export class SnapshotSchedule {
     } finally {
       this.#writing = null
     }
-  }
-
-  /** Whether an undelete may not be covered by a complete snapshot yet. */
-  get lacksUndelete(): boolean {
-    return this.#undeleteEnd > (this.#writing === null ? this.#endOffset : 0)
   }
 
   async #write(): Promise<void> {

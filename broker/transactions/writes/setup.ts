@@ -43,7 +43,6 @@ export interface TransactionOptions
 /** The parts that the request handlers use. */
 export interface TransactionServices {
   readonly transactions: TransactionCoordinator
-  readonly transactionRefusals: TransactionRefusals
   readonly verification: Verification
   readonly markerWriter: MarkerWriter
   readonly markerConnections: MarkerConnections
@@ -101,7 +100,7 @@ export function setUpTransactions(o: TransactionOptions): Transactions {
     openLink: linksFor('verification')
   })
   return {
-    services: { transactions, transactionRefusals, verification, markerWriter, markerConnections },
+    services: { transactions, verification, markerWriter, markerConnections },
     async close() {
       requests.close()
       await transactions.close()

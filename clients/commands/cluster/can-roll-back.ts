@@ -1,6 +1,6 @@
-// moldau cluster can-roll-back: the check before the nodes go back to an earlier release.
+// moldau cluster can-roll-back: the check before the nodes go back to the previous release.
 import { Argument, type Command } from 'commander'
-import { RELEASES, type Release } from '../../../broker/features/rollback/releases.ts'
+import { PREVIOUS_RELEASE } from '../../../protocol/previous-release.ts'
 import { checkRollback, type RollbackReport } from '../../operations/rollback-check.ts'
 import { type ConnectionFlags, type OutputFlags, withConnection, withOutput } from '../base/connection-flags.ts'
 import { type PatienceFlags, withImpatientRemote, withPatience } from '../base/findings.ts'
@@ -10,11 +10,11 @@ const INDENT = ' '.repeat('unchecked '.length)
 
 export function defineCanRollBack(cluster: Command): void {
   withPatience(withOutput(withConnection(cluster.command('can-roll-back'))))
-    .description('Exit with 0 if the cluster can safely go back to an earlier release, or list what to undo first.')
-    .addArgument(new Argument('<RELEASE>', 'the earlier release').choices(RELEASES))
-    .action(async (release: Release, _: unknown, command: Command) => {
+    .description('Exit with 0 if the cluster can safely go back to the previous release, or list what to undo first.')
+    .addArgument(new Argument('<RELEASE>', 'the previous release').choices([PREVIOUS_RELEASE]))
+    .action(async (_release: string, _flags: unknown, command: Command) => {
       const flags = command.optsWithGlobals<ConnectionFlags & OutputFlags & PatienceFlags>()
-      const report = await withImpatientRemote(flags, (remote, silenceMs) => checkRollback(remote, release, silenceMs))
+      const report = await withImpatientRemote(flags, checkRollback)
       if (!report.isSafe) process.exitCode = 1
       if (flags.output === 'json') printJson(report)
       else print(report)

@@ -9,8 +9,7 @@ import {
   type MirrorSettings
 } from '../../../protocol/calls/mirror-description.ts'
 import { MoldauError } from '../../../protocol/failure.ts'
-import { requireUpgraded } from '../../operations/mirror/old-nodes.ts'
-import { askAny, mirrorCluster } from '../../operations/mirror/requests.ts'
+import { askAny } from '../../operations/mirror/requests.ts'
 import { type MirrorStatus, partitionsOf } from '../../operations/mirror/status.ts'
 import { plural, sum } from '../../operations/quantities.ts'
 import { parseByteRate } from '../../operations/records/rate.ts'
@@ -171,7 +170,6 @@ async function update(name: string, flags: Flags, command: Command): Promise<voi
     command.error('error: nothing to change: give --topics, --rate, --config or another setting')
   const preview = await withTargetRemote(target, async (remote, ofTarget) => {
     const status = await mirrorNamed(remote, name)
-    if (flags.newSource) await requireUpgraded(mirrorCluster(remote), name, 'follow a new source')
     const movedTopics = flags.newSource ? movableTopics(status) : undefined
     warnOfPlainText(remote, ofTarget, properties)
     return await askAny(remote, { action: 'update', name, settings, properties, movedTopics })

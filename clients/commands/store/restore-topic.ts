@@ -38,7 +38,7 @@ export async function restoreAsNew(remote: Remote, flags: TopicFlags, options: T
   const effects = await forecast(remote, {
     name: as,
     recovered: recoveredIn(found),
-    groups: as === topic ? (found.groups ?? []) : [],
+    groups: as === topic ? found.groups : [],
     bounds: []
   })
   const preview = withVerdict({ ...found, effects }, await judgeRestore(remote, [found.topic]), flags.ignoreSpace)
@@ -47,7 +47,7 @@ export async function restoreAsNew(remote: Remote, flags: TopicFlags, options: T
   await confirm(flags, () => ({ lines: [], question: `Create ${printable(as)} in ${clusterText(remote, flags)}?` }))
   const report = await watched(null, watch => restoreTopic(remote, { ...options, atMs: preview.cutMs }, watch))
   if (isJson) return printJson({ isChanged: true, ...report })
-  const groups = as === topic ? (report.groups ?? []).map(each => each.groupId) : []
+  const groups = as === topic ? report.groups.map(each => each.groupId) : []
   printLine(printable(`restored ${topic} as ${as}`))
   if (groups.length > 0)
     note(printable(`these groups continue at their offsets in the snapshot: ${listed(groups, GROUPS_SHOWN)}`))

@@ -114,8 +114,6 @@ async function run(flags: Flags): Promise<void> {
     const found = await watched(null, watch => previewRestore(remote, options, watch))
     if (found.state === 'finished') return printFinished(found, isJson)
     const preview = withVerdict(found, await judgeRestore(remote, found.topics), flags.ignoreSpace)
-    if (flags.at !== undefined && preview.cutMs === undefined)
-      throw new MoldauError('ERR_UNSUPPORTED_VERSION', 'the broker does not know --at; upgrade it')
     if (!isJson) printPreview(preview)
     if (dryRun || preview.refusals.length > 0) return endWithoutChange(preview, isJson)
     const lines = preview.mode === 'take-over' ? [`no other cluster can write to ${preview.from} afterwards`] : []

@@ -111,7 +111,7 @@ function printReport({
   sizeInBytes,
   backedUpMs,
   cuts: snapshots,
-  uncovered = [],
+  uncovered,
   leftovers,
   problems,
   moreProblems

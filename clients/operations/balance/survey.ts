@@ -60,10 +60,10 @@ async function countersOf(remote: Requests): Promise<ReadonlyMap<BrokerId, Loads
   const ofBroker = async (id: BrokerId): Promise<[BrokerId, Loads]> => {
     const { traffic } = await remote.to(id, describeCluster, { includePlacement: true }, OF_ONE_BROKER)
     if (traffic === null) {
-      const advice = "replace or upgrade it, or use Kafka's reassign-partitions tool"
+      const advice = "replace it, or use Kafka's reassign-partitions tool"
       throw new MoldauError(
         'ERR_UNSUPPORTED_VERSION',
-        `broker ${id} runs Apache Kafka, or a moldau without this command; ${advice}`
+        `broker ${id} runs Apache Kafka, which lacks this command; ${advice}`
       )
     }
     return [id, new Map(traffic.map(each => [nameOf(each), { load: loadOf(each), bytesIn: each.bytesIn }]))]

@@ -7,7 +7,7 @@ import type { BrokerId, TimestampMs } from '../../../protocol/types.ts'
 import type { MetadataQuorum } from '../requests/quorum.ts'
 import type { Listener } from '../requests/what-answers.ts'
 
-/** The cluster as one broker sees it. `status` is empty from Apache Kafka, from older releases, and for a user without
+/** The cluster as one broker sees it. `status` is empty from Apache Kafka, and for a user without
  *  Describe on the cluster. */
 export interface View
   extends Pick<ResponseOf<typeof describeCluster>, 'clusterId' | 'controllerId' | 'brokers' | 'status'> {

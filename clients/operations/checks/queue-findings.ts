@@ -3,7 +3,7 @@
 import { groupedBy } from '../../../protocol/grouped.ts'
 import { isProgressGroup } from '../internal.ts'
 import { ageText, plural } from '../quantities.ts'
-import { type BrokerView, type ConfiguredQueue, ORDER, PAUSED } from '../queue-settings.ts'
+import type { ConfiguredQueue } from '../queue-settings.ts'
 import { commandText } from '../shell-command.ts'
 import type { Finding } from './finding.ts'
 
@@ -60,21 +60,6 @@ export function queueFindings(
       })
     )
   ]
-}
-
-/** The controller refuses an order or a pause while an older broker is registered, but one can join later. */
-export function ignoredSettings(group: string, views: readonly BrokerView[]): Finding[] {
-  const isSet = (name: string, value: string): boolean =>
-    views.some(({ settings }) => settings.get(name)?.value?.trim().toLowerCase() === value)
-  const states = [isSet(ORDER, 'key') && 'ordered by key', isSet(PAUSED, 'true') && 'paused'].filter(Boolean)
-  if (states.length === 0) return []
-  return views
-    .filter(({ settings }) => !settings.get(ORDER)?.value || !settings.get(PAUSED)?.value)
-    .map(({ nodeId }) => ({
-      level: 'problem',
-      text: `group ${group} is ${states.join(' and ')}, but broker ${nodeId} runs an older release, which ignores that in the partitions that it leads`,
-      advice: "upgrade that broker to moldau 0.5 or later, and stop the group's consumers until then"
-    }))
 }
 
 function paused(group: string, { isPaused, partitions }: ConfiguredQueue): Finding[] {

@@ -7,7 +7,7 @@ import { deadLetterTopicOf, expiredCount, offsetCount, pendingSpans } from '../d
 import { isExcused } from '../group-troubles/verdicts.ts'
 import { isProgressGroup } from '../internal.ts'
 import { plural } from '../quantities.ts'
-import { brokerViews, configuredQueue, ORDER, PAUSED } from '../queue-settings.ts'
+import { configuredQueue } from '../queue-settings.ts'
 import type { QueueStatus } from '../queue-status.ts'
 import { unlessDenied } from '../requests/denied.ts'
 import { groupNames } from '../requests/groups.ts'
@@ -16,7 +16,7 @@ import { shareOffsets } from '../requests/share-offsets.ts'
 import { type TopicInfo, topicsOf } from '../requests/topics.ts'
 import { commandText } from '../shell-command.ts'
 import { aboutGroup, type Finding } from './finding.ts'
-import { ignoredSettings, queueFindings } from './queue-findings.ts'
+import { queueFindings } from './queue-findings.ts'
 
 export async function checkQueues(remote: Remote): Promise<readonly Finding[]> {
   // Groups are listed only if the cluster has had any, because that needs a response from every broker.
@@ -32,7 +32,6 @@ export async function checkQueues(remote: Remote): Promise<readonly Finding[]> {
       ...(await unlessDenied(piledUp(remote, group, topics), []))
     ]
     const ofGroup = [
-      ...ignoredSettings(group, await unlessDenied(brokerViews(remote, group, [ORDER, PAUSED]), [])),
       ...unwritten(group, queue),
       ...(warnings.length > 0 && (await isExcused(remote, group)) ? [] : warnings)
     ]

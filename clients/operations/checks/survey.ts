@@ -112,7 +112,7 @@ async function viewOf(remote: Remote, id: BrokerId): Promise<View> {
   return { ...view, staticVoters: view.status.length > 0 || id < 0 ? [] : await staticVotersOf(remote, id) }
 }
 
-/** For brokers that send no status: Apache Kafka, and older releases. */
+/** For Apache Kafka, which sends no status. */
 async function staticVotersOf(remote: Remote, id: BrokerId): Promise<readonly BrokerId[]> {
   try {
     const client = { clientSoftwareName: 'moldau', clientSoftwareVersion: '0' }

@@ -1,4 +1,4 @@
-// Judges the groups of a coordinator that does not do so itself: Apache Kafka, or an older moldau. One look shows flaws
+// Judges the groups of an Apache Kafka coordinator, which does not do so itself. One look shows flaws
 // of the assignment and offsets that were deleted, but nothing that takes time to see.
 import { subscribedTopicsOf } from '../../../broker/groups/classic/subscription.ts'
 import { isOvertaken } from '../../../broker/groups/troubles/evidence.ts'

@@ -8,7 +8,6 @@ import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import type { Offset } from '../../../protocol/types.ts'
 import { mayPass } from '../requests/remote.ts'
 import { commandText } from '../shell-command.ts'
-import { checkUpgraded, upgradeWarnings } from './old-nodes.ts'
 import { judge, type Observation, type Quiet, risksOf, warningsOf } from './readiness.ts'
 import { type MirrorCluster, surveyMirrors } from './requests.ts'
 import { type MirrorStatus, partitionsOf, reportsOf, statusOf, type TopicStatus, withoutPromoted } from './status.ts'
@@ -98,8 +97,7 @@ function untilPromoted(run: Run): Promise<Omit<Promotion, 'status'>> {
       return null
     }
     if (findings === null) {
-      const warnings = [...warningsOf(status), ...upgradeWarnings(survey, status.mirror, isForced)]
-      findings = { risks: isForced ? risksOf(status) : [], warnings }
+      findings = { risks: isForced ? risksOf(status) : [], warnings: warningsOf(status) }
       await options.beforeOpening?.(findings, all.status)
     }
     if (options.signal?.aborted) throw new MoldauError('ERR_CLOSED', 'interrupted')
@@ -124,8 +122,7 @@ function isPromoted(
   return mirror.promotedMs >= 0 || (options.topics !== undefined && topics.every(each => each.isPromoted))
 }
 
-function checkTopics({ survey, status }: Observation, wanted: readonly string[]): void {
-  checkUpgraded(survey, status.mirror.name, 'promote single topics')
+function checkTopics({ status }: Observation, wanted: readonly string[]): void {
   const known = new Set(status.topics.map(each => each.name))
   const unknown = wanted.filter(each => !known.has(each))
   if (unknown.length > 0)

@@ -7,7 +7,6 @@ import type { BrokerId } from '../../../protocol/types.ts'
 import { pause } from '../../cluster/pause.ts'
 import { sum } from '../quantities.ts'
 import { mayPass, type Requests, ResponseError } from '../requests/remote.ts'
-import { requireUpgraded } from './old-nodes.ts'
 import { askBroker, mirrorCluster, surveyMirrors } from './requests.ts'
 import { type MirrorStatus, partitionsOf, statusOf, withoutPromoted } from './status.ts'
 import { troublesOf, troubleText } from './troubles.ts'
@@ -49,7 +48,6 @@ const NAMED_MAX = 2000
 
 /** What a change of leaders or the loss of a broker has interrupted is compared in a further pass. */
 export async function verifyMirror(remote: Remote, name: string, options: VerifyOptions = {}): Promise<Verification> {
-  await requireUpgraded(mirrorCluster(remote), name, 'compare a mirror with its source')
   const compared: Compared = new Map()
   let pass = await runPass(remote, name, options, compared)
   for (let fruitless = 0; pass.gaps.length > 0 && fruitless < PAUSES_MS.length;) {

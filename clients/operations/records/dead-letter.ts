@@ -34,7 +34,7 @@ export function deadLetterOf(record: LogRecord): DeadLetter | null {
   }
 }
 
-/** Empty for a queue's dead letter from Apache Kafka or from a release before 0.6.0. */
+/** Empty for a queue's dead letter that Apache Kafka or a release before 0.6.0 has written. */
 export function originalHeaders({ record }: DeadLetter): LogRecord['headers'] {
   return record.headers.filter(({ key }) => !key.startsWith(PREFIX) && key !== WORKER_ERROR_HEADER)
 }

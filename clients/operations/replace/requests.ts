@@ -14,7 +14,7 @@ export interface CopyRange {
   readonly next: readonly Offset[]
   /** If the staged topic is an earlier state of the present one: below these offsets, both have the same records. */
   readonly sharedEnds: readonly Offset[] | null
-  /** Set with `sharedEnds`, except by release 0.5.0. */
+  /** Set with `sharedEnds`, except in the progress that release 0.5.0 has stored. */
   readonly trim?: Trim
   /** The end offsets of the staged topic before the copy. */
   readonly bases: readonly Offset[]

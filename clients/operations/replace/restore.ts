@@ -33,7 +33,7 @@ export interface ReplacingOptions extends TopicRestoreOptions {
 }
 
 interface Origin {
-  readonly originalId: Uuid | undefined
+  readonly originalId: Uuid
   readonly cutMs?: TimestampMs
   /** Where the partitions end in the snapshot. */
   readonly ends: readonly Offset[]
@@ -64,7 +64,7 @@ export function stagingOf({
 
 /** As it is if no topic has the name. */
 export function recoveredIn(report: TopicRestoreReport): Recovered {
-  const { gaps = [], undecided = [], settings = {}, wasCompacted } = report
+  const { gaps, undecided, settings, wasCompacted } = report
   const { partitions } = report.topic
   const rangesUpTo = (end: 'endOffset' | 'expiredOffset') =>
     partitions.map(each => ({ partition: each.partition, from: each.startOffset, to: each[end] }))
@@ -77,7 +77,7 @@ export async function previewReplacement(
   options: ReplacingOptions,
   report: TopicRestoreReport
 ): Promise<ReplacementPreview> {
-  const { originalId, topic, groups = [], cutMs: sinceMs } = report
+  const { originalId, topic, groups, cutMs: sinceMs } = report
   const { present } = await new Requests(remote, { name: options.as }).inspect()
   const bounds = await boundsOfAll(remote, options.as, present?.partitionCount ?? 0)
   if (present?.topicId !== originalId && options.dropsUntil === null) await refuseRepetition(remote, report, bounds)
@@ -125,7 +125,7 @@ export async function restoreInPlace(outer: Remote, options: ReplacingOptions, w
   const stage = async (remote: Remote): Promise<Origin> => {
     const kept = await keptPart(remote, options)
     const request = { action: 'one-topic', ...stagingOf(options) } as const
-    const { originalId, cutMs, topic, groups = [] } = await storeJob(remote, request, watch)
+    const { originalId, cutMs, topic, groups } = await storeJob(remote, request, watch)
     await setAllOffsets(remote, groups)
     return { originalId, cutMs, ends: topic.partitions.map(each => each.endOffset), kept }
   }

@@ -62,7 +62,7 @@ export class Skips {
     return [...this.repeating].filter(each => each.type !== 'share' && each.isRunning)
   }
 
-  /** Brokers of 0.5.0 refuse both requests. */
+  /** A failure only makes groups repeat records, so it does not stop the replacement. */
   async beforeRename(): Promise<void> {
     const { requests, stagedId } = this.#o
     for (const each of [...this.repeating].filter(moved => moved.type === 'share')) {

@@ -35,7 +35,7 @@ export interface UndeleteForecast {
 export async function forecastUndelete(remote: Remote, wanted: Wanted): Promise<UndeleteForecast> {
   const { newName: name = wanted.name, replaces, keepsOrder } = wanted
   if (!replaces && !(name === wanted.name && (await isUnused(remote, name).catch(ignoreFailure)))) {
-    const { expired = [], notes } = await previewUndeletion(remote, wanted)
+    const { expired, notes } = await previewUndeletion(remote, wanted)
     return { effects: expired.map(expiredEffect), notes }
   }
   if (replaces && !wanted.ignoresSpace) await checkSpace(remote, name)
@@ -43,7 +43,7 @@ export async function forecastUndelete(remote: Remote, wanted: Wanted): Promise<
   if (staged !== null) return { effects: [], notes: [unfinishedNote(name)] }
   if (wanted.topicId === undefined) lastDeleted((await deletedTopics(remote)).filter(each => each.name === wanted.name))
   const preview = await previewUndeletion(remote, { ...wanted, newName: stagedName(name) })
-  const { ends, expired = [], settings, groups, notes } = preview
+  const { ends, expired, settings, groups, notes } = preview
   const partitions = ends.map((to, partition) => ({ partition, from: 0, to }))
   const recovered: Recovered = {
     source: 'deleted',

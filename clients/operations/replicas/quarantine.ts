@@ -147,11 +147,8 @@ async function ask(remote: Requests, broker: BrokerId, request: Request): Promis
   throwIfError(errorCode, what, errorMessage, lackedOperation(request, errorCode))
   const [result] = response.quarantineResponse
   if (result === undefined) {
-    const advice = "read its directories named *.cut*-stray with 'moldau dump' on that machine"
-    throw new MoldauError(
-      'ERR_UNSUPPORTED_VERSION',
-      `broker ${broker} runs Apache Kafka, or moldau 0.5.0 or older; ${advice}`
-    )
+    const advice = "if moldau has left directories named *.cut*-stray, read them with 'moldau dump' on that machine"
+    throw new MoldauError('ERR_UNSUPPORTED_VERSION', `broker ${broker} runs Apache Kafka; ${advice}`)
   }
   if (request.action === 'list' || result.failures.length === 0) return result
   throw new MoldauError('ERR_REQUEST_FAILED', `broker ${broker}: ${result.failures[0]}`)

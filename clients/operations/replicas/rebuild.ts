@@ -71,5 +71,5 @@ async function ask(remote: Requests, { topic, partition, broker }: ReplicaPlace,
   if (state?.refusal) throw new MoldauError('ERR_REQUEST_FAILED', `${what}: ${state.refusal}`)
   if (state !== undefined) return state
   const advice = "move the replica to another broker with 'moldau topic move'"
-  throw new MoldauError('ERR_UNSUPPORTED_VERSION', `${what}: the broker is Apache Kafka or older than 0.5.0; ${advice}`)
+  throw new MoldauError('ERR_UNSUPPORTED_VERSION', `${what}: the broker runs Apache Kafka; ${advice}`)
 }

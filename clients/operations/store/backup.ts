@@ -24,7 +24,7 @@ export function takeSnapshot(
   const beganMs = clock.monotonicMs()
   let noteAtMs = FIRST_NOTE_MS
   const onProgress = (waitsFor: string): void => {
-    // Brokers up to 0.5.0 report nothing.
+    // A job that has just begun names nothing.
     const text = `waiting for ${waitsFor || 'the brokers'}`
     const waitedMs = clock.monotonicMs() - beganMs
     const late = `the snapshot is not complete after ${ageText(waitedMs)}, and is ${text}`

@@ -70,7 +70,7 @@ export async function restoreTopic(
   const led = () => endsOnceLed(remote, restoredPartitions([report.topic]), watch)
   // Running groups need their offsets before the topic can be read. But lost objects may lower its end.
   const ends = options.acceptsLosses ? await led() : NO_ENDS
-  const groups = options.as === options.topic ? (report.groups ?? []) : []
+  const groups = options.as === options.topic ? report.groups : []
   const failures = await severalAtOnce(GROUPS_AT_ONCE, groups, group => trySetOffsets(remote, group, ends))
   await led()
   return { ...report, notes: [...report.notes, ...failures.flat()] }

@@ -15,7 +15,7 @@ import type { Broker, MetadataImage } from '../../metadata/image.ts'
 import { isPromoted, mirrorsOf } from '../../metadata/mirror-state.ts'
 import { kafkaJoinRefusal } from '../../metadata/own-features.ts'
 import { directoryOf, isDirectoryOnline, NO_LEADER } from '../../metadata/partition.ts'
-import { hasMark, isOfOldRelease, KNOWS_MIRRORS, runsKafka } from '../../metadata/programs.ts'
+import { isOfOldRelease, runsKafka } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { droppedForKafka, raisedMinIsr } from '../activation.ts'
 import {
@@ -33,7 +33,7 @@ import { uncleanReturnRecords } from '../deletions/soft-deleted-entries.ts'
 import { isrAfterDeparture } from '../elections/isr-departure.ts'
 import { featureRefusal } from '../features/features.ts'
 import { decideSickReplicas } from '../health/sick-replicas.ts'
-import { KNOWS_TIERING, tieredTopics } from '../object-store/tiering-checks.ts'
+import { tieredTopics } from '../object-store/tiering-checks.ts'
 import type { GrowthReport } from '../partitions/added-replicas.ts'
 import { changeAllPartitions } from '../partitions/all-partitions.ts'
 
@@ -153,14 +153,15 @@ function registrationRefusal(
     const misfit = featureRefusal(name, level, range && [range.minSupportedVersion, range.maxSupportedVersion])
     if (misfit) return refused(ErrorCode.UNSUPPORTED_VERSION, misfit)
   }
-  const ofKafka = runsKafka(request) ? kafkaJoinRefusal(image, request.brokerId) : null
+  if (!runsKafka(request)) return null
+  const ofKafka = kafkaJoinRefusal(image, request.brokerId)
   if (ofKafka !== null) return refused(ErrorCode.UNSUPPORTED_VERSION, ofKafka)
-  if (!hasMark(request, KNOWS_TIERING) && tieredTopics(image).length > 0)
+  if (tieredTopics(image).length > 0)
     return refused(
       ErrorCode.UNSUPPORTED_VERSION,
       'The cluster has tiered topics, and the broker has no tiered storage.'
     )
-  if (!hasMark(request, KNOWS_MIRRORS) && !mirrorsOf(image).every(isPromoted))
+  if (!mirrorsOf(image).every(isPromoted))
     return refused(
       ErrorCode.UNSUPPORTED_VERSION,
       'The cluster has a mirror, and the broker would accept writes to its topics.'

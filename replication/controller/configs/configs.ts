@@ -7,7 +7,7 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { configResourceKey } from '../../metadata/delta.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
 import { chosenOneEntry, MIN_ISR } from '../../metadata/min-isr.ts'
-import { ownSettingRefusal, queueSettingRefusal } from '../../metadata/own-features.ts'
+import { deliveryLimitRefusal, ownSettingRefusal } from '../../metadata/own-features.ts'
 import { kafkaNodes } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { CLUSTER_ID } from '../activation.ts'
@@ -16,7 +16,6 @@ import { protectionSettingRefusal } from '../deletions/soft-deleted-entries.ts'
 import { clearOutdatedElr } from '../elections/lowered-min-isr.ts'
 import { emptiedRemoteLogs } from '../object-store/store-state.ts'
 import { isTiered, tieredBrokerRefusal, tieredTopicRefusal } from '../object-store/tiering-checks.ts'
-import { schemaChecksRefusal } from './schema-checks.ts'
 
 /** AlterConfigOp.OpType */
 export const ConfigOperation = { SET: 0, DELETE: 1, APPEND: 2, SUBTRACT: 3 } as const
@@ -118,11 +117,10 @@ function changeOne(
     minIsrRefusal(image, resourceType, resourceName, changes) ??
     clusterIdRefusal(resourceType, changes) ??
     ownSettingRefusal(image, resourceType, changes, rules.voters) ??
-    (resourceType === ResourceType.GROUP ? queueSettingRefusal(image, changes, rules) : null) ??
+    (resourceType === ResourceType.GROUP ? deliveryLimitRefusal(image, changes, rules) : null) ??
     (resourceType === ResourceType.BROKER ? tieredBrokerRefusal(image, resourceName, all) : null) ??
     (resourceType === ResourceType.TOPIC
-      ? (schemaChecksRefusal(image, changes) ??
-        protectionSettingRefusal(image, changes, rules.voters) ??
+      ? (protectionSettingRefusal(image, changes, rules.voters) ??
         tieredTopicRefusal(image, resourceName, all, rules.voters))
       : null)
   if (refusal !== null) return refused(ErrorCode.INVALID_CONFIG, refusal)

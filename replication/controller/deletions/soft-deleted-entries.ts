@@ -5,7 +5,7 @@ import type { BrokerId, LeaderEpoch, Uuid } from '../../../protocol/types.ts'
 import { splitValue, UNDELETE_STATE } from '../../metadata/feature-state.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
 import type { Topic } from '../../metadata/partition.ts'
-import { KEEPS_TOPICS, kafkaNodeRefusal, nodeWithout, REPLACES_TOPICS } from '../../metadata/programs.ts'
+import { kafkaNodeRefusal } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { nameReusedEntry, PAUSED_READS, stagingResource, takeoverEntry } from '../../metadata/replacements.ts'
 import {
@@ -43,14 +43,8 @@ export function protectionSettingRefusal(
   changes: ReadonlyMap<string, string | null>,
   voters: readonly BrokerId[]
 ): string | null {
-  const refusal = changes.get(PROTECTION) ? softDeletionRefusal(image, voters) : null
+  const refusal = changes.get(PROTECTION) ? kafkaNodeRefusal(image, voters) : null
   return refusal && `${PROTECTION}: ${refusal}`
-}
-
-/** Why this cluster can neither keep nor undelete a topic now, or null. */
-export function softDeletionRefusal(image: MetadataImage, voters: readonly BrokerId[]): string | null {
-  const old = nodeWithout(KEEPS_TOPICS, image, voters)
-  return kafkaNodeRefusal(image, voters) ?? (old && `${old} runs an older release; upgrade it, or unregister it`)
 }
 
 /** For the batch that removes these topics. With a `softDeletion` of null, none of them is kept. */
@@ -60,7 +54,7 @@ export function softDeletionRecords(
   softDeletion: SoftDeletion | null,
   voters: readonly BrokerId[]
 ): MetadataRecord[] {
-  if (softDeletion === null || softDeletionRefusal(image, voters) !== null)
+  if (softDeletion === null || kafkaNodeRefusal(image, voters) !== null)
     return topics.flatMap(each => droppingRecords(image, each.topicId))
   const { topicsMax, ...deletion } = softDeletion
   let count = 0
@@ -104,14 +98,13 @@ export function reusedNameRecords(image: MetadataImage, topics: readonly Topic[]
 }
 
 /** For the batch that gives a topic with records a name under which clients may have used another topic. All its
- *  partitions must begin `leaderEpoch`. None while a node would not end the pause. */
+ *  partitions must begin `leaderEpoch`. */
 export function takeoverRecords(
   image: MetadataImage,
   { topicId, name }: Pick<Topic, 'topicId' | 'name'>,
-  leaderEpoch: LeaderEpoch,
-  voters: readonly BrokerId[]
+  leaderEpoch: LeaderEpoch
 ): MetadataRecord[] {
-  if (isStagedName(name) || nodeWithout(REPLACES_TOPICS, image, voters) !== null) return []
+  if (isStagedName(name)) return []
   return [
     takeoverEntry(topicId).record(image, leaderEpoch),
     UNDELETE_STATE.record(image, PAUSED_READS, topicId, String(leaderEpoch))

@@ -12,7 +12,7 @@ export interface LogEnd {
   readonly lastEpoch: LeaderEpoch
   /** UNREADABLE if the broker has no log that it could lead with. */
   readonly endOffset: Offset
-  /** Apache Kafka and releases up to 0.4.0 report none. */
+  /** Apache Kafka reports none. */
   readonly details?: LogDetails | undefined
 }
 
@@ -45,7 +45,7 @@ export function bestFirst(image: MetadataImage, partition: Partition, answers: A
     const log = logOf(image, partition, answers, id)
     return { id, rank: rankOf(log), lastEpoch: log?.lastEpoch ?? -1, endOffset: log?.endOffset ?? -1 }
   })
-  // Apache Kafka and older releases tell only the end offset.
+  // Apache Kafka tells only the end offset.
   const hasEpochs = logs.every(each => each.rank !== Rank.HAS_RECORDS || each.lastEpoch >= 0)
   logs.sort(
     (a, b) =>

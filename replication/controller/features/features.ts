@@ -25,10 +25,7 @@ export const LEVEL_WITH_SCRAM = 11
 export const LEVEL_WITH_TOKENS = 14
 export const LEVEL_WITH_CONTROLLERS = 15
 export const TRANSACTION_VERSION = 'transaction.version'
-/** The highest metadata.version of Apache Kafka 3, which has transactions but no transaction.version. Every release of
- *  moldau supports a higher one. */
-const LEVEL_OF_KAFKA_3 = 21
-/** A release of moldau that does not support this metadata.version has none of the LATER_FEATURES. */
+/** A voter of Apache Kafka that does not support this metadata.version may lack the LATER_FEATURES. */
 const LEVEL_OF_LATER_FEATURES = 33
 const LATER_FEATURES = [TRANSACTION_VERSION, 'group.version', 'share.version', 'streams.version']
 
@@ -78,18 +75,6 @@ export function initialFeatureRecords(): MetadataRecord[] {
   return FEATURES.filter(feature => feature.initial > 0).map(({ name, initial }) =>
     recordAt(METADATA_VERSION, 'FeatureLevelRecord', { name, featureLevel: initial })
   )
-}
-
-/** Returns the reason why the cluster cannot have transactions, or null. A broker whose release does not support
- *  transactions accepts no markers, and would deliver aborted records to consumers. */
-export function transactionsRefusal(image: MetadataImage): string | null {
-  for (const { brokerId, features } of image.brokers.values()) {
-    if (features.some(each => each.name === TRANSACTION_VERSION && each.maxSupportedVersion > 0)) continue
-    if (features.some(each => each.name === 'metadata.version' && each.maxSupportedVersion <= LEVEL_OF_KAFKA_3))
-      continue
-    return `broker ${brokerId} runs a version without transactions: upgrade it, or unregister it if it does not return`
-  }
-  return null
 }
 
 /** Adapts the bootstrap records of a new cluster to a voter that supports at most `metadataVersion`: lowers

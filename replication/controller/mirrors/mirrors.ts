@@ -27,7 +27,7 @@ import {
   topicResource,
   topicsAmong
 } from '../../metadata/mirror-state.ts'
-import { KNOWS_MIRRORS, kafkaNodeRefusal, nodeWithout } from '../../metadata/programs.ts'
+import { kafkaNodeRefusal } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { RECORDS_MAX, type Rules, recordFor } from '../decision.ts'
 import { protectionRefusal, type SoftDeletion, softDeletionRecords } from '../deletions/soft-deleted-entries.ts'
@@ -125,12 +125,10 @@ export function decideMirrorStep(image: MetadataImage, step: MirrorStep, rules: 
   }
 }
 
-/** Why the cluster cannot have a further mirror, or null. A node without mirrors would accept writes to their topics. */
+/** Why the cluster cannot have a further mirror, or null. A node of Apache Kafka would accept writes to their topics. */
 export function newMirrorRefusal(image: MetadataImage, voters: Rules['voters']): string | null {
-  const old = nodeWithout(KNOWS_MIRRORS, image, voters)
   return (
     kafkaNodeRefusal(image, voters) ??
-    (old && `${old} does not support mirrors; upgrade it first, or unregister it if it is gone`) ??
     (mirrorsOf(image).length < MIRRORS_MAX ? null : `a cluster can have ${MIRRORS_MAX} mirrors`)
   )
 }

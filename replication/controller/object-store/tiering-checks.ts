@@ -1,11 +1,11 @@
-// The checks of tiering that need the state of the cluster. A node that does not know tiering would take the local part
+// The checks of tiering that need the state of the cluster. A node of Apache Kafka would take the local part
 // of a log for all of it. The controller's own settings need not name the store, so the brokers' registrations tell
 // whether they have one.
 
 import { INTERNAL_TOPICS, ResourceType } from '../../../protocol/constants.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
-import { hasMark, KNOWS_BACKUP_SNAPSHOTS, mark, nodeWithout } from '../../metadata/programs.ts'
+import { hasMark, kafkaNodeRefusal, mark } from '../../metadata/programs.ts'
 
 type Settings = ReadonlyMap<string, string>
 
@@ -28,7 +28,6 @@ export interface TieringFacts {
 export function tieringMarks(facts?: TieringFacts): ReturnType<typeof mark>[] {
   return [
     KNOWS_TIERING,
-    KNOWS_BACKUP_SNAPSHOTS,
     ...(facts?.startsWithStore ? [NAMES_STORE] : []),
     ...(facts?.refusesTiering ? [REFUSES_TIERING] : [])
   ]
@@ -58,7 +57,7 @@ export function tieredTopicRefusal(
   const isInternal = INTERNAL_TOPICS.has(topic) || topic === '__remote_log_metadata'
   const refusal = isInternal
     ? 'an internal topic cannot be tiered'
-    : (oldNodeRefusal(image, voters) ?? storeRefusal(image, name => image.configs(ResourceType.BROKER, name)))
+    : (kafkaNodeRefusal(image, voters) ?? storeRefusal(image, name => image.configs(ResourceType.BROKER, name)))
   return refusal === null ? null : `${ENABLE}=true: ${refusal}`
 }
 
@@ -76,13 +75,6 @@ export function tieredBrokerRefusal(image: MetadataImage, resource: string, sett
   const after = (name: string): Settings => (name === resource ? settings : image.configs(ResourceType.BROKER, name))
   if (topic === undefined || storeRefusal(image, after) === null) return null
   return `${STORE} cannot be removed while topics are tiered, such as ${topic}`
-}
-
-/** Returns which node of the cluster does not know the store and its entries in the metadata log, or null. */
-export function oldNodeRefusal(image: MetadataImage, voters: readonly BrokerId[]): string | null {
-  const old = nodeWithout(KNOWS_TIERING, image, voters)
-  const advice = old?.startsWith('broker') ? ', or unregister it if it is gone' : ''
-  return old && `${old} has no tiered storage; upgrade it first${advice}`
 }
 
 function storeRefusal(image: MetadataImage, settingsOf: (resource: string) => Settings): string | null {

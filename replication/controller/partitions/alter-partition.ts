@@ -118,7 +118,7 @@ function refusalOf(
     rules.isKeptOutOfIsr(id) && partition.isr.length >= effectiveMinIsr(image, topic, partition, rules)
   const isEligible = (member: { readonly brokerId: BrokerId; readonly brokerEpoch: number }): boolean => {
     const broker = image.brokers.get(member.brokerId)
-    // A follower that has a full disk or is degraded must not join the in-sync set. Leaders of earlier releases do not
+    // A follower that has a full disk or is degraded must not join the in-sync set. Leaders that run Apache Kafka do not
     // know this rule, and propose any follower that has caught up.
     const isJoining = !partition.isr.includes(member.brokerId)
     if (isJoining && (isFull(member.brokerId) || isKeptOut(member.brokerId))) return false

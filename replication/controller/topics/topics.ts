@@ -20,7 +20,6 @@ import { kafkaNodes } from '../../metadata/programs.ts'
 import { type MetadataRecord, partitionRecordAt } from '../../metadata/records.ts'
 import { factorOfGoal, type ReplicationGoal, replicationGoals } from '../../metadata/replication-goals.ts'
 import { awaitedVoters } from '../activation.ts'
-import { schemaChecksRefusal } from '../configs/schema-checks.ts'
 import {
   type Decision,
   DONE,
@@ -123,7 +122,6 @@ function createOne(
     rules.configRefusal(ResourceType.TOPIC, topic.name, configs) ??
     ownSettingRefusal(image, ResourceType.TOPIC, configs, rules.voters) ??
     protectionSettingRefusal(image, configs, rules.voters) ??
-    schemaChecksRefusal(image, configs) ??
     tieredTopicRefusal(image, topic.name, configs, rules.voters)
   if (configRefusal !== null) return refused(ErrorCode.INVALID_CONFIG, configRefusal)
   const { factor, goal } = replicationOf(image, topic, rules)

@@ -8,7 +8,7 @@ import { UNDELETE_STATE } from '../../metadata/feature-state.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
 import { writingMirrorOf } from '../../metadata/mirror-state.ts'
 import { NO_LEADER, recordFieldsOf, type Topic } from '../../metadata/partition.ts'
-import { kafkaNodeRefusal, nodeWithout, REPLACES_TOPICS } from '../../metadata/programs.ts'
+import { kafkaNodeRefusal } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { PAUSED_WRITES, type PauseKind, pausesOf, RUN_ID, stagingResource } from '../../metadata/replacements.ts'
 import { type Decision, type Rules, recordFor } from '../decision.ts'
@@ -48,9 +48,8 @@ export interface Resume {
 
 /** Why no topic can be put in the place of this one, or null. */
 export function replacementRefusal(image: MetadataImage, name: string, voters: readonly BrokerId[]): string | null {
-  const old = nodeWithout(REPLACES_TOPICS, image, voters)
-  if (old !== null)
-    return kafkaNodeRefusal(image, voters) ?? `${old} runs an older release; upgrade it, or unregister it`
+  const ofKafka = kafkaNodeRefusal(image, voters)
+  if (ofKafka !== null) return ofKafka
   if (isStagedName(name)) return `${name} is the name of a staged topic`
   const present = image.topicsByName.get(name)
   if (present === undefined || INTERNAL_TOPICS.has(name)) return newNameRefusal(image, name)
@@ -95,7 +94,7 @@ function decideReplace(image: MetadataImage, staged: Topic, step: Replace, rules
   const { presentId, token, keeping } = step
   if (staged.partitions.some(each => each.leader === NO_LEADER))
     return refusedStep(`a partition of ${staged.name} has no leader`)
-  if (presentId === null) return takenStep(renamingRecords(image, staged, rules))
+  if (presentId === null) return takenStep(renamingRecords(image, staged))
   if (pausesOf(image, PAUSED_WRITES).get(presentId) !== token) return refusedStep('the pause of the writes has expired')
   const asReplaced = keeping && { ...keeping, isReplaced: true }
   const deletion = decideDeleteTopics(image, [{ name: null, topicId: presentId }], rules, undefined, asReplaced)
@@ -104,11 +103,11 @@ function decideReplace(image: MetadataImage, staged: Topic, step: Replace, rules
   return takenStep([
     ...deletion.records,
     UNDELETE_STATE.record(image, PAUSED_WRITES, presentId, null),
-    ...renamingRecords(image, staged, rules)
+    ...renamingRecords(image, staged)
   ])
 }
 
-function renamingRecords(image: MetadataImage, staged: Topic, { voters }: Rules): MetadataRecord[] {
+function renamingRecords(image: MetadataImage, staged: Topic): MetadataRecord[] {
   const { topicId, partitions } = staged
   const name = finalName(staged.name)
   // Clients ignore a leader whose epoch is below one that they know for the name.
@@ -119,7 +118,7 @@ function renamingRecords(image: MetadataImage, staged: Topic, { voters }: Rules)
   const settings = [...image.configs(ResourceType.TOPIC, staged.name)]
   return [
     ...UNDELETE_STATE.removals(image, stagingResource(topicId)),
-    ...takeoverRecords(image, { topicId, name }, leaderEpoch, voters),
+    ...takeoverRecords(image, { topicId, name }, leaderEpoch),
     make('RemoveTopicRecord', { topicId }),
     make('TopicRecord', { name, topicId }),
     ...settings.map(([key, value]) => make('ConfigRecord', { ...resource, name: key, value })),

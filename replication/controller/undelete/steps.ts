@@ -4,6 +4,7 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import type { TimestampMs, Uuid } from '../../../protocol/types.ts'
 import { UNDELETE_STATE } from '../../metadata/feature-state.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
+import { kafkaNodeRefusal } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import {
   detailsResource,
@@ -17,7 +18,7 @@ import {
 } from '../../metadata/soft-deleted-topics.ts'
 import { storeDeletions } from '../../metadata/store-deletions.ts'
 import type { Decision, Rules } from '../decision.ts'
-import { droppingRecords, softDeletionRefusal } from '../deletions/soft-deleted-entries.ts'
+import { droppingRecords } from '../deletions/soft-deleted-entries.ts'
 import { storeDeletionRecords } from '../deletions/store-deletions.ts'
 import { decideReplacementStep, decideResume, type ReplacementStep, type Resume } from './replace.ts'
 import { decideUndelete, refusedStep, takenStep, type Undelete, type UndeleteOutcome } from './undelete.ts'
@@ -108,7 +109,7 @@ function decidePurge(
     ...droppingRecords(image, topicId),
     ...storeDeletionRecords(image, { topicId, name }, { isPurged: true })
   ])
-  if (softDeletionRefusal(image, rules.voters) === null) records.push(...purgeMarks(image, purged))
+  if (kafkaNodeRefusal(image, rules.voters) === null) records.push(...purgeMarks(image, purged))
   return takenStep(records)
 }
 

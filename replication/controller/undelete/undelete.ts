@@ -16,6 +16,7 @@ import {
   RECOVERING,
   recordFieldsOf
 } from '../../metadata/partition.ts'
+import { kafkaNodeRefusal } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { nameReusedEntry } from '../../metadata/replacements.ts'
 import { isUnassigned } from '../../metadata/replica-directory.ts'
@@ -29,7 +30,7 @@ import {
   uncleanEntry
 } from '../../metadata/soft-deleted-topics.ts'
 import { type Decision, defaultDirectory, isActive, type Rules, recordFor } from '../decision.ts'
-import { droppingRecords, softDeletionRefusal, takeoverRecords } from '../deletions/soft-deleted-entries.ts'
+import { droppingRecords, takeoverRecords } from '../deletions/soft-deleted-entries.ts'
 import { cancelledStoreDeletion } from '../deletions/store-deletions.ts'
 import { tieredTopicRefusal } from '../object-store/tiering-checks.ts'
 import { newPartition } from '../partitions/election.ts'
@@ -98,7 +99,7 @@ export function decideUndelete(
     )
   const details = softDeletedDetailsOf(image, topicId)
   const refusal =
-    softDeletionRefusal(image, rules.voters) ??
+    kafkaNodeRefusal(image, rules.voters) ??
     newNameRefusal(image, name) ??
     tieredTopicRefusal(image, name, new Map(details.settings), rules.voters)
   if (refusal !== null) return refusedStep(refusal)
@@ -124,7 +125,7 @@ export function decideUndelete(
   const isTakeover = name !== softDeleted.name || nameReusedEntry(topicId).read(image) !== null
   const records = [
     ...droppingRecords(image, topicId),
-    ...(isTakeover ? takeoverRecords(image, step, leaderEpoch, rules.voters) : []),
+    ...(isTakeover ? takeoverRecords(image, step, leaderEpoch) : []),
     ...ofStore,
     make('TopicRecord', { name, topicId }),
     ...Array.from(settings, ([key, value]) => make('ConfigRecord', { ...resource, name: key, value })),

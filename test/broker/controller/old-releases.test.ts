@@ -64,3 +64,15 @@ for (const [kind, features] of Object.entries(OLD_FEATURES)) {
     await next.stop()
   })
 }
+
+test('a node registers with every mark that 0.7.0 reads', async t => {
+  const life = await new Node().start()
+  const missing = ({ features }: { features: readonly { name: string }[] }, marks: string) =>
+    marks.split(/\s+/).filter(mark => !features.some(each => each.name === `moldau.${mark}`))
+  const ofAll =
+    'keeps.topics knows.mirrors knows.tiering lists.queue.topics moves.mirrors orders.queues replaces.topics'
+  const ofBrokers = 'checks.schemas checks.stamps defers.starts finds.consumers knows.cuts knows.kafkajs rewinds.queues'
+  t.strictSame(missing(life.image.brokers.get(1)!, `${ofAll} ${ofBrokers}`), [])
+  t.strictSame(missing(life.image.controllers.get(1)!, `${ofAll} knows.health`), [])
+  await life.stop()
+})

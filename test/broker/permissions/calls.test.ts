@@ -1,4 +1,5 @@
 // Goes through the table of moldau's own calls. The caller has all permissions of a call, or all but one.
+
 import { test } from 'tap'
 import type { CallHandler } from '../../../broker/handlers/calls/call.ts'
 import { recordOnce } from '../../../broker/metrics/lag-recorder.ts'
@@ -6,6 +7,7 @@ import { RequestMetrics } from '../../../broker/metrics/traffic.ts'
 import { type ArgumentOf, BROKER_CALLS, type CallField } from '../../../protocol/calls/calls.ts'
 import type { StoreReports } from '../../../protocol/calls/store.ts'
 import { describeCluster } from '../../../protocol/messages/describe-cluster.ts'
+import { PREVIOUS_RELEASE } from '../../../protocol/previous-release.ts'
 import type { RequestDraft, ResponseOf } from '../../../protocol/schema.ts'
 import { securedCluster } from './fixture.ts'
 import type { Need } from './sample.ts'
@@ -123,7 +125,9 @@ const CASES: { readonly [Field in CallField]: readonly [Case<Field>, ...Case<Fie
     ofClaim('end', false, 'WRITE TOPIC'),
     { ...ofClaim('hold', false, 'ALTER CLUSTER'), value: [{ step: 'hold', isOfGroup: false, resource: '' }] }
   ],
-  rollbackTo: [{ value: '0.4.0', needs: [...LOOK, ...VERIFY], isServed: each => each.rollbackResponse.length > 0 }],
+  rollbackTo: [
+    { value: PREVIOUS_RELEASE, needs: [...LOOK, ...VERIFY], isServed: each => each.rollbackResponse.length > 0 }
+  ],
   schemaRequest: [
     {
       value: [{ method: 'GET', url: `/subjects/${NAME}-value/versions` }],

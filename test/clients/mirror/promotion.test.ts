@@ -61,14 +61,6 @@ test('a quiet source is promoted after the quiet time, and a repetition changes 
   t.equal(brokers.promotedMs, 2000)
 })
 
-test('beside a node of 0.3.0, only the whole mirror is promoted, with a warning', async t => {
-  const mirror = { ...MIRROR, settings: { ...MIRROR.settings, copiesSchemas: true } }
-  const mixed = () => new Brokers(() => ({ mirror, oldNode: 'controller 7' }))
-  await t.rejects(mixed().promote({ topics: ['orders'] }), /controller 7 runs 0.3.0, which cannot promote single/)
-  t.match((await mixed().promote()).warnings.join(), /cannot be reversed/)
-  t.match((await mixed().promote({ isForced: true })).warnings.join(), /may get the id of a lost one/)
-})
-
 test('an open transaction gets five times as long for its marker', async t => {
   const never = new Brokers(() => ({ partition: { openTransactions: 1 } }))
   const late = new Brokers((_, ms) => ({

@@ -1,9 +1,7 @@
 // Which states of a queue are reported, and how keys are shown.
 import { test } from 'tap'
-import { ignoredSettings, queueFindings } from '../../../clients/operations/checks/queue-findings.ts'
-import { ORDER, PAUSED } from '../../../clients/operations/queue-settings.ts'
+import { queueFindings } from '../../../clients/operations/checks/queue-findings.ts'
 import { type BlockedKey, keyText, type QueuePartition } from '../../../clients/operations/queue-status.ts'
-import type { RemoteSetting } from '../../../clients/operations/requests/configs.ts'
 import { shows } from '../../harness/shows.ts'
 
 const HOUR_MS = 3_600_000
@@ -43,18 +41,6 @@ test('a blocked key is reported after three failures', async t => {
     []
   )
   shows(t, findings({}, [key]), [{ text: /failed 3 times .* 9 jobs of key "a"$/ }])
-})
-
-test('a broker that does not know the order or the pause of a group is a problem', async t => {
-  const view = (nodeId: number, values: Record<string, string>) => ({
-    nodeId,
-    settings: new Map(Object.entries(values).map(([name, value]) => [name, { value } as RemoteSetting]))
-  })
-  const mixed = (order: string, paused: string) =>
-    ignoredSettings('mail', [view(1, {}), view(2, { [ORDER]: order, [PAUSED]: paused })])
-  t.strictSame(mixed('none', 'false'), [])
-  shows(t, mixed('key', 'false'), [{ level: 'problem', text: /is ordered by key, but broker 1 / }])
-  shows(t, mixed('none', 'true'), [{ text: /is paused, but broker 1 / }])
 })
 
 test('keys are escaped', async t => {

@@ -3,7 +3,6 @@ import { test } from 'tap'
 import type { QueueOptions } from '../../../clients/index.ts'
 import { applySeek, planSeek } from '../../../clients/operations/group-seek.ts'
 import { applyTrim, planTrim } from '../../../clients/operations/partitions/trim.ts'
-import { notDueBefore } from '../../../clients/operations/queue-seek.ts'
 import { leaderViews } from '../../../clients/operations/queue-status.ts'
 import { knownGroup } from '../../../clients/operations/requests/groups.ts'
 import { setShareOffsets, shareOffsets } from '../../../clients/operations/requests/share-offsets.ts'
@@ -132,14 +131,6 @@ test('all jobs are kept if the leader cannot list the delayed ones', t =>
     await work(stage, 502)
     t.match(String(await seek(stage)), /^queue mail keeps up to 252 unfinished jobs/)
     t.strictSame(await lagsOf(stage), [253])
-  }))
-
-test('delayed jobs are not kept alone on brokers that would forget their delays', t =>
-  withBroker('mail', async stage => {
-    await fill(stage, 'postponed stale fresh')
-    await work(stage, 1)
-    const [view] = await leaderViews(stage.remote, 'mail', [{ topic: 'mail', partition: 0 }])
-    t.equal(await notDueBefore(stage.remote, { ...view!, canKeepDelays: false }, 2, true), null)
   }))
 
 test('the command and the route, their dry runs, and --discard', async t => {

@@ -1,9 +1,11 @@
 // The programs that the interop tests build once and keep outside of the repository: test suites of clients in C, test
-// runners, and the releases of moldau. They are in the folder $MOLDAU_INTEROP_CACHE, or ~/.cache/moldau-interop. `npm run
+// runners, and the last release of moldau. They are in the folder $MOLDAU_INTEROP_CACHE, or ~/.cache/moldau-interop. `npm run
 // interop -- --build` builds what is missing, which takes some minutes.
+
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
+import { PREVIOUS_RELEASE } from '../../../protocol/previous-release.ts'
 import { cache, downloadProgram, JAVA_PROGRAM_NAMES, type JavaProgram } from '../../../scripts/kafka/downloads.ts'
 import { run } from '../../../scripts/kafka/process.ts'
 
@@ -67,7 +69,7 @@ export const RELEASES = {
 } as const
 export type Release = keyof typeof RELEASES
 /** The only release that may run in one cluster with this version. */
-export const NEWEST_RELEASE: Release = '0.7.0'
+export const NEWEST_RELEASE = PREVIOUS_RELEASE satisfies Release
 export const folderOf = (commit: string): string => join(cache, `moldau-${commit}`)
 export const programOf = (commit: string): string => join(folderOf(commit), 'build/bin/moldau.cjs')
 export const repository = resolve(import.meta.dirname, '../../../..')
@@ -162,13 +164,7 @@ const releaseStep = (commit: string): Step => ({
 })
 
 const STEPS = {
-  '0.1.0': releaseStep(RELEASES['0.1.0']),
-  '0.2.0': releaseStep(RELEASES['0.2.0']),
-  '0.3.0': releaseStep(RELEASES['0.3.0']),
-  '0.4.0': releaseStep(RELEASES['0.4.0']),
-  '0.5.0': releaseStep(RELEASES['0.5.0']),
-  '0.6.0': releaseStep(RELEASES['0.6.0']),
-  '0.7.0': releaseStep(RELEASES['0.7.0']),
+  [NEWEST_RELEASE]: releaseStep(RELEASES[NEWEST_RELEASE]),
   'schemas-npm': {
     done: schemaClients.npm,
     folder: dirname(schemaClients.npm),

@@ -1,7 +1,6 @@
 // The two builds that are compared, and the commands, HTTP routes and libraries of each.
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { isRelease } from '../../../broker/features/rollback/releases.ts'
 import { ServerProcess } from '../../../scripts/harness/server-process.ts'
 import { type Outcome, run } from '../../../scripts/kafka/process.ts'
 import { setFlags } from '../../../scripts/program.ts'
@@ -11,7 +10,7 @@ import { folderOf, NEWEST_RELEASE, RELEASES, repository } from '../frame/cache.t
 import { until } from '../frame/suite.ts'
 
 const CHOICE = process.env.MOLDAU_COMPARE || `${NEWEST_RELEASE},${repository}`
-/** Each is a release, or the folder of a built checkout. */
+/** Each is the last release, or the folder of a built checkout. */
 export const [EARLIER = '', LATER = repository] = CHOICE.split(',')
 
 export const SMALL_TOPICS = {
@@ -27,7 +26,7 @@ const SETTINGS = {
   'log.initial.task.delay.ms': 3_600_000
 }
 
-export const checkoutOf = (name: string): string => (isRelease(name) ? folderOf(RELEASES[name]) : name)
+export const checkoutOf = (name: string): string => (name === NEWEST_RELEASE ? folderOf(RELEASES[name]) : name)
 export const commandOf = (name: string): string => join(checkoutOf(name), 'build/bin/moldau.cjs')
 
 /** A broker process, and the clients of the same build. */

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { test } from 'tap'
-import type { RollbackReport } from '../../../clients/operations/rollback-check.ts'
+import { PREVIOUS_RELEASE } from '../../../protocol/previous-release.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { freePort, freePorts } from '../../harness/ports.ts'
 import { startMoldau } from '../../harness/processes.ts'
@@ -25,15 +25,6 @@ const broker = await Broker.start(directory, { settings: withStore(LONG_HISTORY,
 const { bootstrap } = broker
 const observer = new Observer()
 const { queue } = required('moldau/queue')
-
-async function refusedRollback(shell: Shell, release: string): Promise<RollbackReport> {
-  const line = `cluster can-roll-back ${release}`
-  const { out } = await retry(
-    () => shell.run(`${line} -o json`),
-    ({ code }) => code === 1
-  )
-  return observer.record(line, JSON.parse(out))
-}
 
 test('queue(): add, delays, order, backoff, attempts, dead letters, timeouts and isolation', async t => {
   await broker.ok('topic create jobs tasks -p 1')
@@ -80,7 +71,7 @@ test('queue(): add, delays, order, backoff, attempts, dead letters, timeouts and
     t.match(settings, each)
 })
 
-test('queues: pause, blocked keys, discarded jobs, excused groups and the rollback check', async t => {
+test('queues: pause, blocked keys, discarded jobs and excused groups', async t => {
   await broker.ok('produce tasks --key-separator :', 'a:reject\nb:hold\nb:blocked\n')
   await broker.ok('group configure office --order key --no-not-before --no-dead-letters')
   await broker.ok('config set group:office moldau.alerts.enable=false moldau.alerts.ignored.topics=rates')
@@ -110,8 +101,6 @@ test('queues: pause, blocked keys, discarded jobs, excused groups and the rollba
   await broker.ok('produce tasks', 'paused')
   await observer.json(broker, 'group describe office')
   await observer.http(broker, '/api/groups/office')
-  const { findings } = await refusedRollback(broker, '0.4.0')
-  t.ok(findings.some(each => each.level === 'blocker' && each.commands.join().includes('office')))
   t.equal(seen.length, 2)
   await broker.ok('group resume office')
   await eventuallyEquals(t, () => seen[2], 'paused')
@@ -186,7 +175,8 @@ test('three nodes: topic verify and rebuild, can-roll-back and quorum recover', 
   const verified = await retry(() => observer.json(first, 'topic verify orders --rate 100MB'))
   shows(t, verified, { records: 2, differences: [], isComplete: true })
   await observer.scrape(first)
-  shows(t, await refusedRollback(first, '0.3.0'), { release: '0.3.0', isSafe: false })
+  const rollback = await first.run(`cluster can-roll-back ${PREVIOUS_RELEASE} -o json`)
+  shows(t, observer.record('cluster can-roll-back', JSON.parse(rollback.out)), { release: PREVIOUS_RELEASE })
   await Promise.all(brokers.map(each => each.kill()))
   t.match(await first.ok(`quorum recover --dry-run --lost 2,3 --keep-min-isr ${nodes.flagsOf(1)}`), /\S/)
   await first.ok(`quorum recover --yes ${nodes.flagsOf(1)}`)

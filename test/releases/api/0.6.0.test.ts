@@ -291,7 +291,7 @@ test('undelete and restore: dry runs and --keep-order; store backup --timeout', 
   t.match(JSON.stringify(restore), 'an earlier topic of this name was deleted')
 })
 
-test('three nodes: quarantine and can-roll-back', async t => {
+test('three nodes: quarantine', async t => {
   const nodes = await clusterIn(t, temporaryDirectory(), { ...SMALL, 'moldau.disk.shared': true })
   const [first] = nodes
   await retry(() => first.ok('topic create orders -p 1 -r 3'))
@@ -304,8 +304,6 @@ test('three nodes: quarantine and can-roll-back', async t => {
   shows(t, observer.record('quarantine export', exported), [{ value: 'a' }, { value: 'b' }])
   await first.ok('quarantine remove orders --yes')
   t.strictSame(await first.json('quarantine list'), [])
-  // The exit status is not checked, because a later release may find blockers.
-  shows(t, JSON.parse((await first.run('cluster can-roll-back 0.5.0 -o json')).out), { release: '0.5.0' })
   for (const node of nodes) await observer.scrape(node)
 })
 

@@ -9,7 +9,7 @@ import {
   decideRegisterController,
   decideUnregisterController
 } from '../../../replication/controller/activation.ts'
-import { initialFeatureRecords, transactionsRefusal } from '../../../replication/controller/features/features.ts'
+import { initialFeatureRecords } from '../../../replication/controller/features/features.ts'
 import { decideUpdateFeatures } from '../../../replication/controller/features/update-features.ts'
 import { decideAlterPartitionReassignments } from '../../../replication/controller/partitions/reassignments.ts'
 import { decideAlterUsers } from '../../../replication/controller/security/scram-users.ts'
@@ -87,18 +87,6 @@ test('delegation tokens need a metadata version that has their records', async t
   }
   t.equal(await errorAt(13), ErrorCode.UNSUPPORTED_VERSION)
   t.equal(await errorAt(14), ErrorCode.POLICY_VIOLATION, 'the request reaches the controller, which refuses it here')
-})
-
-test('a broker without transaction.version prevents transactions, unless it is Apache Kafka 3', async t => {
-  const on = cluster([1])
-  const refusalUpTo = (maxSupportedVersion: number) => {
-    const features = [{ name: 'metadata.version', minSupportedVersion: 1, maxSupportedVersion }]
-    const record = { ...on.image.brokers.get(1), features }
-    on.image.apply({ type: 'RegisterBrokerRecord', version: 4, record } as never)
-    return transactionsRefusal(on.image)
-  }
-  t.match(refusalUpTo(30), /^broker 1 runs a version without transactions/)
-  t.equal(refusalUpTo(21), null)
 })
 
 test('a running cluster gets a newer metadata version once every broker and controller supports it', async t => {

@@ -9,7 +9,7 @@ import { decideCreateTopics } from '../../../replication/controller/topics/topic
 import { MIRROR_STATE } from '../../../replication/metadata/feature-state.ts'
 import { OF_MIRRORS } from '../../../replication/metadata/mirror-state.ts'
 import { ownFeaturesInUse } from '../../../replication/metadata/own-features.ts'
-import { ORDERS_QUEUES, WIDENS_DELIVERY_LIMITS } from '../../../replication/metadata/programs.ts'
+import { WIDENS_DELIVERY_LIMITS } from '../../../replication/metadata/programs.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { storeEntry } from '../../../replication/metadata/store-state.ts'
 import { type ControllerState, KAFKA_FEATURES, restartAs, run, withTopic } from './cluster.ts'
@@ -55,23 +55,6 @@ test('settings of topics and groups that Kafka would drop are refused until its 
   t.equal(alter(on, BROKER, '', 'moldau.sendfile', 'false'), null)
   restartAs(on, 2, controllerFeatures(true))
   t.equal(alter(on, GROUP, 'jobs', BACKOFF, '5'), null)
-})
-
-test('a queue cannot be ordered or paused while a node runs an older release', async t => {
-  const on = withTopic([1, 2], [1])
-  const features = controllerFeatures(true)
-  restartAs(on, 1, features)
-  restartAs(
-    on,
-    2,
-    features.filter(each => each.name !== ORDERS_QUEUES.name)
-  )
-  t.match(alter(on, GROUP, 'jobs', 'moldau.share.order', 'key'), /broker 2 runs an older release/)
-  t.match(alter(on, GROUP, 'jobs', 'moldau.share.paused', ' TRUE'), /broker 2 runs an older release/)
-  t.equal(alter(on, GROUP, 'jobs', 'moldau.share.order', 'none'), null)
-  t.equal(alter(on, GROUP, 'jobs', 'moldau.share.paused', null), null)
-  restartAs(on, 2, features)
-  t.equal(alter(on, GROUP, 'jobs', 'moldau.share.order', 'key'), null)
 })
 
 test("a delivery limit beyond Kafka's bounds needs this release on every node", async t => {

@@ -2,7 +2,6 @@
 import { test } from 'tap'
 import { stagedName } from '../../../protocol/calls/replacement.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
-import { controllerFeatures } from '../../../replication/controller/activation.ts'
 import { recordFor } from '../../../replication/controller/decision.ts'
 import { decideUndeleteStep, type UndeleteStep } from '../../../replication/controller/undelete/steps.ts'
 import { NO_LEADER, recordFieldsOf } from '../../../replication/metadata/partition.ts'
@@ -17,7 +16,6 @@ const stagedId = 'stagedAAAAAAAAAAAAAAAA'
 function paused(leader = 1) {
   const on = withTopic([1, 2, 3], [1, 2, 3])
   const { image } = on
-  for (const [id, broker] of image.brokers) image.brokers.set(id, { ...broker, features: controllerFeatures(true) })
   const make = recordFor(image)
   const presentId = image.topicsByName.get('a')!.topicId
   image.apply(make('TopicRecord', { name: stagedName('a'), topicId: stagedId }))

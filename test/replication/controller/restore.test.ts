@@ -6,7 +6,7 @@ import { tieringMarks } from '../../../replication/controller/object-store/tieri
 import { decideRestoreStep, type RestoreStep } from '../../../replication/controller/restore.ts'
 import { replicationGoals } from '../../../replication/metadata/replication-goals.ts'
 import { restoreOf, storeEntry } from '../../../replication/metadata/store-state.ts'
-import { cluster, run } from './cluster.ts'
+import { cluster, KAFKA_FEATURES, run } from './cluster.ts'
 
 const BEGIN = {
   kind: 'begin',
@@ -22,9 +22,9 @@ const TOPIC = {
 }
 const OTHER_ID = 'cHJpY2VzcHJpY2VzcHJpYw'
 
-function empty(knowsTiering = true) {
+function empty(features = tieringMarks()) {
   const on = cluster([1])
-  if (knowsTiering) on.image.brokers.set(1, { ...on.image.brokers.get(1)!, features: tieringMarks() })
+  on.image.brokers.set(1, { ...on.image.brokers.get(1)!, features })
   return { image: on.image, take: (step: RestoreStep) => run(on, decideRestoreStep(on.image, step, on.rules)).join() }
 }
 
@@ -86,8 +86,8 @@ test('users and quotas of the cluster stay', t => {
   t.end()
 })
 
-test('a restore needs nodes that know it, and a cluster without transactional ids', t => {
-  t.match(empty(false).take(BEGIN), /broker 1 has no tiered storage; upgrade it first/)
+test('a restore needs a cluster without Kafka nodes and without transactional ids', t => {
+  t.match(empty(KAFKA_FEATURES).take(BEGIN), /node 1 runs Apache Kafka/)
   const { image, take } = empty()
   image.topicsByName.set(TRANSACTION_STATE, { name: TRANSACTION_STATE, topicId: OTHER_ID, partitions: [] })
   image.nextProducerId = 1000

@@ -1,4 +1,4 @@
-// A topic can be tiered only while every node knows tiering and every broker has a store.
+// A topic can be tiered only while no node runs Apache Kafka and every broker has a store.
 import { test } from 'tap'
 import { decideIncrementalAlterConfigs } from '../../../replication/controller/configs/configs.ts'
 import {
@@ -28,11 +28,10 @@ function twoBrokers() {
   }
 }
 
-test('tiering needs brokers that know it, allow it and have a store', async t => {
+test('tiering needs brokers that allow it and have a store', async t => {
   t.equal(withTopic([1], [1], ON).image.topicsByName.size, 0)
   const { topic, brokers, restart } = twoBrokers()
   restart(1, WITH_STORE)
-  t.match(topic(ON), /broker 2 has no tiered storage; upgrade it first/)
   restart(2, { ...WITH_STORE, refusesTiering: true })
   t.match(topic(ON), /broker 2 has remote\.log\.storage\.system\.enable=false/)
   restart(2)
@@ -44,14 +43,14 @@ test('tiering needs brokers that know it, allow it and have a store', async t =>
   t.equal(brokers({ 'moldau.remote.store': null }), null)
 })
 
-test('an old voter and an internal topic prevent tiering', async t => {
+test('a voter of Kafka and an internal topic prevent tiering', async t => {
   const { image, restart } = twoBrokers()
   for (const id of [1, 2]) restart(id, WITH_STORE)
   const refusal = (name: string, voters: number[]) =>
     tieredTopicRefusal(image, name, new Map(Object.entries(ON)), voters)
   t.equal(refusal('a', [100]), null)
   image.controllers.set(100, { ...image.controllers.get(100)!, features: [] })
-  t.match(refusal('a', [100]), /controller 100 has no tiered storage/)
+  t.match(refusal('a', [100]), /node 100 runs Apache Kafka/)
   t.equal(refusal('a', [1]), null, 'a controller that has left the quorum does not count')
   t.match(refusal('__consumer_offsets', [1]), /an internal topic cannot be tiered/)
 })

@@ -1,7 +1,7 @@
 // When the controller keeps a deleted topic, and which replicas it trusts at an undelete.
 import { test } from 'tap'
 import { ZERO_UUID } from '../../../protocol/types.ts'
-import { controllerFeatures } from '../../../replication/controller/activation.ts'
+import { controllerFeatures, OWN_FEATURES } from '../../../replication/controller/activation.ts'
 import { decideDeleteTopics } from '../../../replication/controller/topics/topics.ts'
 import { decideUndeleteStep } from '../../../replication/controller/undelete/steps.ts'
 import { deltaBetween } from '../../../replication/metadata/difference.ts'
@@ -19,10 +19,10 @@ const KEEPING = {
   deletedBy: { principal: 'User:ä', host: '', clientId: '' }
 }
 
-function deleted(upgraded = [1, 2, 3], replicas = [1, 2, 3]) {
+function deleted(replicas = [1, 2, 3], features = controllerFeatures(true)) {
   const on = withTopic([1, 2, 3], replicas)
   const { image } = on
-  for (const id of upgraded) image.brokers.set(id, { ...image.brokers.get(id)!, features: controllerFeatures(true) })
+  image.brokers.set(3, { ...image.brokers.get(3)!, features })
   image.apply(STORE_STATE.record(image, OF_CLUSTER, 'owner', '{"sequence":1}'))
   const before = image.copy()
   const { topicId } = image.topicsByName.get('a')!
@@ -64,7 +64,7 @@ test('a replica on a removed broker moves to another one, if there is one', asyn
     [1, 2],
     [1, 2, 3]
   ]) {
-    const { on, image, report, undelete } = deleted([1, 2, 3], replicas)
+    const { on, image, report, undelete } = deleted(replicas)
     image.brokers.delete(2)
     t.equal(undelete([report(1, 5)]), null)
     shows(t, partition(on), { replicas: [1, 3], directories: [directoryOf(1), directoryOf(3)], isr: [1] })
@@ -90,7 +90,7 @@ test('a broker that may have lost records leads only if the loss is accepted, or
 })
 
 test('a single replica without files comes back empty, and a note says when that is normal', async t => {
-  const { on, image, topicId, report } = deleted([1, 2, 3], [1])
+  const { on, image, topicId, report } = deleted([1])
   const step = { kind: 'undelete', topicId, leaderEpoch: 0, name: 'a', acceptsLoss: false } as const
   t.strictSame(run(on, decideUndeleteStep(image, { ...step, reports: [report(1)] }, on.rules)), {
     refusal: null,
@@ -117,8 +117,9 @@ test('a purge reaches the store also when the topic is not soft-deleted any more
   t.equal(storeDeletionOf(image, topicId)?.isPurged, true)
 })
 
-test('nothing is kept beside an older release or Kafka', async t => {
-  t.strictSame(deleted([1, 2]).entries(), [])
+test('a topic is kept beside the registration of an old release, and not beside Kafka', async t => {
+  t.strictSame(deleted([1, 2, 3], OWN_FEATURES).entries(), deleted().entries())
+  t.strictSame(deleted([1, 2, 3], KAFKA_FEATURES).entries(), [])
   const { on, entries } = deleted()
   t.equal(restartAs(on, 3, KAFKA_FEATURES).errorCode, 0)
   t.strictSame(entries(), [])

@@ -87,7 +87,7 @@ export async function restoreTopic(
   const entries = await new Transfer(o, { source: store, own: store, job, acceptsLosses }).entriesOf(found, restored)
   await createTopic(o, job, restored, entries)
   await tiering.state.catchUp()
-  if (!metadata.image.topicsById.has(topicId)) refuse(['the active controller cannot restore a topic; upgrade it'])
+  if (!metadata.image.topicsById.has(topicId)) refuse(['the active controller has not created the topic'])
   o.logger.info({ topic: options.topic, as: name, cutMs: report.cutMs }, 'topic-restored')
   return report
 }

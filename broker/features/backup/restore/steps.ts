@@ -12,7 +12,7 @@ const ENTRIES_PER_STEP = 100
 export async function takeStep(o: BackupParts, job: Job, step: RestoreStep): Promise<readonly string[]> {
   job.check()
   const response = await o.channel.alterPartition(stepRequest(o, 'restoreStep', step))
-  return response.restoreRefusals ?? ['the active controller cannot restore; upgrade it']
+  return response.restoreRefusals ?? ['the active controller runs Apache Kafka, which cannot restore']
 }
 
 export async function createTopic(

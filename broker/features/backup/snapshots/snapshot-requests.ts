@@ -11,10 +11,6 @@ import type { BackupParts } from '../parts.ts'
 import { notNow, type SnapshotRequest, WAITS_FOR } from './steps.ts'
 
 const RESPONSE_MS = 5000
-/** A broker that reports what it waits for enforces its own deadlines. Those up to 0.5.0 do neither, and get these. */
-const UNREPORTED_STEP_MS = 30_000
-const UNREPORTED_TRANSFER_MS = 900_000
-const TRANSFERS: ReadonlySet<SnapshotRequest['kind']> = new Set(['take', 'check-copies', 'prepare', 'save'])
 
 type Parts = Pick<BackupParts, 'clock' | 'random' | 'openLink'>
 
@@ -32,8 +28,6 @@ export class SnapshotRequests {
     const { clock, random } = this.#o
     const jobId = random.uuid()
     const beganMs = clock.monotonicMs()
-    const limitMs = TRANSFERS.has(request.kind) ? UNREPORTED_TRANSFER_MS : UNREPORTED_STEP_MS
-    const waitsFor = WAITS_FOR[request.kind]
     while (!this.#isClosed) {
       const { failure, message, report } = await this.#send(brokerId, request, jobId)
       const waitedMs = clock.monotonicMs() - beganMs
@@ -43,9 +37,7 @@ export class SnapshotRequests {
         throw new MoldauError(isTimeout ? 'ERR_TIMEOUT' : 'ERR_REQUEST_FAILED', `broker ${brokerId}: ${message}`)
       }
       if (report !== undefined) return report as Result
-      if (message === '' && waitedMs >= limitMs)
-        throw new MoldauError('ERR_TIMEOUT', `broker ${brokerId}: waited ${limitMs} ms for ${waitsFor}`)
-      job.reached(message || waitsFor)
+      job.reached(message || WAITS_FOR[request.kind])
     }
     throw notNow('the broker is stopping')
   }

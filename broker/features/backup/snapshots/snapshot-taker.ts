@@ -185,8 +185,8 @@ export class SnapshotTaker {
         this.#checksCopies = false
       }
       for (let count = 0; count < preparations; count++) {
-        const prepared = await askAll<Prepared | null>({ kind: 'prepare' })
-        if (prepared.every(each => (each?.uploadMs ?? 0) < QUICK_PREPARATION_MS)) break
+        const prepared = await askAll<Prepared>({ kind: 'prepare' })
+        if (prepared.every(each => each.uploadMs < QUICK_PREPARATION_MS)) break
       }
       const takenMs = Math.floor(clock.nowMs())
       const leaderships = await this.#noteEnds(askAll)

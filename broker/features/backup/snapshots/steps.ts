@@ -40,7 +40,6 @@ export const WAITS_FOR: Readonly<Record<SnapshotRequest['kind'], string>> = {
   end: 'the end of the snapshot'
 }
 
-/** Brokers up to 0.5.0 respond with null instead. */
 export interface Prepared {
   readonly uploadMs: number
 }

@@ -115,7 +115,7 @@ export class Client {
     return this.compressedBytes / COMPRESSED_BYTES_PER_MS
   }
 
-  /** Apache Kafka and older releases would apply this broker's ACLs instead of the client's. */
+  /** Apache Kafka would apply this broker's ACLs instead of the client's. */
   canReach(brokerId: BrokerId): boolean {
     const { nodeId, authorizer } = this.broker
     if (this.#isClosed || brokerId < 0) return false

@@ -25,7 +25,7 @@ export class OtherBrokers {
     return others.filter(([, each]) => !each.fenced && !each.inControlledShutdown).map(([id]) => id)
   }
 
-  /** False beside a node of Apache Kafka or of an older release. */
+  /** False beside a node of Apache Kafka. */
   get allKnowKafkajs(): boolean {
     return this.live.every(id => knowsKafkajs(this.#broker, id))
   }

@@ -142,7 +142,7 @@ export class LostMembers {
     return this.#nowMs < this.#lossMs + RECOVERY_MS && this.#isKnownToAll
   }
 
-  /** Apache Kafka or an older release could coordinate a bystander without reporting it. */
+  /** Apache Kafka could coordinate a bystander without reporting it. */
   get #isKnownToAll(): boolean {
     const { brokers } = this.#broker.metadata.image
     return this.#others.live.every(id => hasMark(brokers.get(id)!, FINDS_CONSUMERS))

@@ -17,8 +17,6 @@ import { isInCluster, type Surroundings } from '../clients/surroundings.ts'
 
 /** Only forwarders get this code. No other Produce response has it. */
 export const OVERTAKEN = ErrorCode.FENCED_LEADER_EPOCH
-/** A forwarder of release 0.4.0 sends no stamps. */
-const UNKNOWN_BROKER = -1
 
 /** Each partition has one, so `writers` and `connections` exist only from a write until the next election. */
 interface Entry {
@@ -52,7 +50,7 @@ export class RecentWriters {
     const atMs = this.#broker.clock.monotonicMs()
     const admission = stamp ? admissionOf(writers, stamp, this.#senderOf(context, records), atMs) : 'append'
     if (admission !== 'append') return admission === 'overtaken' ? OVERTAKEN : ErrorCode.NOT_LEADER_OR_FOLLOWER
-    const brokerId = client?.isForwarded ? (stamp?.brokerId ?? UNKNOWN_BROKER) : this.#broker.nodeId
+    const brokerId = stamp?.brokerId ?? this.#broker.nodeId
     writers.lastWrites.set(brokerId, atMs)
     if (!client?.isForwarded) writers.newestConnectionMs = Math.max(writers.newestConnectionMs, connectedMs)
     if (client !== undefined && !entry.connections?.has(client)) {

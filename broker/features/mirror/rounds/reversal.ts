@@ -78,8 +78,7 @@ export async function reversalRefusal(
   origin: PromotedTopic | undefined
 ): Promise<string | null> {
   const { name, topicId, partitions } = topic
-  if (origin?.sourceTopicId !== topicId)
-    return 'the source has no mirror that has promoted a copy of it, or had a node of 0.3.0 then'
+  if (origin?.sourceTopicId !== topicId) return 'the source has no mirror that has promoted a copy of it'
   if (origin.ends === null) return 'its promotion was forced, or has aborted transactions'
   if (partitions.length !== origin.ends.length) return 'partitions were added here after its promotion'
   const ends = await ownEnds(

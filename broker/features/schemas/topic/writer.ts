@@ -119,7 +119,7 @@ export class TopicWriter {
     }
     if (errorCode === ErrorCode.INVALID_RECORD) {
       throw storeFailed(
-        `Broker ${nodeId} leads topic ${brokers.topic}, and has no registry: it runs Apache Kafka or an older moldau; replace it, or move the leader`
+        `Broker ${nodeId} leads topic ${brokers.topic}, and has no registry: it runs Apache Kafka; replace it, or move the leader`
       )
     }
     checkCode(errorCode, `topic ${brokers.topic}`, errorMessage)

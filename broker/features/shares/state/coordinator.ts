@@ -36,13 +36,6 @@ export class ShareCoordinator extends Coordinator<ShareStateShard> {
       : failure(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   }
 
-  /** The groups with pages in their stored state. Null while a shard is loading. */
-  pagedGroups(): string[] | null {
-    const shards = [...this.shards.values()]
-    if (shards.some(each => each.status === 'loading')) return null
-    return [...new Set(shards.flatMap(each => (each.status === 'active' ? each.pagedGroups() : [])))]
-  }
-
   async forgetTopics(topics: readonly { readonly topicId: Uuid }[]): Promise<void> {
     const topicIds = new Set(topics.map(({ topicId }) => topicId))
     for (const shard of [...this.shards.values()]) await shard.forgetTopics(topicIds)

@@ -53,11 +53,6 @@ export class ShareStateShard extends Shard<Change> {
     this.#states.release()
   }
 
-  pagedGroups(): string[] {
-    const states = Array.from(this.#states.ids(), id => this.#states.get(id))
-    return states.flatMap(state => (state?.pages?.length ? state.key.groupId : []))
-  }
-
   /** `id` is the coordinator key of `key`. */
   async run(id: string, key: SharePartitionKey, operation: Operation): Promise<OperationResult> {
     const decision = () => this.#decide(key, this.#states.get(id), operation)

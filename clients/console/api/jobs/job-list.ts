@@ -49,7 +49,6 @@ function stateOf({ state, cause, deliveryCount }: Range): Job['state'] {
   if (state === 'archiving') return 'awaiting dead letter'
   if (state !== 'delayed') return 'waiting'
   if (deliveryCount > 0) return 'backing off'
-  // A broker of an earlier release names no cause.
   return cause && cause !== 'header' ? 'postponed' : 'scheduled'
 }
 

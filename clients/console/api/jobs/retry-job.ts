@@ -13,7 +13,10 @@ export function retryJob(remote: Remote, group: string, job: JobPlace): Promise<
     const { errorCode } = result ?? response
     throwIfError(errorCode, `group ${group}, topic ${job.topic}`)
     if (result === undefined) {
-      throw new MoldauError('ERR_UNSUPPORTED_VERSION', `ending a backoff needs moldau 0.6 or later on broker ${leader}`)
+      throw new MoldauError(
+        'ERR_UNSUPPORTED_VERSION',
+        `ending a backoff needs moldau, and broker ${leader} runs Apache Kafka`
+      )
     }
     return { isChanged: result.isChanged }
   })

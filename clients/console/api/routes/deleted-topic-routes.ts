@@ -1,9 +1,8 @@
 // The routes under /api/deleted-topics.
 
 import { Type } from 'typebox'
-import { isFailure } from '../../../../protocol/failure.ts'
 import { deletedTopics } from '../../../operations/deleted-topics.ts'
-import { forecastUndelete, undeleteOrReplace } from '../../../operations/replace/undelete.ts'
+import { undeleteOrReplace } from '../../../operations/replace/undelete.ts'
 import { unlessFailure } from '../../../operations/requests/denied.ts'
 import { DeletedTopicList, Undeleted, Undeletion } from '../../contract/deleted-topics.ts'
 import { type Route, route } from './route.ts'
@@ -30,13 +29,7 @@ export const deletedTopicRoutes: readonly Route[] = [
     response: Undeleted,
     handle: async ({ params, body }, cluster) => {
       const wanted = { name: params.topic, topicId: body.topicId, newName: body.as, keepsExpired: body.keepExpired }
-      const remote = await cluster.remote()
-      // An older broker would ignore the field. The undelete reports other refusals itself.
-      if (body.keepExpired)
-        await forecastUndelete(remote, wanted).catch(error => {
-          if (!isFailure(error) || isFailure(error, 'ERR_UNSUPPORTED_VERSION')) throw error
-        })
-      const { name, notes } = await undeleteOrReplace(remote, wanted)
+      const { name, notes } = await undeleteOrReplace(await cluster.remote(), wanted)
       return { topic: name, notes: [...notes] }
     }
   })

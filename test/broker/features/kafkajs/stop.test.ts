@@ -1,6 +1,5 @@
 // A broker stops while kafkajs produces and consumes.
 
-import { createHash } from 'node:crypto'
 import net from 'node:net'
 import type { ISocketFactory } from 'kafkajs'
 import { test } from 'tap'
@@ -11,7 +10,6 @@ import { mayHaveProxy, type Route } from '../../../../broker/features/kafkajs/st
 import { StoppingBrokers } from '../../../../broker/features/kafkajs/stop/stopping-brokers.ts'
 import { PRODUCERS_UNTIL_MS } from '../../../../broker/features/kafkajs/stop/timeline.ts'
 import { Waits } from '../../../../broker/features/kafkajs/stop/waits.ts'
-import { expectRepeats, findProducer } from '../../../../protocol/cluster/kafkajs-messages.ts'
 import { CONSUMER_OFFSETS } from '../../../../protocol/constants.ts'
 import { findCoordinator } from '../../../../protocol/messages/find-coordinator.ts'
 import { metadata } from '../../../../protocol/messages/metadata.ts'
@@ -203,17 +201,12 @@ test('the part of a send that a quota holds back is stored', async t => {
   t.strictSame((await brokers.values('orders')).sort(), [...valuesOf('a'), 'large'])
 })
 
-test('an equal record with the next sequence number is stored, even if release 0.4.0 calls it a repeat', async t => {
+test('an equal record with the next sequence number is stored', async t => {
   const brokers = await Brokers.start(t)
   await brokers.create('equal', [[2, 3, 1]])
   const leader = await brokers.open(2)
   const at = (baseSequence: number) => ({ producerId: 7, baseSequence })
   await write(leader, 'equal', 'b', at(0))
-  const olderBroker = await brokers.open(2)
-  const digest = createHash('sha256').update('undefined;1;b1;0').digest('base64')
-  const batches = [{ topic: 'equal', partition: 0, digest, baseOffset: 0 }]
-  t.equal((await olderBroker.send(findProducer, 0, { clientId: 'unknown' })).isFound, true)
-  await olderBroker.send(expectRepeats, 0, { producerId: 7, batches })
   await write(leader, 'equal', 'b', at(1))
   t.strictSame(await brokers.values('equal'), ['b', 'b'])
 })
