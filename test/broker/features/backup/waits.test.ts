@@ -114,15 +114,11 @@ function slowJob(clock: TestClock, message: string) {
   }
 }
 
-test('only a broker that does not report what it waits for gets a fixed deadline', async t => {
+test('the taker of a snapshot leaves the deadline of a step to the other broker', async t => {
   const clock = new TestClock()
-  const ask = (kind: 'prepare' | 'ends', message: string) => {
-    const openLink = () => ({ send: slowJob(clock, message) }) as unknown as Link
-    return new SnapshotRequests({ clock, random: systemRandom, openLink }).ask(2, { kind, cutId: 'a' }, JOB)
-  }
-  await t.rejects(ask('ends', ''), { message: 'broker 2: waited 30000 ms for the log end offsets' })
-  await t.rejects(ask('prepare', ''), { message: 'broker 2: waited 900000 ms for the upload of segments' })
-  t.equal(await ask('prepare', 'the upload of segments'), 7)
+  const openLink = () => ({ send: slowJob(clock, 'the upload of segments') }) as unknown as Link
+  const requests = new SnapshotRequests({ clock, random: systemRandom, openLink })
+  t.equal(await requests.ask(2, { kind: 'prepare', cutId: 'a' }, JOB), 7)
 })
 
 test('store backup names what it waits for, in its notes and at its timeout', async t => {
