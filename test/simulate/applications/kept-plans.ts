@@ -261,6 +261,24 @@ export const KEPT_PLANS: Readonly<Record<string, Plan>> = {
       { do: 'send', topic: 'orders', count: 30 }
     ]
   },
+  'a consumer that never commits keeps its position in an added partition after its session has ended': {
+    seed: 1407615,
+    brokers: 1,
+    partitions: 1,
+    settings: {},
+    services: {
+      importer: { distanceMs: 40, producer: { topic: 'orders', everyMs: 1000 } },
+      billing: { consumer: { topics: ['orders'], commits: 'never' } }
+    },
+    steps: [
+      { do: 'start', service: 'importer', slot: 0 },
+      { do: 'start', service: 'billing', slot: 0 },
+      { do: 'wait', ms: 500 },
+      { do: 'add-partition', topic: 'orders' },
+      { do: 'wait', ms: 65_000 },
+      { do: 'cut', kind: 'one-way', service: 'billing', slot: 0, ms: 45_000 }
+    ]
+  },
   'the pauses of a quota do not count towards the stallTimeout of a replay': {
     seed: 1,
     brokers: 1,

@@ -11,7 +11,7 @@ import type { RunSettings } from '../settings.ts'
 import type { AssignedPartition } from './assigned-partition.ts'
 import type { Commits } from './commits.ts'
 import { InitialOffsets } from './initial-offsets.ts'
-import { isCommit, isProvisional, type Own, ownOf, type Sought, type Start, type Stored, startOf } from './start.ts'
+import { isLasting, type Own, ownOf, type Sought, type Start, type Stored, startOf } from './start.ts'
 import type { Shapes, Subscription } from './subscription.ts'
 
 interface Remembered {
@@ -144,7 +144,7 @@ export class Positions {
     this.initial.noteFetched([...stored.values()])
     const starts = new Map(stable.map(each => [each, this.#startOf(each, stored.get(each.key)!)]))
     const offsets = await this.#resolve(stable, each => starts.get(each)!.offset)
-    const isStored = ({ key }: AssignedPartition) => isCommit(stored.get(key)!) || isProvisional(stored.get(key)!)
+    const isStored = ({ key }: AssignedPartition) => isLasting(stored.get(key)!, this.initial.expectsCommit)
     // With `fromBeginning`, the next owner skips nothing without a commit.
     const uncommitted = [...offsets].filter(([each]) => !isStored(each) && !this.#isFromBeginning(each.topic))
     for (const [each, offset] of uncommitted) each.uncommittedStart = offset

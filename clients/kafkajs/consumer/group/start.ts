@@ -38,6 +38,11 @@ export const isProvisional = ({ offset, metadata }: Stored): boolean =>
 export const isCommit = (stored: Stored): boolean =>
   (stored.offset >= 0 || stored.offset === EARLIEST) && !isProvisional(stored)
 
+/** Whether the next owner will find this start. In a group without commits, the broker forgets the starts that it has
+ *  inferred when the members' sessions end. */
+export const isLasting = (stored: Stored, expectsCommit: boolean): boolean =>
+  isCommit(stored) || (isProvisional(stored) && (expectsCommit || stored.metadata !== INFERRED_START))
+
 export function startOf({ stored, own, fromBeginning, isNew, earlierEnd }: Facts): Start {
   assert((own?.offset ?? 0) >= 0 && (earlierEnd ?? 0) >= 0, 'a remembered position is an offset')
   const isOverridden = own?.despite !== undefined && (stored.offset === own.despite || stored.offset === EARLIEST)
