@@ -30,7 +30,7 @@ export async function storeFinished(
     ...ranges.map(({ from, to }) => ({ from, to, deliveryState: ACKNOWLEDGED, deliveryCount: 1 })),
     ...delayed.map(each => ({ ...each, deliveryState: AVAILABLE }))
   ].sort((a, b) => a.from - b.from)
-  return await persister.write(key, {
+  const result = await persister.write(key, {
     stateEpoch,
     leaderEpoch,
     startOffset,
@@ -38,6 +38,9 @@ export async function storeFinished(
     deliveryCompleteCount: Math.min(2 ** 31 - 1, Math.max(deliveryCompleteCount, count)),
     stateBatches: states.map(({ from, to, ...state }) => ({ firstOffset: from, lastOffset: to - 1, ...state }))
   })
+  // The summary had the leader epoch 0, and the leader of epoch 1 has loaded the state since.
+  if (result.errorCode === ErrorCode.FENCED_LEADER_EPOCH) return await storeFinished(persister, key, ranges, delayed)
+  return result
 }
 
 /** `leaderEpoch` is the stored one, so that no leader is fenced. A state in pages may have further finished records. */

@@ -1,6 +1,6 @@
 // ShareFetch and ShareAcknowledge on a broker: sessions, waiting, fairness and limits.
 import { test } from 'tap'
-import { storeFinished } from '../../../../broker/features/shares/state/finished-ranges.ts'
+import { readFinished, storeFinished } from '../../../../broker/features/shares/state/finished-ranges.ts'
 import { AcknowledgeType } from '../../../../broker/features/shares/window/acknowledge.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { deleteTopics } from '../../../../protocol/messages/delete-topics.ts'
@@ -189,4 +189,18 @@ test('a leader that has loaded a reset state notices the finished ranges that fo
   await view()
   await storeFinished(persister, key, [{ from: 1, to: 3 }])
   t.equal(await (await worker('a')).take(), '0-0#1 3-3#1')
+})
+
+test('finished ranges are stored although a new leader loads the state meanwhile', async t => {
+  const { add, view, persister, key } = await queueOf(t)
+  await add(4)
+  await view()
+  const summary = persister.summary.bind(persister)
+  persister.summary = async each => {
+    const stored = await summary(each)
+    await persister.read(each, 7)
+    return stored
+  }
+  t.equal((await storeFinished(persister, key, [{ from: 1, to: 3 }])).errorCode, ErrorCode.NONE)
+  t.strictSame((await readFinished(persister, key, 7)).finished, [{ from: 1, to: 3 }])
 })
