@@ -32,7 +32,9 @@ test('input without a mark keeps its bytes, even if it begins like one', async t
 })
 
 test('input that would be misread is refused', async t => {
-  await t.rejects(linesIn(Buffer.from('fffe000041000000', 'hex')), { message: /not valid UTF-16; save it as UTF-8/ })
+  for (const hex of ['fffe000041000000', '0000feff00000041'])
+    await t.rejects(linesIn(Buffer.from(hex, 'hex')), { message: /is in UTF-32; save it as UTF-8/ })
+  t.strictSame(await linesIn(Buffer.from('\ufeffa\0b\n', 'utf16le')), [Buffer.from('a\0b')])
   await t.rejects(linesIn(Buffer.from('fffe410042', 'hex')), { message: /not valid UTF-16/ })
   t.throws(() => parseJsonLine(Buffer.from('{"value":"Köln"}', 'latin1')), { message: /not UTF-8/ })
 })

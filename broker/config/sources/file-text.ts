@@ -8,8 +8,8 @@ export interface SettingsFile {
   readonly text: string
 }
 
-/** A comment line of a properties or JAAS file. A line after a backslash continues a value. */
-const COMMENT = /(?<!\\\r?\n?)^[ \t]*(?:[#!*]|\/[/*]).*/gm
+/** A comment line of a properties or JAAS file. The group takes the start of a line that continues a value. */
+const COMMENT = /(\\\r?\n.?)|^[ \t]*(?:[#!*]|\/[/*]).*/gm
 
 export function encodingOf(start: Buffer): 'utf-8' | 'utf-16le' | 'utf-16be' {
   const mark = start.toString('hex', 0, 2)
@@ -18,11 +18,11 @@ export function encodingOf(start: Buffer): 'utf-8' | 'utf-16le' | 'utf-16be' {
 
 /** Like `decodeText`, but comments may have another encoding, such as Java's Latin-1. */
 export function readSettingsFile(path: string, bytes: Buffer): SettingsFile {
-  return { path, text: decodeText(bytes, `settings file ${path}`, COMMENT) }
+  return { path, text: decodeText(bytes, `settings file ${path}`, true) }
 }
 
-/** Throws ERR_CONFIG, with a message that begins with `title`. Invalid bytes do not count in what `unread` matches. */
-export function decodeText(bytes: Buffer, title: string, unread?: RegExp): string {
+/** Throws ERR_CONFIG, with a message that begins with `title`. Invalid bytes do not count in comments. */
+export function decodeText(bytes: Buffer, title: string, hasComments = false): string {
   const refuse = (why: string): never => {
     throw new MoldauError('ERR_CONFIG', `${title}: ${why}; save it as UTF-8`)
   }
@@ -30,7 +30,7 @@ export function decodeText(bytes: Buffer, title: string, unread?: RegExp): strin
   const text = new TextDecoder(encoding).decode(bytes)
   if (text.includes('\0')) refuse('it has zero bytes, so it is binary, UTF-32, or UTF-16 without a byte order mark')
   if (isUtf8(bytes)) return text
-  const lines = (unread === undefined ? text : text.replace(unread, '')).split(/\r\n|\r|\n/)
+  const lines = (hasComments ? text.replace(COMMENT, '$1') : text).split(/\r\n|\r|\n/)
   const invalid = lines.findIndex(line => line.includes('\ufffd'))
   return invalid < 0 ? text : refuse(`line ${invalid + 1} is not valid ${encoding.toUpperCase()}`)
 }

@@ -20,7 +20,10 @@ test('a settings file is read in UTF-8 and in marked UTF-16', async t => {
     ['UTF-8 with a mark', Buffer.from(`\ufeff${TEXT}`)],
     ['UTF-16 LE with a mark', utf16(`\ufeff${TEXT}`)],
     ['UTF-16 BE with a mark', swapped(`\ufeff${TEXT}`)],
-    ['Latin-1 in a comment', Buffer.concat([Buffer.from('# \xe9t\xe9 \x93\r\n', 'latin1'), Buffer.from(TEXT)])]
+    [
+      'Latin-1 in a comment',
+      Buffer.concat([Buffer.from('# C:\\kafka\\\r\n# \xe9t\xe9 \x93\r\n', 'latin1'), Buffer.from(TEXT)])
+    ]
   ]
   for (const [name, bytes] of files) {
     const { config, warnings } = loadConfig({ file: readSettingsFile('lager.properties', bytes) })
