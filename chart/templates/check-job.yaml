@@ -10,7 +10,14 @@
             - -ec
             - |
               config=/etc/moldau/config/client.properties
-              if [ -f $config ] && moldau quorum describe --config $config; then
+              responds=false
+              if [ -f $config ] && quorum=$(moldau quorum describe --config $config 2>&1); then responds=true; fi
+              echo "$quorum"
+              {{- /* Only a single node is upgraded with a full stop. A command has no exit code for this refusal. */}}
+              {{- if gt (add .Values.replicas .Values.controllers.replicas) 1 }}
+              case $quorum in *'runs a moldau release before'*) exit 1 ;; esac
+              {{- end }}
+              if $responds; then
                 moldau cluster shrink {{ int .Values.replicas }} --throttle {{ .Values.drainThrottle }} --measure 0s --config $config
                 {{- /* A rollback is the remedy for pods that are down. Each pod still waits until it can stop. */}}
                 {{- if eq $job "check" }}

@@ -47,7 +47,7 @@ function repeatsJobs(view: LeaderView, to: Offset): boolean {
   return unfinished < view.endOffset - to || view.ranges.some(each => each.lastOffset >= to && each.deliveryCount > 0)
 }
 
-/** Null if they are too many to list, or if a broker would forget their delays. */
+/** Null if they are too many to list. */
 async function notDueBefore(
   remote: Remote,
   view: LeaderView,

@@ -1,10 +1,12 @@
 // Decides whether nodes can be stopped without taking a partition below min.insync.replicas, or the quorum below its
 // majority. A node that others cannot reach does not count: it keeps up over its own connections, but cannot take over.
-import { isFailure } from '../../protocol/failure.ts'
+import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
+import { oldReleaseRefusal } from '../../protocol/previous-release.ts'
 import type { BrokerId, TopicPartition } from '../../protocol/types.ts'
 import { pause } from '../cluster/pause.ts'
 import { namesText } from './balance/layout.ts'
+import { oldVoterOf } from './checks/observations.ts'
 import { ofTopic, settingsOf } from './requests/configs.ts'
 import { describeQuorum, type QuorumDescription } from './requests/quorum.ts'
 import type { Remote } from './requests/remote.ts'
@@ -53,7 +55,10 @@ async function reportsOf(remote: Remote): Promise<StopFacts['reports']> {
       error => (isFailure(error) ? [] : Promise.reject(error))
     )
   )
-  return (await Promise.all(asked)).flat().map(({ nodeId, controllers, health }) => {
+  const statuses = (await Promise.all(asked)).flat()
+  const oldVoter = oldVoterOf(statuses)
+  if (oldVoter !== undefined) throw new MoldauError('ERR_UNSUPPORTED_VERSION', oldReleaseRefusal(`voter ${oldVoter}`))
+  return statuses.map(({ nodeId, controllers, health }) => {
     const silentVoters = controllers.filter(each => each.outcome !== 'answered')
     const brokenLinks = health.flatMap(each => each.links).filter(each => each.trouble !== null)
     return { nodeId, unreached: [...silentVoters.map(each => each.nodeId), ...brokenLinks.map(each => each.brokerId)] }

@@ -58,8 +58,16 @@ export const status = array({
   metadataOffset: i64,
   /** If false, `controllers` are the registered controllers, of which some may not vote. */
   knowsVoters: bool,
-  /** `outcome` is a ProbeOutcome. `hasLostData`: the node runs without the metadata with which it has voted. */
-  controllers: array({ nodeId: i32, address: text, outcome: text, reason: text, hasLostData: bool.tag(1000, 0) }),
+  /** `outcome` is a ProbeOutcome. `hasLostData`: the node runs without the metadata with which it has voted.
+   *  `isOfOldRelease`: it runs, and its last registration is of a release before the previous one. */
+  controllers: array({
+    nodeId: i32,
+    address: text,
+    outcome: text,
+    reason: text,
+    hasLostData: bool.tag(1000, 0),
+    isOfOldRelease: bool.tag(1001, 0)
+  }),
   /** The log directories that take no records, because their free space is below the reserve. */
   fullDirectories: array({ directory: text, freeBytes: i64, reserveBytes: i64 }),
   /** The certificates that the listeners present. */

@@ -3,6 +3,7 @@
 import type { ProbeOutcome } from '../../../protocol/calls/node-reports.ts'
 import { ignoreFailure, isFailure } from '../../../protocol/failure.ts'
 import { apiVersions } from '../../../protocol/messages/api-versions.ts'
+import { isOfOldRelease } from '../../../replication/metadata/programs.ts'
 import { countStrayLogs } from '../../../storage/catalog/quarantine.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import type { VoterAddress } from '../../config/config.ts'
@@ -126,13 +127,14 @@ function controllersOf({ controller, metadata }: StatusNeeds): readonly VoterAdd
   })
 }
 
-async function probed(node: VoterAddress, { nodeId, config, clock, security, controller }: StatusNeeds) {
+async function probed(node: VoterAddress, { nodeId, config, clock, security, controller, metadata }: StatusNeeds) {
   const result = (outcome: ProbeOutcome, reason = '') => ({
     nodeId: node.nodeId,
     address: addressText(node),
     outcome,
     reason,
-    hasLostData: false
+    hasLostData: false,
+    isOfOldRelease: false
   })
   if (node.nodeId === nodeId) return result('answered')
   const network = security.networkFor(config.controllerListener)
@@ -147,9 +149,11 @@ async function probed(node: VoterAddress, { nodeId, config, clock, security, con
     await link.send(apiVersions, 0, {})
     const { clusterId, voterSet } = controller.metadataLog
     const identity = (await identify(link, clusterId))?.identity
+    const registration = metadata.image.controllers.get(node.nodeId)
     return {
       ...result('answered'),
-      hasLostData: identity?.nodeId === node.nodeId && hasLostData(identity, voterSet.voters)
+      hasLostData: identity?.nodeId === node.nodeId && hasLostData(identity, voterSet.voters),
+      isOfOldRelease: registration !== undefined && isOfOldRelease(registration)
     }
   } catch (error) {
     if (!isFailure(error)) throw error

@@ -3,6 +3,7 @@
 
 import { RECOVERY_GUIDE } from '../../../broker/quorum/facts.ts'
 import { listed } from '../../../protocol/listing.ts'
+import { oldReleaseRefusal } from '../../../protocol/previous-release.ts'
 import { bytesText } from '../quantities.ts'
 import { addressText } from '../requests/addresses.ts'
 import { listenerProblem } from '../requests/what-answers.ts'
@@ -14,7 +15,7 @@ import { ROOM_ADVICE } from './disks.ts'
 import { certificatesOf, expiryFindings, isReportedAsExpired, RENEWAL_ADVICE } from './expiry.ts'
 import { type Finding, type NamedFinding, named } from './finding.ts'
 import { hostNameCauses, lacksNodeAddress } from './host-names.ts'
-import { type Survey, statusesOf } from './observations.ts'
+import { oldVoterOf, type Survey, statusesOf } from './observations.ts'
 import { overloadCauses } from './overload.ts'
 
 const WITHOUT_CONTROLLER = 'no leader can be elected, and no topic or setting can be changed'
@@ -24,6 +25,9 @@ const RECOVER = `run 'moldau quorum recover' on a stopped survivor (${RECOVERY_G
 export function causesOf(survey: Survey, state: Nodes): readonly NamedFinding[] {
   const lostData = lostDataCauses(survey, state)
   if (lostData.length > 0) return lostData
+  const oldVoter = oldVoterOf(statusesOf(survey))
+  if (oldVoter !== undefined)
+    return named('voters', [{ level: 'problem', text: oldReleaseRefusal(`voter ${oldVoter}`) }])
   const expired = certificatesOf(survey).filter(each => each.notAfterMs < survey.atMs)
   const rejected = addressCauses(survey, state, 'rejected')
   const out = outCauses(survey, state)

@@ -57,6 +57,12 @@ export function statusesOf(survey: Survey): readonly Status[] {
   return [...new Map(all.map(each => [each.nodeId, each])).values()].sort((a, b) => a.nodeId - b.nodeId)
 }
 
+/** Such a voter is refused only when it registers. It still votes, and the other nodes exit if it is elected. */
+export function oldVoterOf(statuses: readonly Status[]): BrokerId | undefined {
+  const [newest] = statuses.toSorted((a, b) => b.metadataOffset - a.metadataOffset)
+  return newest?.controllers.find(each => each.isOfOldRelease)?.nodeId
+}
+
 export function healthOf(survey: Survey, id: BrokerId): Health | undefined {
   return statusesOf(survey).find(each => each.nodeId === id)?.health[0]
 }

@@ -25,6 +25,7 @@ interface Scene {
   /** What the brokers find at the controller ports. Without this field, they send no status. */
   readonly probes?: Readonly<Record<number, readonly [outcome: string, reason?: string]>>
   readonly empty?: readonly number[]
+  readonly oldVoter?: number
   readonly staticVoters?: readonly number[]
   readonly status?: Readonly<Record<number, Partial<Status>>>
   readonly withoutController?: readonly number[]
@@ -37,7 +38,15 @@ function viewOf(nodeId: number, scene: Scene): View {
   const leaderId = scene.withoutController?.includes(nodeId) ? -1 : leader
   const controllers = IDS.map(id => {
     const [outcome, reason = ''] = probes?.[id] ?? ['answered']
-    return { nodeId: id, address: `kafka-${id}:9093`, outcome, reason, hasLostData: scene.empty?.includes(id) === true }
+    const hasLostData = scene.empty?.includes(id) === true
+    return {
+      nodeId: id,
+      address: `kafka-${id}:9093`,
+      outcome,
+      reason,
+      hasLostData,
+      isOfOldRelease: id === scene.oldVoter
+    }
   })
   const status = {
     nodeId,
@@ -429,6 +438,10 @@ test('voters without their data are the cause if they leave no majority', async 
   t.match(linesOf(scene), /^problem 2 of 3 voters have lost their data: 2, 3; .*'moldau quorum recover'.*$/)
   t.match(linesOf({ ...scene, empty: [2], probes: { 3: ['refused'] } }), /broker 3 is down; .* -> start broker 3; if/)
   t.notMatch(linesOf({ reach: { 2: 'refused' }, probes: {}, empty: [2] }), /recover/)
+})
+
+test('a running voter of an old release is a problem, although the quorum works', async t => {
+  t.match(linesOf({ probes: {}, oldVoter: 3 }), /^problem voter 3 runs a moldau release before .* release by release/)
 })
 
 test('missing voters and a lowered min.insync.replicas are warnings', async t => {
