@@ -123,17 +123,12 @@ export function settingsAsMarkdown(word?: string): string {
   return [HEAD, ...sections, ...(ignored.length > 0 ? [withoutEffect(ignored)] : [])].join('\n')
 }
 
-/** A table with one row for each reason. The row contains all settings that have no effect for that reason. */
 function withoutEffect(ignored: readonly Row[]): string {
-  const reasons = [...new Set(ignored.map(({ setting }) => setting.ignored as string))]
-  const lines = reasons.map(reason => {
-    const names = ignored.filter(({ setting }) => setting.ignored === reason).map(({ name }) => `\`${name}\``)
-    return `| ${reason} | ${[...new Set(names)].join(', ')} |`
-  })
+  const names = new Set(ignored.map(({ name }) => `\`${name}\``))
   return (
     '## Settings without effect\n\nThe broker accepts and checks these settings, and returns them to clients, so ' +
-    'that a file written for Apache Kafka works. `moldau config NAME`\ndescribes each setting.\n\n| Reason | ' +
-    `Settings |\n|---|---|\n${lines.join('\n')}\n`
+    'that a file written for Apache Kafka works. `moldau config NAME`\ngives the reason why each has no effect. A ' +
+    `policy class prevents the start.\n\n${[...names].join(', ')}\n`
   )
 }
 

@@ -10,7 +10,7 @@ import { nonstandardInPage } from './terms.ts'
 const GUIDE_WORDS = 1000
 const GUIDES = pages().filter(page => /^docs\/(?!reference\/)\w+\//.test(page))
 const REFERENCE_PAGE_WORDS = 4500
-const REFERENCE_WORDS = 56_197
+const REFERENCE_WORDS = 48_500
 /** The page of settings is generated as a whole. */
 const REFERENCE = pages().filter(page => /^docs\/reference\/(?!settings\.md)/.test(page))
 
