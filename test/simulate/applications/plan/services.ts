@@ -123,6 +123,9 @@ function consuming(dice: Dice, client: Options, draw: Draw, work: () => Work): C
     ...(dice.isOneIn(4) ? { groupInstanceId: 'slot' } : {})
   }
   if ((options.groupProtocol ?? 'classic') !== 'classic') options = without(options, 'partitionAssigners')
+  // No fetch could reach `minBytes`. As with Apache Kafka, each would wait, and the consumer would never catch up.
+  if (Number(options.minBytes) > 1024 && Number(options.maxBytesPerPartition) <= 1024)
+    options = without(options, 'maxBytesPerPartition')
   return {
     options: isTransactional ? without(options, 'deadLetter', 'readUncommitted') : options,
     // A producer has one transaction at a time.

@@ -160,7 +160,9 @@ function adminCall(method: keyof typeof ADMIN_CALLS): CallKind {
     const call = async (): Promise<unknown> => {
       const { admin } = instance
       if (step.wrong !== undefined) return withWrongArgument(instance, admin, method, args('unknown', n), step)
-      const limitMs = (startedMs: number) => ADMIN.requests * instance.retriesMs('admin', startedMs) + ADMIN.waitMs
+      // As in kafkajs, `connect()` has the client's `retry`, and not the admin's.
+      const waitMs = ADMIN.waitMs + (method === 'connect' ? instance.times.connectRetriesMs : 0)
+      const limitMs = (startedMs: number) => ADMIN.requests * instance.retriesMs('admin', startedMs) + waitMs
       const work = () => Reflect.apply(admin[method], admin, args(group?.groupId ?? 'unknown', n))
       // Another process can delete a new topic before its creator has seen the leaders.
       const mayBeDeleted = (error: Error): boolean =>
