@@ -84,6 +84,12 @@ test('a broker', async t => {
     t.match((await strategies('com.example.Own', 'com.example.Own')).errorMessage, /expected TopicNameStrategy/)
   })
 
+  await t.test("checks keys under Redpanda's name of the setting", async t => {
+    await world.create('redpanda-keys', { 'redpanda.key.schema.id.validation': 'true' })
+    t.equal(await verdict('redpanda-keys', [NOTE]), 'accepted')
+    t.match(await verdict('redpanda-keys', [{ key: NOTE, value: NOTE }]), /key/)
+  })
+
   await t.test("takes the ids and guids of the topic's subject, in a prefix or a header, and nulls", async t => {
     await world.create('orders', VALUES)
     const { id, guid } = await register('orders-value', avro('Order'))
