@@ -128,13 +128,14 @@ function controllersOf({ controller, metadata }: StatusNeeds): readonly VoterAdd
 }
 
 async function probed(node: VoterAddress, { nodeId, config, clock, security, controller, metadata }: StatusNeeds) {
+  const registration = metadata.image.controllers.get(node.nodeId)
   const result = (outcome: ProbeOutcome, reason = '') => ({
     nodeId: node.nodeId,
     address: addressText(node),
     outcome,
     reason,
     hasLostData: false,
-    isOfOldRelease: false
+    isOfOldRelease: outcome === 'answered' && registration !== undefined && isOfOldRelease(registration)
   })
   if (node.nodeId === nodeId) return result('answered')
   const network = security.networkFor(config.controllerListener)
@@ -149,11 +150,9 @@ async function probed(node: VoterAddress, { nodeId, config, clock, security, con
     await link.send(apiVersions, 0, {})
     const { clusterId, voterSet } = controller.metadataLog
     const identity = (await identify(link, clusterId))?.identity
-    const registration = metadata.image.controllers.get(node.nodeId)
     return {
       ...result('answered'),
-      hasLostData: identity?.nodeId === node.nodeId && hasLostData(identity, voterSet.voters),
-      isOfOldRelease: registration !== undefined && isOfOldRelease(registration)
+      hasLostData: identity?.nodeId === node.nodeId && hasLostData(identity, voterSet.voters)
     }
   } catch (error) {
     if (!isFailure(error)) throw error

@@ -98,12 +98,22 @@ function readOnce(path: string): ClientProperties {
 /** Some commands connect several times. */
 let isProfileShown = false
 
-/** Connects, runs the action, and closes the connections. `limits` are the default timeouts. */
-export async function withRemote<T>(
-  flags: ConnectionFlags,
-  action: (remote: Remote, properties: ClientProperties) => Promise<T>,
-  limits: Pick<RemoteOptions, 'requestTimeoutMs' | 'apiTimeoutMs' | 'securityOrigin' | 'clientId'> = {}
-): Promise<T> {
+type Action<T> = (remote: Remote, properties: ClientProperties) => Promise<T>
+/** The default timeouts, and the client's identity. */
+type Limits = Pick<RemoteOptions, 'requestTimeoutMs' | 'apiTimeoutMs' | 'securityOrigin' | 'clientId'>
+
+/** Connects, refuses a broker of an old release, runs the action, and closes the connections. */
+export function withRemote<T>(flags: ConnectionFlags, action: Action<T>, limits: Limits = {}): Promise<T> {
+  const checked: Action<T> = async (remote, properties) => {
+    await refuseOldRelease(remote)
+    return await action(remote, properties)
+  }
+  return withAnyBroker(flags, checked, limits)
+}
+
+/** Saves the round trip of that check, for commands that only read or write records. They treat a broker that lacks
+ *  moldau's fields as Apache Kafka. */
+export async function withAnyBroker<T>(flags: ConnectionFlags, action: Action<T>, limits: Limits = {}): Promise<T> {
   const profile = chosenProfile(flags)
   const { properties, origin } = connectionOf(flags)
   const given = bootstrapOf(flags.bootstrap, properties, origin)
@@ -123,10 +133,7 @@ export async function withRemote<T>(
   }
   const connecting = given === null ? connectToDefault(options) : Remote.connect(options)
   const remote = await connecting.catch(error => withAdvice(error, profile))
-  return await remote.closingAfter(async () => {
-    await refuseOldRelease(remote)
-    return await action(remote, properties)
-  })
+  return await remote.closingAfter(() => action(remote, properties))
 }
 
 async function connectToDefault(options: RemoteOptions): Promise<Remote> {

@@ -28,7 +28,7 @@ import {
   outageError,
   RecordDecoder
 } from '../../operations/schemas/decoder.ts'
-import { withConnection, withRemote } from '../base/connection-flags.ts'
+import { withAnyBroker, withConnection } from '../base/connection-flags.ts'
 import type { Output } from '../base/output.ts'
 import { hint, note, printableJson } from '../base/print.ts'
 import {
@@ -151,7 +151,7 @@ async function consume(topics: readonly string[], flags: Flags): Promise<void> {
   const afterRead = (): void => {
     if (isEndless) report.printNotes()
   }
-  const printed = await withRemote(flags, async remote => {
+  const printed = await withAnyBroker(flags, async remote => {
     const decoder = new RecordDecoder(await registryFor(remote, flags))
     const { spans, deleted } = await chosenSpans(remote, topics, flags, isEndless)
     const selection = { ...flags, filter, decoder, afterRead, cluster: clusterIdOf(remote) }

@@ -16,7 +16,7 @@ import { together } from '../../operations/requests/together.ts'
 import { checkWritable, partitionOf, type TopicInfo, topicsOf } from '../../operations/requests/topics.ts'
 import { type OutgoingRecord, RecordWriter, RefusedRecord } from '../../operations/requests/writer.ts'
 import { commandText } from '../../operations/shell-command.ts'
-import { withConnection, withRemote } from '../base/connection-flags.ts'
+import { withAnyBroker, withConnection } from '../base/connection-flags.ts'
 import { interrupts } from '../base/interrupt.ts'
 import { hint, note } from '../base/print.ts'
 import { Progress, progressText, recordsText } from '../base/progress.ts'
@@ -132,7 +132,7 @@ function parsePartition(text: string): number {
 async function produce(topic: string | null, flags: Flags): Promise<void> {
   const source = await sourceOf(flags)
   const interrupt = interrupts()
-  const acknowledged = await withRemote(flags, async remote => {
+  const acknowledged = await withAnyBroker(flags, async remote => {
     if (topic !== null) checkWritable(topic)
     const [described, writer] = await together([
       checkedTopics(remote, topic, flags.partition),

@@ -14,7 +14,7 @@ import { idText } from '../../operations/schemas/record-schemas.ts'
 import { registryOf } from '../../operations/schemas/through-broker.ts'
 import { Translation } from '../../operations/schemas/translation.ts'
 import { type Use, UsedSchemas } from '../../operations/schemas/used-schemas.ts'
-import { clusterText, connectionOf, SERVERS, withRemote } from '../base/connection-flags.ts'
+import { clusterText, connectionOf, SERVERS, withAnyBroker } from '../base/connection-flags.ts'
 import { note, tableText } from '../base/print.ts'
 import { Progress, progressText } from '../base/progress.ts'
 import { outsideRegistry, type RegistryFlags } from '../base/registry-flags.ts'
@@ -50,14 +50,14 @@ export async function withClusters(flags: TargetFlags, action: (clusters: Cluste
   const profile = flags.intoProfile
   if (profile === undefined) {
     if (flags.translate !== undefined) throw new MoldauError('ERR_USAGE', '--translate needs --into-profile')
-    return await withRemote(flags, source => action({ source, target: source, where: '' }))
+    return await withAnyBroker(flags, source => action({ source, target: source, where: '' }))
   }
-  // `withRemote` would take the address from the environment, which describes the source.
+  // `withAnyBroker` would take the address from the environment, which describes the source.
   if (!connectionOf({ profile }).properties.has(SERVERS)) {
     throw new MoldauError('ERR_CONFIG', `profile ${profile} has no ${SERVERS}`)
   }
-  await withRemote(flags, source =>
-    withRemote({ profile }, target => action({ source, target, where: ` on ${clusterText(target, { profile })}` }))
+  await withAnyBroker(flags, source =>
+    withAnyBroker({ profile }, target => action({ source, target, where: ` on ${clusterText(target, { profile })}` }))
   )
 }
 
