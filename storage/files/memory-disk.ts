@@ -59,15 +59,15 @@ export class MemoryFile {
 
   read(buffer: Uint8Array, position: number): number {
     const count = Math.max(0, Math.min(buffer.length, this.sizeInBytes - position))
-    // Skip empty reads: in newer versions of Node.js, copy() throws if the position is beyond the end of the buffer.
-    if (count > 0) this.#pages.copy(buffer, 0, position, position + count)
+    // Not copy(): Node.js 26.15 can abort in it if a buffer is so small that it is on the JavaScript heap.
+    buffer.set(this.#pages.subarray(position, position + count))
     return count
   }
 
   /** Like `read`, but only bytes that are certain to survive a power loss. */
   readDurable(buffer: Uint8Array, position: number): number {
     const count = Math.max(0, Math.min(buffer.length, this.#durableSize - position))
-    if (count > 0) this.#durable.copy(buffer, 0, position, position + count)
+    buffer.set(this.#durable.subarray(position, position + count))
     return count
   }
 
@@ -165,10 +165,11 @@ export class MemoryFile {
     const oldSize = cut?.sizeInBytes ?? this.#durableSize
     const size = this.#isSizeDirty ? sizeAfterCrash(dice, kind, oldSize, this.sizeInBytes) : oldSize
     const bytes = Buffer.alloc(size)
-    this.#durable.copy(bytes, 0, 0, Math.min(cut?.sizeInBytes ?? size, this.#durable.length))
+    bytes.set(this.#durable.subarray(0, Math.min(cut?.sizeInBytes ?? size, size)))
     for (const sector of this.#dirty.keys()) {
       const from = sector * SECTOR_BYTES
-      if (survives(dice, kind) && from < size) this.#pages.copy(bytes, from, from, Math.min(from + SECTOR_BYTES, size))
+      if (survives(dice, kind) && from < size)
+        bytes.set(this.#pages.subarray(from, Math.min(from + SECTOR_BYTES, size)), from)
     }
     file.#pages = bytes
     file.#durable = Buffer.from(bytes)
