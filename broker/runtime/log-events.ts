@@ -250,14 +250,18 @@ export type LogEvent =
   | 'activation-failed'
   | 'election-failed'
   | 'broker-fencing-failed'
-  // A bug has interrupted a background task. Please report it. The broker continues, and the scrub resumes after a
-  // restart.
+  // A bug in a mirror, which tries again. Please report it, like the next five.
   | 'mirror-failed'
+  // A bug in the console's lag charts.
   | 'lag-recording-failed'
+  // A bug in creating first users or removing tokens.
   | 'credential-upkeep-failed'
+  // A bug in writing a no-op record.
   | 'idle-record-failed'
+  // A bug in a repair or scrub. The scrub resumes after a restart.
   | 'log-repair-failed'
   | 'scrub-failed'
+  // A bug in a group's background work.
   | 'group-job-failed'
   // The broker detected a bug in replication, and stops to protect its records. Start it again, and report the stack
   // trace.
