@@ -25,9 +25,6 @@ const RECOVER = `run 'moldau quorum recover' on a stopped survivor (${RECOVERY_G
 export function causesOf(survey: Survey, state: Nodes): readonly NamedFinding[] {
   const lostData = lostDataCauses(survey, state)
   if (lostData.length > 0) return lostData
-  const oldVoter = oldVoterOf(statusesOf(survey))
-  if (oldVoter !== undefined)
-    return named('voters', [{ level: 'problem', text: oldReleaseRefusal(`voter ${oldVoter}`) }])
   const expired = certificatesOf(survey).filter(each => each.notAfterMs < survey.atMs)
   const rejected = addressCauses(survey, state, 'rejected')
   const out = outCauses(survey, state)
@@ -49,7 +46,12 @@ export function causesOf(survey: Survey, state: Nodes): readonly NamedFinding[] 
   const isWorst = out[0]?.level === 'problem'
   const others = [...certificates, ...disks, ...rest]
   const last = [...late, ...named('load', overloadCauses(survey))]
-  return isWorst ? [...out, ...others, ...last] : [...others, ...out, ...last]
+  return [...oldVoterCauses(survey), ...(isWorst ? [...out, ...others] : [...others, ...out]), ...last]
+}
+
+function oldVoterCauses(survey: Survey): readonly NamedFinding[] {
+  const id = oldVoterOf(statusesOf(survey))
+  return id === undefined ? [] : named('voters', [{ level: 'problem', text: oldReleaseRefusal(`voter ${id}`) }])
 }
 
 const idsOf = (nodes: readonly NodeState[]): string =>

@@ -442,6 +442,8 @@ test('voters without their data are the cause if they leave no majority', async 
 
 test('a running voter of an old release is a problem, although the quorum works', async t => {
   t.match(linesOf({ probes: {}, oldVoter: 3 }), /^problem voter 3 runs a moldau release before .* release by release/)
+  const outage: Scene = { reach: { 2: 'refused' }, probes: { 2: ['refused'] }, oldVoter: 3 }
+  t.match(linesOf(outage), /^problem voter 3 runs a moldau release before .*broker 2 is down/s)
 })
 
 test('missing voters and a lowered min.insync.replicas are warnings', async t => {
