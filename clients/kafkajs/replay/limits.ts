@@ -40,11 +40,7 @@ export const isPartition = (value: unknown): value is number => Number.isInteger
 export function limitsOf(option: 'from' | 'to', value: unknown, topics: readonly string[]): Limits {
   const otherwise = option === 'from' ? START : END
   if (value === undefined || value === null) return { common: otherwise, named: [] }
-  const timestamp = types.isDate(value)
-    ? value.getTime()
-    : typeof value === 'string'
-      ? parseIsoTime(value)?.ms
-      : undefined
+  const timestamp = timestampOf(value)
   if (Number.isNaN(timestamp)) throw invalidOption(option, 'a valid Date', value)
   if (timestamp !== undefined) return { common: { kind: 'time', timestamp: Math.floor(timestamp) }, named: [] }
   if (!isObject(value)) return { common: { kind: 'offset', offset: parseOffset(option, value) }, named: [] }
@@ -66,6 +62,11 @@ export function limitsOf(option: 'from' | 'to', value: unknown, topics: readonly
   if (topics.length > 1 && new Set(ofAllTopics).size < ofAllTopics.length)
     throw invalidOption(option, 'a list whose entries name their topics, because a partition occurs twice', value)
   return { common: isOfGroup ? START : otherwise, named }
+}
+
+function timestampOf(value: unknown): number | undefined {
+  if (types.isDate(value)) return value.getTime()
+  return typeof value === 'string' ? parseIsoTime(value)?.ms : undefined
 }
 
 function entriesOf(value: object): Entry[] {
