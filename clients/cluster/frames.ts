@@ -12,7 +12,8 @@ export function withSize(bytes: Buffer): Buffer {
 }
 
 export class Frames {
-  readonly #head = Buffer.alloc(SIZE_BYTES)
+  /** Not `Buffer.alloc`, which puts so few bytes on the JavaScript heap: Node.js 26.15 can abort in a copy() to there. */
+  readonly #head: Buffer = Buffer.from(new ArrayBuffer(SIZE_BYTES))
   #target = this.#head
   #size = SIZE_BYTES
   #filled = 0

@@ -142,7 +142,7 @@ export abstract class IndexFile {
     if (position + this.#entryBytes > bytes.length) {
       const capacity = Math.max(FIRST_CAPACITY_ENTRIES * this.#entryBytes, bytes.length * 2)
       const grown = Buffer.alloc(capacity)
-      bytes.copy(grown, 0, 0, position)
+      grown.set(bytes.subarray(0, position))
       this.#bytes = bytes = grown
     }
     this.#count++
