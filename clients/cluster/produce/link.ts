@@ -17,11 +17,13 @@ export class Link {
   readonly size: TransferSize
   /** The time from the start of the latest request to its response. */
   latencyMs = 0
+  readonly #timeoutMs: number
   #shortestMs = Number.POSITIVE_INFINITY
   #acknowledgedBytes = 0
 
   constructor(timeoutMs: number) {
     this.size = new TransferSize(SHARED_BYTES, timeoutMs)
+    this.#timeoutMs = timeoutMs
   }
 
   get windowBytes(): number {
@@ -36,7 +38,10 @@ export class Link {
    *  takes megabytes at once, and does not report their progress: at 25 KB/s, a record of 900 KB is followed by 36 s of
    *  silence. */
   transferMsOf(bytes: number): number {
-    return bytes > this.size.bytes ? bytes / SLOWEST_BYTES_PER_MS : 0
+    const slowestMs = bytes / SLOWEST_BYTES_PER_MS
+    // The size shrinks no further than this, whatever the link carries: at 60 KB/s, 250 KB miss every timeout of 4 s.
+    const mayMissTimeout = this.size.limitBytes === SHARED_BYTES && slowestMs > this.#timeoutMs
+    return bytes > this.size.bytes || mayMissTimeout ? slowestMs : 0
   }
 
   /** Called at the start of a request. The result must be called at its end, with the bytes that were acknowledged. */

@@ -306,6 +306,22 @@ export const KEPT_PLANS: Readonly<Record<string, Plan>> = {
       { do: 'cut', kind: 'one-way', ms: 66_000 }
     ]
   },
+  'a job below the size of a shared batch is added although its transfer outlasts a short timeout': {
+    seed: 1602406,
+    brokers: 1,
+    partitions: 1,
+    settings: {},
+    services: {
+      mailer: {
+        worker: { options: { properties: { 'request.timeout.ms': 4000 } }, addsEveryMs: 1000, largeOneIn: 1 }
+      }
+    },
+    steps: [
+      { do: 'bandwidth', service: 'mailer', up: 30_000 },
+      { do: 'start', service: 'mailer', slot: 0 },
+      { do: 'wait', ms: 90_000 }
+    ]
+  },
   'a reader makes progress on a link that needs longer for 1 MB than a connection may be idle': {
     seed: 510094,
     brokers: 1,
