@@ -37,8 +37,9 @@ export interface Transaction extends Producer {
   /** The producer id that replaces the current id when the markers are written, or -1. */
   readonly nextProducerId: number
   /**
-   * The producer's previous epoch, or -1. An InitProducerId request with this epoch is a retry. This field is not
-   * stored in the log.
+   * The producer's previous epoch, or -1. An InitProducerId request with this epoch is a retry. Unlike Apache Kafka,
+   * moldau stores it: a coordinator that crashes between raising epoch 5 to 6 and responding gets the retry with 5
+   * after its restart, and would fence the only producer.
    */
   readonly lastEpoch: number
   readonly timeoutMs: number
@@ -85,7 +86,8 @@ export function encodeRecord({ id, value }: TransactionRecord, level: number): {
           : Array.from(value.partitions, ([topic, all]) => ({ topic, partitionIds: [...all] })),
       transactionLastUpdateTimestampMs: value.updatedMs,
       transactionStartTimestampMs: value.startMs,
-      clientTransactionVersion: value.clientVersion
+      clientTransactionVersion: value.clientVersion,
+      lastEpoch: value.lastEpoch
     }
   })
 }
@@ -106,7 +108,7 @@ export function decodeRecord(key: Buffer, bytes: Buffer | null): TransactionReco
     state,
     previousProducerId: stored.previousProducerId,
     nextProducerId: stored.nextProducerId,
-    lastEpoch: -1,
+    lastEpoch: stored.lastEpoch,
     timeoutMs: stored.transactionTimeoutMs,
     partitions:
       topics.length === 0 ? NO_PARTITIONS : new Map(topics.map(each => [each.topic, new Set(each.partitionIds)])),

@@ -32,7 +32,9 @@ export const transactionLogValue = message({
     }).orNull(),
     transactionLastUpdateTimestampMs: i64,
     transactionStartTimestampMs: i64,
-    clientTransactionVersion: i16.tag(2, 1)
+    clientTransactionVersion: i16.tag(2, 1),
+    /** moldau's own (broker/transactions/transaction.ts). */
+    lastEpoch: i16.tag(1000, 1).default(-1)
   }
 })
 

@@ -19,6 +19,7 @@ import {
   type Transaction,
   type TransactionState
 } from '../../../broker/transactions/transaction.ts'
+import { ErrorCode } from '../../../protocol/errors.ts'
 import { shows } from '../../harness/shows.ts'
 
 const FACTS: Facts = { nowMs: 5000, level: 2, freshProducerId: 99 }
@@ -140,6 +141,17 @@ test('re-adding a partition to a transaction writes no record; only the first ad
   })
   t.equal(ORDERS.get('orders')?.size, 1, 'the previous state is unchanged, so it can be restored')
   shows(t, add(inState('CompleteCommit'), [1]), { state: 'Ongoing', startMs: 5000 })
+})
+
+test('a coordinator that has loaded the state recognises a retry of InitProducerId, unless a successor came', async t => {
+  const loaded = (decision: Decision): Transaction => {
+    const { key, value } = encodeRecord({ id: 'a', value: nextOf(decision) }, 2)
+    return decodeRecord(key, value)!.value!
+  }
+  const raised = loaded(init(inState('CompleteAbort'), 5))
+  t.equal(told(init(raised, 5)), 'Empty 6')
+  t.equal(told(init(loaded(init(raised)), 5)), ErrorCode.PRODUCER_FENCED)
+  t.equal(told(init(loaded(init(raised)), 6)), ErrorCode.PRODUCER_FENCED)
 })
 
 test('transaction.version 0 writes state records in version 0, and unreadable records are skipped', async t => {
