@@ -6,6 +6,7 @@ import { CLAIM_MS } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ignoreFailure, MoldauError } from '../../protocol/failure.ts'
 import { describeCluster } from '../../protocol/messages/describe-cluster.ts'
+import type { BrokerId } from '../../protocol/types.ts'
 import { pause } from '../cluster/pause.ts'
 import { unlessDenied } from './requests/denied.ts'
 import { type Remote, ResponseError } from './requests/remote.ts'
@@ -38,13 +39,15 @@ export async function lastRunOf(remote: Remote, action: Action): Promise<string 
 
 /** Undefined if the broker has no claims. */
 export function readClaim(remote: Remote, action: Action) {
-  return remote.persist(() => ask(remote, action, { step: 'read' }))
+  return remote.persist(async () => await ask(remote, await claimBrokerOf(remote), action, { step: 'read' }))
 }
 
 export class Claim {
   readonly #remote: Remote
   readonly #action: Action
   readonly #runId = randomUUID()
+  /** The broker that was last asked to hold the claim. */
+  #brokerId: BrokerId = -1
   #timer: NodeJS.Timeout | undefined
 
   private constructor(remote: Remote, action: Action) {
@@ -77,23 +80,27 @@ export class Claim {
   /** If this does not reach the broker, the claim expires. */
   async end(): Promise<void> {
     clearInterval(this.#timer)
-    await ask(this.#remote, this.#action, { step: 'end', runId: this.#runId }).catch(ignoreFailure)
+    await ask(this.#remote, this.#brokerId, this.#action, { step: 'end', runId: this.#runId }).catch(ignoreFailure)
   }
 
   /** Returns the run that is in the way, or null. */
   async #hold(expected: string | null): Promise<string | null> {
-    const state = await ask(this.#remote, this.#action, { step: 'hold', runId: this.#runId, expected })
+    this.#brokerId = await claimBrokerOf(this.#remote)
+    const state = await ask(this.#remote, this.#brokerId, this.#action, { step: 'hold', runId: this.#runId, expected })
     return state === undefined || state.lastRun === this.#runId ? null : state.lastRun
   }
 }
 
 /** All tools ask the running broker with the lowest id. */
-async function ask(remote: Remote, { resource, isOfGroup, identity }: Action, step: Step) {
+async function claimBrokerOf(remote: Remote): Promise<BrokerId> {
   const { brokers } = await remote.metadata([])
   if (brokers.length === 0) throw new MoldauError('ERR_DISCONNECTED', 'the cluster lists no running broker')
+  return Math.min(...brokers.map(each => each.nodeId))
+}
+
+async function ask(remote: Remote, brokerId: BrokerId, { resource, isOfGroup, identity }: Action, step: Step) {
   const claimRequest = [{ ...step, resource, isOfGroup, identity: hash('sha256', JSON.stringify(identity), 'base64') }]
-  const nodeId = Math.min(...brokers.map(each => each.nodeId))
-  const { errorCode, claimResponse } = await remote.to(nodeId, describeCluster, { claimRequest })
+  const { errorCode, claimResponse } = await remote.to(brokerId, describeCluster, { claimRequest })
   if (errorCode === ErrorCode.NONE) return claimResponse[0]
   throw new ResponseError(errorCode, `${isOfGroup ? 'group' : 'topic'} ${resource}`, null, isOfGroup ? 'READ' : 'WRITE')
 }

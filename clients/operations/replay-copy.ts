@@ -9,6 +9,8 @@ import { type Rate, RateLimit } from './records/rate.ts'
 import { matcherFor, type Part, type Search } from './replay-plan.ts'
 import { readSpans, type Span } from './requests/reader.ts'
 import type { Remote } from './requests/remote.ts'
+import { together } from './requests/together.ts'
+import { topicsOf } from './requests/topics.ts'
 import { type OutgoingRecord, RecordWriter, type WriterOptions } from './requests/writer.ts'
 import type { Translation } from './schemas/translation.ts'
 
@@ -72,9 +74,9 @@ export class Copy {
   }
 
   async #copy(): Promise<void> {
-    const { rate, signal, compression = 'none' } = this.#o
+    const { into, target = this.#remote, rate, signal, compression = 'none' } = this.#o
     const limit = new RateLimit(rate)
-    const writer = await RecordWriter.open(this.#o.target ?? this.#remote, {
+    const opening = RecordWriter.open(target, {
       compression,
       onAcknowledged: (total, records) => {
         this.written = total
@@ -84,6 +86,8 @@ export class Copy {
         }
       }
     })
+    const [writer, topics] = await together([opening, topicsOf(target, [into])])
+    writer.learnTopics(topics)
     const deleted: DeletedRange[] = []
     const onGap = (gap: OffsetRange) => deleted.push({ ...gap, certain: true })
     let number = 0

@@ -56,8 +56,8 @@ export async function preview(
 ): Promise<{ readonly parts: readonly Part[]; readonly compression: Codec }> {
   let compression: Codec = 'none'
   const parts = await Promise.all(
-    ranges.map(async ({ topic, partition, from, to, times, skipped, stableTo = to, laterFrom = to }) => {
-      const range = { topic, partition, from, to: Math.min(stableTo, laterFrom), skipped }
+    ranges.map(async ({ topic, partition, from, to, times, skipped, log, stableTo = to, laterFrom = to }) => {
+      const range = { topic, partition, from, to: Math.min(stableTo, laterFrom), skipped, log }
       // With `times`, the search for a selected record could read the whole range, so only the two ends of its part
       // before the first later record are examined.
       const selected = (record: LogRecord | undefined): TimestampMs | null =>

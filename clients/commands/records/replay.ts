@@ -153,8 +153,10 @@ async function replay(name: string, flags: Flags): Promise<void> {
       return
     }
     const action = replayAction(flags.into, ranges, flags.filter)
-    const lastRun = await lastRunOf(clusters.target, action)
-    const { parts, compression } = await preview(remote, ranges)
+    const [lastRun, { parts, compression }] = await together([
+      lastRunOf(clusters.target, action),
+      preview(remote, ranges)
+    ])
     process.stderr.write(planText(parts) + schemasText(translation))
     if (!(await isConfirmed(flags, where, interrupt.signal))) {
       process.exitCode = 1
