@@ -144,6 +144,26 @@ test('a replaced static member that returns is the one that stops', t =>
     t.strictSame([replaced.crashes.at(-1)?.error.type, successor.crashes], ['FENCED_INSTANCE_ID', []])
   }))
 
+test('a static member whose handler learns of its replacement crashes with the same error', t =>
+  Scene.play(async scene => {
+    const isReplaced = Promise.withResolvers<void>()
+    const eachMessage = async (): Promise<void> => {
+      await isReplaced.promise
+      await replaced.consumer.commitOffsets([{ topic: TOPIC, partition: 0, offset: '1' }])
+    }
+    const options = { groupInstanceId: 'one', heartbeatInterval: 20_000 }
+    const replaced = await scene.process().read({ ...options, eachMessage })
+    await scene.write(['0'])
+    await scene.run(100)
+    await scene.process().read(options)
+    isReplaced.resolve()
+    await scene.run(1000)
+    t.strictSame(
+      replaced.crashes.map(each => each.error.type),
+      ['FENCED_INSTANCE_ID']
+    )
+  }))
+
 test('disconnect() leaves a rebalance that waits for a dead member', t =>
   Scene.play(async scene => {
     const dead = scene.process()

@@ -180,6 +180,9 @@ export class Runner implements TaskOwner {
     const { deadLetter } = this.settings
     // The partition's next owner tries the record again.
     if (partition.isRevoked) return
+    // From a heartbeat or a commit in the handler. It must not count as an attempt of the record.
+    const fencing = [error, error.cause as Failure | undefined].find(each => each?.type === 'FENCED_INSTANCE_ID')
+    if (fencing !== undefined) return generation.fail(fencing)
     if (requiresRejoin(error)) {
       generation.noteRefusal(error)
       return this.#backOff(task, REFUSED_MS)
