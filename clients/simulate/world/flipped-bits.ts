@@ -18,6 +18,11 @@ export class FlippedBits {
   readonly #flipped: Flipped[] = []
 
   flip(files: MemoryFiles, file: string, position: number, bit: number): boolean {
+    // A bit in the window of another one would keep that from being recognised, and checkers would see it.
+    const near = this.#flipped.filter(
+      each => each.file === unixPath(file) && Math.abs(each.position - position) < WINDOW_BYTES
+    )
+    if (near.some(each => isStillThere(files, each))) return false
     const windowPosition = Math.max(0, position - WINDOW_BYTES / 2)
     const window = Buffer.alloc(WINDOW_BYTES)
     if (files.readWithoutFaults(file, window, windowPosition) < WINDOW_BYTES) return false

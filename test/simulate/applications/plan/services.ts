@@ -152,7 +152,9 @@ function mistakeIn({ producer, consumer }: Service, dice: Dice): Mistake {
     }
   const own = producer ? (['client', 'producer'] as const) : (['client', 'consumer', 'run'] as const)
   const of = producer || consumer ? dice.pick(own) : 'worker'
-  return { of, option: dice.pick(Object.keys(TABLES[of])), value: dice.pick(WRONG_VALUES) }
+  const mistake: Mistake = { of, option: dice.pick(Object.keys(TABLES[of])), value: dice.pick(WRONG_VALUES) }
+  // Any text is a valid group id. The service would read in that group, and send its offsets to the planned one.
+  return mistake.option === 'groupId' && typeof mistake.value === 'string' ? { ...mistake, value: '' } : mistake
 }
 
 function without<T extends object>(fields: T, ...names: (keyof T)[]): T {
