@@ -8,7 +8,7 @@ import { type TopicPartition, ZERO_UUID } from '../../../protocol/types.ts'
 import { byTopic } from '../by-topic.ts'
 import { hasMeaning, isLost, meaningOf, ResponseError } from '../errors.ts'
 import { pause } from '../pause.ts'
-import { ignore, pauseMsAfter, Shared, within } from '../waiting.ts'
+import { ignore, pauseMsAfter, Shared, SILENCE_MS, within } from '../waiting.ts'
 import type { Batch } from './batch.ts'
 import type { ProducerContext, ProducerRecord, TopicOrPartition } from './context.ts'
 import { Dispatcher, type Entry, type Request } from './dispatcher.ts'
@@ -237,7 +237,9 @@ export class Delivery {
 
   /** Only a response on another connection tells a slow link from a broken one. */
   async #watchTransfer(leader: number, response: Promise<unknown>): Promise<void> {
-    const { cluster, timeoutMs } = this.#context
+    const { cluster } = this.#context
+    // Each probe opens a connection, so a very short request timeout must not set their rate.
+    const timeoutMs = Math.max(this.#context.timeoutMs, SILENCE_MS)
     const hasEnded = response.catch(ignore).then(() => true)
     while (!(await within(timeoutMs / 3, hasEnded)))
       if (await cluster.brokers.listed.get(leader)?.responds(timeoutMs)) this.#sends.noteTransfer()

@@ -306,6 +306,23 @@ export const KEPT_PLANS: Readonly<Record<string, Plan>> = {
       { do: 'cut', kind: 'one-way', ms: 66_000 }
     ]
   },
+  'a large send with a request timeout of 0 opens few connections': {
+    seed: 2100212,
+    brokers: 1,
+    partitions: 1,
+    settings: {},
+    services: {
+      importer: {
+        mistake: { of: 'client', option: 'requestTimeout', value: 0 },
+        producer: { options: { idempotent: true }, topic: 'orders', everyMs: 3000, largeOneIn: 1 }
+      }
+    },
+    steps: [
+      { do: 'start', service: 'importer', slot: 0 },
+      { do: 'await', service: 'importer', slot: 0, moment: 'request', api: 'Produce', skips: 0, ms: 400 },
+      { do: 'cut', kind: 'silent', service: 'importer', slot: 0, ms: 50_250 }
+    ]
+  },
   'a job below the size of a shared batch is added although its transfer outlasts a short timeout': {
     seed: 1602406,
     brokers: 1,
