@@ -48,11 +48,6 @@ export const SCENES: Readonly<Record<string, Scene>> = {
     async prepare(terminal) {
       const [directories = []] = settingsIn('docs/reference/disks-and-durability.md')
       await withOrders(terminal, directories.map(line => `--set ${withLocalPaths(line)}`).join(' '))
-    },
-    before: {
-      // A single broker has no unclean election. Cut records are ordinary segment files, so a copy stands in for them.
-      'moldau dump /var/lib/moldau/orders-0.cut': terminal =>
-        terminal.run(withLocalPaths('cp -r /disk2/moldau/orders-0 /var/lib/moldau/orders-0.cut000001-stray'))
     }
   },
   'docs/reference/record-filters.md': { prepare: withOrders },
