@@ -36,7 +36,8 @@ const TOOL_PATHS = [
   's3/bin',
   'prometheus/usr/bin',
   'hadolint/bin',
-  'postgres/programs'
+  'postgres/programs',
+  'wine/bin'
 ].map(path => join(TOOLS, path))
 
 interface Options {

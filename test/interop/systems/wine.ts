@@ -18,7 +18,7 @@ export const wine: Suite = {
   async run({ kind, scratch }, checks) {
     if (kind !== 'moldau') return
     if (process.platform !== 'linux' || process.arch !== 'x64') return checks.skip('all', missingTool('linux-x64'))
-    if (which('wine') === undefined) return checks.skip('all', missingTool('wine', 'Debian: wine and wine64'))
+    if (which('wine') === undefined) return checks.skip('all', missingTool('wine', 'version 10 or later'))
     // The overrides keep Wine from offering to download Mono and Gecko. LANG is the encoding of file names.
     const env = {
       WINEPREFIX: join(cache, 'wine'),
@@ -51,7 +51,7 @@ async function windowsNode(): Promise<string> {
   return join(folder, 'package/bin/node.exe')
 }
 
-/** Wine 8 presents itself as Windows 7, on which Node.js refuses to run. */
+/** Creates the prefix. Node.js refuses to run on a version of Windows before 10. */
 function preparePrefix(env: Record<string, string> & { WINEPREFIX: string }): Promise<void> {
   return prepare(env.WINEPREFIX, "wine reg add 'HKCU\\Software\\Wine' /v Version /d win10 /f", env)
 }
