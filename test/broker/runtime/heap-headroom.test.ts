@@ -81,11 +81,11 @@ test('the young generation stays small while collections are rare, and grows whe
     heap.keepHeapHeadroom()
     heap.keepQuietHeapSmall()
     // Collections are reported only between turns of the event loop.
-    for (let n = 0; n < 10; n++) allocate()
-    const quiet = young()
-    for (let n = 0; n < 2000 && young() < ${16 * MIB}; n++) allocate(), await new Promise(setImmediate)
-    // The quiet size is 1 or 2 MiB, depending on the machine's load. Without the flags, it would be 32 MiB.
-    console.log(quiet <= ${4 * MIB}, young() >= ${16 * MIB})`
+    const sizes = Array.from({ length: 11 }, () => (allocate(), young()))
+    // The median, because the size briefly reaches 8 MiB near a full collection. Without the flags, it is 14 to 32 MiB.
+    const quiet = sizes.sort((a, b) => a - b)[5]
+    for (let n = 0; n < 2000 && young() < ${12 * MIB}; n++) allocate(), await new Promise(setImmediate)
+    console.log(quiet <= ${2 * MIB}, young() >= ${12 * MIB})`
   const env = { ...process.env, NODE_OPTIONS: '', FORCE_COLOR: '0' }
   const ran = spawnSync(process.execPath, ['--input-type=module', '--eval', source], { env, encoding: 'utf8' })
   t.strictSame([ran.stdout.trim(), ran.stderr], ['true true', ''], 'and V8 knows all flags')
