@@ -115,6 +115,8 @@ interface Step {
 const UNOPTIMIZED = '--disable-optimization --disable-debug-symbols'
 /** Otherwise a feature whose headers are missing is left out, and the cache keeps that build when they are installed. */
 const REQUIRED_FEATURES = '--enable-ssl --enable-gssapi --enable-zstd --enable-curl --enable-zlib'
+/** Two tests need RapidJSON 1.1.0. It has an invalid template that nothing instantiates, which GCC 16 rejects. */
+const WITH_RAPIDJSON = '--CXXFLAGS=-Wno-template-body'
 
 const librdkafka = dirname(librdkafkaTests)
 const librdkafkaFolders = ['src', 'src-cpp'].map(each => join(librdkafka, each)).join(':')
@@ -128,7 +130,7 @@ const NATIVE_STEPS = {
     // The tests need librdkafka itself, but not its Node binding.
     command:
       `npm init -y >/dev/null && npm i ${CONFLUENT} --ignore-scripts --no-audit` +
-      ` && cd '${librdkafka}' && ./configure ${UNOPTIMIZED} ${REQUIRED_FEATURES}` +
+      ` && cd '${librdkafka}' && ./configure ${UNOPTIMIZED} ${REQUIRED_FEATURES} ${WITH_RAPIDJSON}` +
       ' && make -j2 libs && make -j2 -C tests build'
   },
   'node-rdkafka': {
