@@ -85,7 +85,9 @@ function seekIn(instance: Instance, place: Place, step: CallStep): void {
   machine.transfer.restart()
   // With KIP-848, a member is running during the rebalance that calls its listeners and callbacks.
   const mayBeRebalancing = state !== 'running' || step.from === 'listener' || step.from === 'callback'
-  if (isOwner || mayBeRebalancing) reader!.group.commits.mayRewind(place, offset)
+  // Its first partitions may be those of a killed predecessor, so its seeks wait for them.
+  const mayAwaitPartitions = reader!.part.options?.groupProtocol === 'consumer' && partitions.length === 0
+  if (isOwner || mayBeRebalancing || mayAwaitPartitions) reader!.group.commits.mayRewind(place, offset)
   machine
     .call(`seek to ${keyOf(place)}@${offset}`, {}, () => reader!.consumer.seek({ ...place, offset: String(offset) }))
     .catch(ignore)
