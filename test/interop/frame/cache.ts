@@ -22,8 +22,16 @@ const folderFor = (name: string, ...contents: string[]): string =>
 /** A binding loads only in the major version of Node.js for which it was compiled. */
 const NODE_ABI = process.versions.modules
 
+/** The tests spend most of their time waiting, so an optimized build of librdkafka would only take longer. */
+const UNOPTIMIZED = '--disable-optimization --disable-debug-symbols'
+/** Otherwise a feature whose headers are missing is left out, and the cache keeps that build when they are installed. */
+const REQUIRED_FEATURES = '--enable-ssl --enable-gssapi --enable-zstd --enable-curl --enable-zlib'
+/** Two tests need RapidJSON 1.1.0. It has an invalid template that nothing instantiates, which GCC 16 rejects. */
+const WITH_RAPIDJSON = '--CXXFLAGS=-Wno-template-body'
+const LIBRDKAFKA_OPTIONS = `${UNOPTIMIZED} ${REQUIRED_FEATURES} ${WITH_RAPIDJSON}`
+
 const CONFLUENT = '@confluentinc/kafka-javascript@1.11.1'
-export const confluentFolder = folderFor('rdk', CONFLUENT, NODE_ABI)
+export const confluentFolder = folderFor('rdk', CONFLUENT, LIBRDKAFKA_OPTIONS, NODE_ABI)
 /** The tests of librdkafka. The npm package of its JavaScript client contains them. */
 export const librdkafkaTests = join(
   confluentFolder,
@@ -31,7 +39,7 @@ export const librdkafkaTests = join(
 )
 
 const NODE_RDKAFKA = 'node-rdkafka@3.6.1 mocha@12.0.3 bluebird@3.7.2'
-export const nodeRdkafkaFolder = join(folderFor('nrd', NODE_RDKAFKA, CONFLUENT, NODE_ABI), 'node_modules/node-rdkafka')
+export const nodeRdkafkaFolder = join(folderFor('nrd', NODE_RDKAFKA, confluentFolder), 'node_modules/node-rdkafka')
 
 /** The tools with which users run their tests. */
 export const TEST_RUNNERS = {
@@ -111,13 +119,6 @@ interface Step {
   command: string
 }
 
-/** The tests spend most of their time waiting, so an optimized build of librdkafka would only take longer. */
-const UNOPTIMIZED = '--disable-optimization --disable-debug-symbols'
-/** Otherwise a feature whose headers are missing is left out, and the cache keeps that build when they are installed. */
-const REQUIRED_FEATURES = '--enable-ssl --enable-gssapi --enable-zstd --enable-curl --enable-zlib'
-/** Two tests need RapidJSON 1.1.0. It has an invalid template that nothing instantiates, which GCC 16 rejects. */
-const WITH_RAPIDJSON = '--CXXFLAGS=-Wno-template-body'
-
 const librdkafka = dirname(librdkafkaTests)
 const librdkafkaFolders = ['src', 'src-cpp'].map(each => join(librdkafka, each)).join(':')
 
@@ -130,7 +131,7 @@ const NATIVE_STEPS = {
     // The tests need librdkafka itself, but not its Node binding.
     command:
       `npm init -y >/dev/null && npm i ${CONFLUENT} --ignore-scripts --no-audit` +
-      ` && cd '${librdkafka}' && ./configure ${UNOPTIMIZED} ${REQUIRED_FEATURES} ${WITH_RAPIDJSON}` +
+      ` && cd '${librdkafka}' && ./configure ${LIBRDKAFKA_OPTIONS}` +
       ' && make -j2 libs && make -j2 -C tests build'
   },
   'node-rdkafka': {
