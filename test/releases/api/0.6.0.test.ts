@@ -285,7 +285,6 @@ test('undelete and restore: dry runs and --keep-order; store backup --timeout', 
   t.equal(await replayed({ topic: 'drafts' }), '1 2 3')
   t.equal(await committed('editors', 'drafts'), '1')
   await retry(() => broker.ok('store backup --timeout 2m'))
-  await broker.ok('topic trim drafts --before end')
   const restore = await broker.json('restore --topic drafts --replace --keep-order --dry-run')
   shows(t, observer.record('restore --keep-order', restore), { isChanged: false })
   t.match(JSON.stringify(restore), 'an earlier topic of this name was deleted')
