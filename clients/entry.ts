@@ -1,4 +1,4 @@
-// The entry point of the package, which scripts/build.mjs bundles for `import` and `require`. In an application's own
+// The entry point of the package, which the build bundles for `import` and `require`. In an application's own
 // bundle the broker's files are missing, and only queue() works.
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'

@@ -1,4 +1,4 @@
-// Loads the functions of index.ts from the script that the command `moldau` also uses (scripts/code-cache.ts), for
+// Loads the functions of index.ts from the script that the command `moldau` also uses (scripts/bundle/whole-script.ts), for
 // the entry of the package (entry.ts). One script loads several times as fast as hundreds of
 // modules, needs no support for ES modules, and gets its timers as parameters, so that fake timers do not stop it.
 import { existsSync, readFileSync } from 'node:fs'

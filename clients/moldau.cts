@@ -30,7 +30,8 @@ function compiled(): Run | null {
 
 const whole = `${__dirname}/whole.cjs`
 
-/** Loads the script alone, which is all that the packed package has. Returns null if the build could not make it. */
+/** Loads the script alone, which is all that the packed package has. Returns null if this file runs from the sources,
+ *  as it does for a profile. */
 function uncompiled(): Run | null {
   if (!require('node:fs').existsSync(whole)) return null
   const modules = process.getBuiltinModule('node:module')
@@ -43,4 +44,4 @@ function uncompiled(): Run | null {
 
 const run = compiled() ?? uncompiled()
 if (run !== null) run(require, whole)
-else void import('../clients/cli.ts')
+else void import('./cli.ts')

@@ -131,7 +131,7 @@ function second(values: Values<typeof OPTIONS>, place: SubjectOptions): Subject[
 }
 
 async function run(values: Values<typeof OPTIONS>, positionals: string[]): Promise<number> {
-  const { quick, bootstrap, build = resolve(import.meta.dirname, '..') } = values
+  const { quick, bootstrap, build = resolve(import.meta.dirname, '../build') } = values
   const place = { set: values.set, kafka: values.kafka ?? findKafka(), directory: resolve(values.directory) }
   const options: RunOptions = {
     seconds: values.seconds ?? (quick ? 1 : 3),

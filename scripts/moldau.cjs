@@ -2,12 +2,13 @@
 // The command `moldau` of the package. In a clone, the first call builds the program. This file is checked in rather
 // than built, because installing from git with npm's scripts disabled leaves no build. The command then still exists
 // and can say what is missing.
+require('./check-node.cjs')
 const { existsSync } = require('node:fs')
 const { join } = require('node:path')
 
 const program = join(__dirname, '..', 'build', 'bin', 'moldau.cjs')
-// build.mjs exists only in a clone, not in the published package.
-const build = join(__dirname, 'build.mjs')
+// This file exists only in a clone, not in the published package.
+const build = join(__dirname, 'run-build.cjs')
 if (!existsSync(program) && existsSync(build)) {
   const { spawnSync } = require('node:child_process')
   // The build's output goes to standard error, because standard output is reserved for the results of the command.

@@ -59,7 +59,7 @@ function main(): void {
     throw new Error('--image needs a name such as REGISTRY/OWNER/moldau, in lower case and without a tag')
   if (values.next && Object.keys(values).length > 1) throw new Error('--next takes no other option')
 
-  process.chdir(resolve(import.meta.dirname, '../..'))
+  process.chdir(resolve(import.meta.dirname, '..'))
   const texts = readTexts()
   const versioned = withVersion(texts, version)
   if (values.next) {

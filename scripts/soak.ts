@@ -90,7 +90,7 @@ function buildName(): string {
     const env = { ...process.env, GIT_OPTIONAL_LOCKS: '0' }
     return execFileSync('git', args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'], env }).trim()
   } catch {
-    return JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')).version
+    return JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')).version
   }
 }
 
@@ -158,7 +158,7 @@ async function endOf(started: ChildProcess, name: string, stop: () => void): Pro
 
 if (values.real === true) {
   // soak/real.ts is a program that starts when it is imported.
-  const script = './soak/real.js'
+  const script = './soak/real.ts'
   await import(script)
 } else if (typeof values.stride === 'string') await child(Number(values.stride))
 else await parent()

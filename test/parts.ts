@@ -32,8 +32,8 @@ const SOURCE_PARTS: readonly Part[] = [
   {
     name: 'types',
     sets: ALWAYS,
-    about: "the types of the console's page; the build checks all others",
-    command: 'npx tsc -p clients/console/page',
+    about: "the types of all sources, and of the console's page",
+    command: 'npm run --silent typecheck',
     counts: 'as one'
   },
   {
@@ -289,25 +289,25 @@ const SEARCH_PARTS: readonly Part[] = [
     name: 'known-bugs',
     sets: ['full'],
     about: 'test files catch each bug of mutation/bug-list.ts',
-    command: 'node build/test/mutation/known-bugs.js --no-control'
+    command: 'node test/mutation/known-bugs.ts --no-control'
   },
   {
     name: 'known-bugs-control',
     sets: ['release'],
     about: 'the same, after these files have passed without the bugs',
-    command: 'node build/test/mutation/known-bugs.js'
+    command: 'node test/mutation/known-bugs.ts'
   },
   {
     name: 'plants',
     sets: ['release'],
     about: 'the simulator finds each planted bug, with its stored seed',
-    command: 'node build/test/simulate/plants/main.js'
+    command: 'node test/simulate/plants/main.ts'
   },
   {
     name: 'plants-control',
     sets: ['release'],
     about: 'the stored seeds find nothing without the bugs',
-    command: 'node build/test/simulate/plants/main.js --control'
+    command: 'node test/simulate/plants/main.ts --control'
   }
 ]
 

@@ -37,7 +37,7 @@ jobs:
       - run: npm ci
       - run: npm run build
       - name: One broker, the package's functions, and three brokers
-        run: node build/test/interop/systems/main-job-here.js
+        run: node test/interop/systems/main-job-here.ts
       - run: npm test
 
   # level has no binary for this system, and without scripts none is compiled.
@@ -51,7 +51,7 @@ jobs:
           node-version: 26
       - run: npm ci --ignore-scripts
       - run: npm run build
-      - run: node build/test/interop/systems/main-job-here.js
+      - run: node test/interop/systems/main-job-here.ts
 
   containers:
     strategy:
@@ -72,4 +72,4 @@ jobs:
       - name: Alpine
         run: >-
           docker run --rm --init -v "$PWD:/source" -w /source node:26-alpine
-          sh -c 'npm ci && npm run build && node build/test/interop/systems/main-job-here.js'
+          sh -c 'npm ci && npm run build && node test/interop/systems/main-job-here.ts'

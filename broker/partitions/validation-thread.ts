@@ -9,10 +9,11 @@ import type { LogConfig } from '../../storage/log/segments/config.ts'
 import { type Refusal, type ValidBatch, validateClientBatch } from '../../storage/log/write/validate.ts'
 import type { Clock } from '../runtime/clock.ts'
 import { JobThread, NoResult } from '../runtime/job-thread.ts'
+import { threadProgram } from '../runtime/thread.ts'
 import type { Job, Results } from './validation-worker.ts'
 
 const IDLE_MS = 10_000
-const PROGRAM = new URL('./validation-worker.js', import.meta.url)
+const PROGRAM = threadProgram('validation-worker', import.meta.url)
 
 /** The brokers of one process share it. It uses the clock of the one that has started it. */
 let thread: JobThread<Job, unknown> | null = null

@@ -3,8 +3,7 @@
 import { Worker } from 'node:worker_threads'
 
 export interface ThreadOptions<Received> {
-  /** scripts/build.mjs must bundle the program under its own name, so that a URL such as `./x-worker.js` also works in
-   *  build/bin. */
+  /** From `threadProgram`. */
   readonly program: URL
   /** Whether the thread gets the flags of Node's command line, and so loads what they preload. */
   readonly inheritsFlags: boolean
@@ -16,6 +15,12 @@ export interface ThreadOptions<Received> {
   /** The thread ends after an error. */
   readonly onError: (error: Error) => void
   readonly onExit?: (code: number) => void
+}
+
+/** The program `name` beside the module with the URL `beside`, in the sources or in build/bin.
+ *  scripts/bundle/bundles.ts must list it. */
+export function threadProgram(name: string, beside: string): URL {
+  return new URL(beside.endsWith('.ts') ? `${name}.ts` : `${name}.js`, beside)
 }
 
 /** V8 prefers --max-old-space-size to `heapMb`, so each thread could take as much as the main one, which keeps its limit.

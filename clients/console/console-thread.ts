@@ -3,7 +3,7 @@
 // started by the first request, and ends when no page is open.
 import { threadHeapMb } from '../../broker/config/process-memory.ts'
 import type { Logger } from '../../broker/runtime/logger.ts'
-import { Thread } from '../../broker/runtime/thread.ts'
+import { Thread, threadProgram } from '../../broker/runtime/thread.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { ConsoleOptions, RequestSecurity } from './api/cluster/cluster.ts'
 import type { RunningReplay } from './api/records/replays.ts'
@@ -38,7 +38,7 @@ interface Waiting {
   readonly reject: (error: Error) => void
 }
 
-const PROGRAM = new URL('./console-worker.js', import.meta.url)
+const PROGRAM = threadProgram('console-worker', import.meta.url)
 /** The limit on requests that wait for the thread. One page has only a few requests open at a time. */
 const WAITING_MAX = 256
 const WAITING_OF_USER_MAX = 64

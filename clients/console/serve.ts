@@ -23,7 +23,9 @@ import { addSessionRoutes } from './session-routes.ts'
 const BODY_BYTES = 32 * 1024 * 1024
 const QUERY_BYTES = 1024 * 1024
 
-/** The files of the page by path. scripts/build.mjs puts them beside this program. */
+/** The page has to be bundled, so the sources also serve that of the build. */
+const PAGE_DIRECTORY = new URL(import.meta.url.endsWith('.ts') ? '../../build/bin/' : '.', import.meta.url)
+/** The files of the page by path. */
 const FILES: Readonly<Record<string, readonly [file: string, type: string]>> = {
   '/': ['console.html', 'text/html; charset=utf-8'],
   '/console.js': ['console.js', 'text/javascript; charset=utf-8'],
@@ -70,7 +72,7 @@ export function serveConsole(app: FastifyInstance, context: HttpContext): boolea
   app.addHook('onClose', () => thread.close())
   for (const [path, [file, type]] of Object.entries(FILES)) {
     // Each file is read once at startup, because a rebuild may replace it while this process is running.
-    const content = readFileSync(new URL(file, import.meta.url))
+    const content = readFileSync(new URL(file, PAGE_DIRECTORY))
     app.get(path, async (request, response) => {
       const problem = hostProblem(sourceOf(request), allowed)
       if (problem !== null) return refuse(response, problem)

@@ -1,6 +1,6 @@
 // Measures the costs of monitoring, of an embedded broker and of idle partitions. Needs Linux, and
 // Chromium for the parts `idle` and `search`.
-//   node build/scripts/bench/costs.js [start] [scrape] [idle] [search] [fetch]     all parts by default
+//   node scripts/bench/costs.ts [start] [scrape] [idle] [search] [fetch]     all parts by default
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { get } from 'node:http'
@@ -19,7 +19,7 @@ import { RecordWriter } from '../../clients/operations/requests/writer.ts'
 import { createEach } from '../../clients/operations/topics.ts'
 import { cpuSecondsOf } from './accounts.ts'
 
-const COMMAND = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
+const COMMAND = fileURLToPath(new URL('../../build/bin/moldau.cjs', import.meta.url))
 const RECORD = { topic: 'orders', key: null, value: Buffer.alloc(100, 'x') }
 
 interface Scene {
@@ -95,7 +95,7 @@ function start(): void {
       await broker.stop()
     }
     console.log(JSON.stringify(times))`
-  const options = { cwd: new URL('../../..', import.meta.url), encoding: 'utf8' } as const
+  const options = { cwd: new URL('../..', import.meta.url), encoding: 'utf8' } as const
   const rounds = Array.from({ length: 9 }, () =>
     JSON.parse(execFileSync(process.execPath, ['--input-type=module', '-e', program], options))
   )
@@ -186,7 +186,7 @@ const PARTS: Readonly<Record<string, () => Promise<void> | void>> = {
 for (const name of process.argv.length > 2 ? process.argv.slice(2) : Object.keys(PARTS)) {
   const part = PARTS[name]
   if (part === undefined) {
-    process.stderr.write(`usage: node build/scripts/bench/costs.js [${Object.keys(PARTS).join('] [')}]\n`)
+    process.stderr.write(`usage: node scripts/bench/costs.ts [${Object.keys(PARTS).join('] [')}]\n`)
     process.exit(2)
   }
   await part()

@@ -72,7 +72,11 @@ function clustersOf(set: readonly string[], { kafka, otherBuild }: Peers): Subje
 
 function brokersOf(set: readonly string[], { kafka, otherBuild }: Peers): Subject[] {
   const options = { set, kafka: kafka ?? '', directory: DEFAULT_DIRECTORY }
-  const moldau = (name: string, durability: Durability, build = resolve(import.meta.dirname, '../..')): Subject => {
+  const moldau = (
+    name: string,
+    durability: Durability,
+    build = resolve(import.meta.dirname, '../../build')
+  ): Subject => {
     const subject = moldauOf(name, build, options)
     // Requests for /metrics would be a load that Apache Kafka does not get.
     const place: Subject['place'] = async row => {

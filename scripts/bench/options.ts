@@ -113,7 +113,7 @@ export const ONLY = text('NAME,NAME', 'run only these rows')
 export const MARKDOWN = flag('print Markdown instead of a table')
 export const JSON_OUTPUT = flag('print the figures as JSON instead of a table')
 export const SYSTEM_NETWORK = flag("keep the system's congestion control, instead of Reno in a network namespace")
-export const BUILD = text('DIR', 'the build of moldau to measure (the build that contains this script)')
+export const BUILD = text('DIR', 'the build of moldau to measure (the build of this clone)')
 export const WARM_LIMIT = number(
   'the longest warm-up of a new broker, in seconds; a quarter of it for its later rows',
   240

@@ -10,10 +10,11 @@ import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join, posix, relative, resolve, sep } from 'node:path'
 import { transformSync } from 'esbuild'
+import { ensureDeclarations } from '../bundle/package-types.ts'
 import { noticeOf, recordedContents } from '../release/notices.ts'
 import { clientVersionOf } from '../release/version.ts'
 
-const root = resolve(import.meta.dirname, '../../..')
+const root = resolve(import.meta.dirname, '../..')
 const require = createRequire(join(root, 'package.json'))
 const stock = dirname(require.resolve('kafkajs'))
 const read = (...path: string[]): string => readFileSync(join(...path), 'utf8')
@@ -73,13 +74,14 @@ export function writeClientPackage(folder: string): void {
     mkdirSync(dirname(join(folder, path)), { recursive: true })
     writeFileSync(join(folder, path), text)
   }
+  ensureDeclarations()
   cpSync(join(stock, 'src'), join(folder, 'src'), { recursive: true })
   for (const [file, copy] of COPIES) write(copy, relocated(join(stock, file), copy))
   write(`${TRACED}/index.js`, "module.exports = require('../../../client.js')\n")
   write(`${TRACED}/package.json`, JSON.stringify({ name: 'kafkajs', version: require('kafkajs/package.json').version }))
   write('client.js', compact(relocated(join(root, 'build/bin/kafkajs.cjs'), 'client.js')))
   write('index.js', ENTRY)
-  write('register.js', read(root, 'build/bin/register.cjs').replace("'kafkajs.cjs'", "'client.js'"))
+  write('register.js', read(root, 'build/bin/register.cjs').replace('"kafkajs.cjs"', '"client.js"'))
   write('register.d.ts', read(root, 'build/bin/register.d.cts'))
   write('types/stock.d.ts', read(stock, 'types/index.d.ts'))
   write('types/index.d.ts', read(root, 'build/bin/kafkajs.d.cts').replaceAll("from 'kafkajs'", "from './stock'"))

@@ -1,8 +1,8 @@
 // Takes pictures of the console. By default, only the one in the README. With --all, all views of several clusters, to
 // look at after a change.
-//   node build/scripts/examples/console-pictures.js               writes docs/console.png
-//   node build/scripts/examples/console-pictures.js --all DIR     writes all views, wide and narrow, light and dark
-//   node build/scripts/examples/console-pictures.js --all DIR --only busy,empty
+//   node scripts/examples/console-pictures.ts               writes docs/console.png
+//   node scripts/examples/console-pictures.ts --all DIR     writes all views, wide and narrow, light and dark
+//   node scripts/examples/console-pictures.ts --all DIR --only busy,empty
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -32,8 +32,8 @@ const { values } = parseArgs({
   options: { all: { type: 'string' }, only: { type: 'string' } }
 })
 const PROGRAM = process.env.CHROMIUM ?? '/usr/bin/chromium'
-const COMMAND = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
-const PICTURE = fileURLToPath(new URL('../../../docs/console.png', import.meta.url))
+const COMMAND = fileURLToPath(new URL('../../build/bin/moldau.cjs', import.meta.url))
+const PICTURE = fileURLToPath(new URL('../../docs/console.png', import.meta.url))
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
 const CITIES = ['Praha', 'Plzeň', 'Brno', 'Ostrava', 'Olomouc']

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path'
 import { cache } from './downloads.ts'
 import { which } from './process.ts'
 
-const OWN_LAUNCHER = resolve(import.meta.dirname, '../../../scripts/kafka/kafka.sh')
+const OWN_LAUNCHER = resolve(import.meta.dirname, 'kafka.sh')
 /** The version that moldau is compared with. */
 const REFERENCE_VERSION = '4.4.0'
 

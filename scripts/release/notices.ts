@@ -1,14 +1,15 @@
 // The licence notices of other people's code in the packages. Each step of the build records the packages that the
 // bundler has read for a file, so a new dependency cannot enter a bundle without its notice.
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join, relative, resolve, sep } from 'node:path'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
 import type { Metafile } from 'esbuild'
 
 /** The directories of packages, relative to the project, by the file that contains their code. */
 export type Contents = Readonly<Record<string, readonly string[]>>
 
-const root = resolve(import.meta.dirname, '../../..')
-const RECORD = 'contents.json'
+const root = resolve(import.meta.dirname, '../..')
+/** The file beside the bundles that has their `Contents`. */
+export const CONTENTS_FILE = 'contents.json'
 const LICENCE_FILE = /^(licen[cs]e|copying|notice)\b/i
 
 const read = (...path: string[]): string => readFileSync(resolve(root, ...path), 'utf8').trim()
@@ -17,14 +18,13 @@ const licenceFilesOf = (directory: string): string[] =>
   readdirSync(resolve(root, directory)).filter(name => LICENCE_FILE.test(name))
 
 export function recordedContents(bin: string): Contents {
-  return existsSync(join(bin, RECORD)) ? JSON.parse(read(bin, RECORD)) : {}
+  return JSON.parse(read(bin, CONTENTS_FILE))
 }
 
-/** `file` is a name in the directory `bin`. The paths in `metafile` are relative to `workingDirectory`. */
-export function recordContents(bin: string, file: string, metafile: Metafile, workingDirectory: string): void {
-  const paths = Object.keys(metafile.inputs).map(path => relative(root, resolve(workingDirectory, path)))
-  const packages = paths.flatMap(path => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path.replaceAll(sep, '/')) ?? [])
-  writeFileSync(join(bin, RECORD), JSON.stringify({ ...recordedContents(bin), [file]: [...new Set(packages)].sort() }))
+/** The directories of the packages that the bundler has read. The paths in `metafile` are relative to the project. */
+export function packagesIn(metafile: Metafile): string[] {
+  const packages = Object.keys(metafile.inputs).flatMap(path => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? [])
+  return [...new Set(packages)].sort()
 }
 
 function licenceOf(directory: string): string {

@@ -26,7 +26,7 @@ interface Stage {
 
 const KAFKAJS: Stage = {
   client: 'kafkajs',
-  command: [process.execPath, fileURLToPath(new URL('./chain-kafkajs.js', import.meta.url))],
+  command: [process.execPath, fileURLToPath(new URL('./chain-kafkajs.ts', import.meta.url))],
   input: TOPIC,
   output: 'chain-kafkajs',
   // Only one instance runs at a time. kafkajs sends no group generation with its offsets, so its instances can fence
@@ -35,7 +35,7 @@ const KAFKAJS: Stage = {
 }
 const LIBRDKAFKA: Stage = {
   client: 'librdkafka',
-  command: [PYTHON, fileURLToPath(new URL('../../../scripts/soak/chain-librdkafka.py', import.meta.url))],
+  command: [PYTHON, fileURLToPath(new URL('chain-librdkafka.py', import.meta.url))],
   input: KAFKAJS.output,
   output: 'chain-librdkafka',
   instances: 2

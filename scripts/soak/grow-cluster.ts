@@ -9,7 +9,7 @@ import { systemRandom } from '../../broker/runtime/clock.ts'
 import { LocalCluster } from '../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere, type NodeLayout } from '../../clients/launch/processes/layout.ts'
 
-const CLI = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
+const CLI = fileURLToPath(new URL('../../build/bin/moldau.cjs', import.meta.url))
 const COMMAND_LIMIT_MS = 180_000
 /** The offsets topic has one replica, because the first node creates it before any other node exists. */
 const SETTINGS = ['offsets.topic.replication.factor=1', 'moldau.log.level=info', 'moldau.http.listener=off']

@@ -132,8 +132,8 @@ async function setUp(directory: string, seed: string, brokers: number): Promise<
   )
   const unexpected: string[] = []
   const logLines = new Map<string, number>()
-  const hooks = ['./link-hook.js', './full-disk-hook.js'].map(file => `--import=${new URL(file, import.meta.url).href}`)
-  const cli = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
+  const hooks = ['./link-hook.ts', './full-disk-hook.ts'].map(file => `--import=${new URL(file, import.meta.url).href}`)
+  const cli = fileURLToPath(new URL('../../build/bin/moldau.cjs', import.meta.url))
   const cluster = new LocalCluster({
     nodes: layout,
     command: [process.execPath, ...hooks, cli],

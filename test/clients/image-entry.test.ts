@@ -6,7 +6,7 @@ import { test } from 'tap'
 import { temporaryDirectory } from '../harness/directories.ts'
 import { needsLinux } from '../systems.ts'
 
-const ENTRY = readFileSync(new URL('../../../container/entry', import.meta.url), 'utf8')
+const ENTRY = readFileSync(new URL('../../container/entry', import.meta.url), 'utf8')
 
 function runsInTwoStarts(variables: Record<string, string>): number {
   const directory = temporaryDirectory()

@@ -214,7 +214,7 @@ test("other forms and other scripts fail, and name moldau's command", async t =>
 
 test('the image has the scripts at the paths of the other images', needsUnix('a shell script'), async t => {
   const root = temporaryDirectory()
-  execFileSync(fileURLToPath(new URL('../../../container/install-kafka-scripts', import.meta.url)), [root])
+  execFileSync(fileURLToPath(new URL('../../container/install-kafka-scripts', import.meta.url)), [root])
   const paths = [
     'usr/bin/kafka-topics',
     'bin/kafka-configs',

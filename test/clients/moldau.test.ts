@@ -2,12 +2,11 @@
 // kind of machine. Otherwise the command starts without the cache.
 import { execFileSync } from 'node:child_process'
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { join } from 'node:path'
 import { test } from 'tap'
 import { temporaryDirectory } from '../harness/directories.ts'
+import { CLI } from '../harness/processes.ts'
 
-const command = join(dirname(fileURLToPath(import.meta.url)), '..', '..', 'clients', 'moldau.cjs')
 const source = "(function (require, file) { process.stdout.write('whole ' + typeof require('node:net') + ' ' + file) })"
 
 /** Makes a file in the format of scripts/code-cache.ts: the length of the compiled code, the compiled code, and the
@@ -20,7 +19,7 @@ function together(code: Uint8Array, script: string): Buffer {
 
 test('the moldau command uses its V8 code cache, or loads the script if Node rejects the cache', async t => {
   const bin = temporaryDirectory({ 'whole.cjs': "module.exports = () => process.stdout.write('script')" })
-  copyFileSync(command, join(bin, 'moldau.cjs'))
+  copyFileSync(CLI, join(bin, 'moldau.cjs'))
   const said = (...flags: string[]) => execFileSync(process.execPath, [...flags, join(bin, 'moldau.cjs')]).toString()
   const cache = join(bin, `whole-${process.version}-${process.platform}-${process.arch}.cache`)
   t.equal(said(), 'script', 'without a cache the script is loaded')
@@ -37,5 +36,5 @@ test('the moldau command uses its V8 code cache, or loads the script if Node rej
     writeFileSync(cache, bytes)
     t.equal(said(), 'script')
   }
-  t.match(readFileSync(command, 'utf8'), /UV_THREADPOOL_SIZE[^\n]*'16'/)
+  t.match(readFileSync(CLI, 'utf8'), /UV_THREADPOOL_SIZE[^\n]*"16"/)
 })

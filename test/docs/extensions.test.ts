@@ -24,7 +24,7 @@ async function definitions(): Promise<Definition[]> {
   const found: Definition[] = []
   for (const path of projectFiles('protocol').sort()) {
     if (!path.endsWith('.ts') || !/\b(api|message)\(\{/.test(readFileSync(path, 'utf8'))) continue
-    const exported: Record<string, Api | Message> = await import(`../../${path.replace(/ts$/, 'js')}`)
+    const exported: Record<string, Api | Message> = await import(`../../${path}`)
     for (const [name, value] of Object.entries(exported)) {
       if (value.versions !== undefined) found.push({ path, name, value })
     }

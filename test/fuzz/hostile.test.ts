@@ -1,4 +1,4 @@
-// Feeds mutated bytes to every decoder. The number of inputs is fixed. `node build/test/fuzz/main.js` runs longer and
+// Feeds mutated bytes to every decoder. The number of inputs is fixed. `node test/fuzz/main.ts` runs longer and
 // with other seeds.
 
 import { test } from 'tap'

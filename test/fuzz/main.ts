@@ -1,5 +1,5 @@
 // Feeds random bytes to every decoder for a given time, and prints the seed of each defect:
-//   node build/test/fuzz/main.js --seconds 60 [--seed N] [--only NAME]
+//   node test/fuzz/main.ts --seconds 60 [--seed N] [--only NAME]
 import { parseArgs } from 'node:util'
 import { seededRandom } from '../harness/random.ts'
 import { mutate } from './mutate.ts'

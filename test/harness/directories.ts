@@ -9,7 +9,8 @@ export interface Contents {
   readonly [name: string]: string | Buffer | Contents
 }
 
-export const PROJECT = resolve(import.meta.dirname, '../../..')
+export const PROJECT = resolve(import.meta.dirname, '../..')
+export const PRODUCT_FOLDERS = ['broker', 'clients', 'protocol', 'replication', 'storage']
 
 const made: string[] = []
 process.once('exit', removeDirectories)

@@ -13,7 +13,7 @@ import { Program } from '../../scripts/program.ts'
 import { isWindows } from '../systems.ts'
 import { keepLog } from './logs.ts'
 
-export const CLI = fileURLToPath(new URL('../../bin/moldau.cjs', import.meta.url))
+export const CLI = fileURLToPath(new URL('../../build/bin/moldau.cjs', import.meta.url))
 
 /** The command that starts Node.js without NODE_OPTIONS. With this variable, editors load a hook into every Node.js
  *  process. The hook would use the thread pool before the broker has set the size of the pool. */
@@ -79,4 +79,4 @@ export function startMoldau(args: readonly string[], options: NodeOptions = {}):
 }
 
 /** The options of Node.js with which a broker's disk counts as slow. */
-export const LATE_SYNCS = ['--import', new URL('../process/late-syncs.js', import.meta.url).href]
+export const LATE_SYNCS = ['--import', new URL('../process/late-syncs.ts', import.meta.url).href]

@@ -26,7 +26,7 @@ function startSuiteProcess(folder: string): ChildProcess {
     MOLDAU_PROFILES_DIR: devNull,
     MOLDAU_INTEROP_FOLDER: folder
   }
-  return fork(new URL('./suite-process.js', import.meta.url), process.argv.slice(2), { env })
+  return fork(new URL('./suite-process.ts', import.meta.url), process.argv.slice(2), { env })
 }
 
 function runIn(child: ChildProcess, { name }: Suite): Promise<SuiteResult> {

@@ -1,5 +1,5 @@
-// Bugs that would lose data or open a door, each with the test file that must notice it. known-bugs.ts plants them in the
-// compiled program. The test files are cheap, and run the broker in their own process: the bundle in bin/ has no bug.
+// Bugs that would lose data or open a door, each with the test file that must notice it. known-bugs.ts plants them in a
+// copy of the sources. The test files are cheap, and run the broker in their own process: the bundle in bin/ has no bug.
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import path from 'node:path'
@@ -7,7 +7,7 @@ import { PLANTS, type Plant } from '../simulate/plants/planted.ts'
 
 export interface KnownBug {
   readonly name: string
-  /** The compiled file, in which `find` occurs once. */
+  /** The source file, in which `find` occurs once. */
   readonly file: string
   readonly find: string
   readonly replace: string
@@ -15,7 +15,7 @@ export interface KnownBug {
   readonly tests: readonly string[]
 }
 
-const SEQUENCES = 'clients/cluster/produce/sequences.js'
+const SEQUENCES = 'clients/cluster/produce/sequences.ts'
 const SEQUENCES_TEST = 'test/clients/kafkajs/sequences.test.ts'
 const DELETION_TEST = 'test/broker/features/tiering/deletion.test.ts'
 const FOLLOWING_TEST = 'test/broker/features/mirror/following.test.ts'
@@ -25,134 +25,134 @@ const REGISTRY_PERMISSIONS_TEST = 'test/broker/features/schemas/registry/permiss
 export const KNOWN_BUGS: readonly KnownBug[] = [
   {
     name: 'other-records-count-as-a-retry',
-    file: 'broker/features/kafkajs/failover/reused-sequences.js',
+    file: 'broker/features/kafkajs/failover/reused-sequences.ts',
     find: "result.kind === 'duplicate'",
     replace: 'false',
     tests: ['test/broker/features/kafkajs/reused-sequences.test.ts']
   },
   {
     name: 'unfinished-uploads-are-deleted',
-    file: 'storage/remote/garbage.js',
+    file: 'storage/remote/garbage.ts',
     find: 'unnamed.sequence <= log.sequence',
     replace: 'true',
     tests: ['test/storage/remote/remote-log-changes.test.ts']
   },
   {
     name: 'half-expired-segments-are-deleted',
-    file: 'broker/features/tiering/uploads/led-remote-log.js',
+    file: 'broker/features/tiering/uploads/led-remote-log.ts',
     find: 'range.endOffset <= startOffset',
     replace: 'range.baseOffset < startOffset',
     tests: ['test/broker/features/tiering/uploads/uploads.test.ts']
   },
   {
     name: 'diverged-local-segments-are-deleted',
-    file: 'storage/log/retention.js',
+    file: 'storage/log/retention.ts',
     find: ' && continues(log, remote)',
     replace: '',
     tests: ['test/storage/log/tiers.test.ts']
   },
   {
     name: 'replaced-cluster-deletes-segments',
-    file: 'broker/features/tiering/deletion.js',
-    find: 'await reason.access.confirmOwner();',
+    file: 'broker/features/tiering/deletion.ts',
+    find: 'await reason.access.confirmOwner()',
     replace: '',
     tests: [DELETION_TEST]
   },
   {
     name: 'replaced-cluster-deletes-topic',
-    file: 'broker/features/tiering/deletion.js',
-    find: 'await access.confirmOwner();',
+    file: 'broker/features/tiering/deletion.ts',
+    find: 'await access.confirmOwner()',
     replace: '',
     tests: [DELETION_TEST]
   },
   {
     name: 'replaced-cluster-commits-upload',
-    file: 'broker/features/tiering/segment-writer.js',
+    file: 'broker/features/tiering/segment-writer.ts',
     find: 'if (hasNewObjects)',
     replace: 'if (false)',
     tests: [DELETION_TEST]
   },
   {
     name: 'unknown-topic-is-deleted-without-a-record',
-    file: 'broker/features/tiering/deletion.js',
+    file: 'broker/features/tiering/deletion.ts',
     find: ' && storeDeletionOf(image, topicId)?.erasedMs !== undefined',
     replace: '',
     tests: ['test/broker/features/backup/claims.test.ts']
   },
   {
     name: 'segment-gets-offset-that-it-cannot-hold',
-    file: 'storage/log/segment-life.js',
+    file: 'storage/log/segment-life.ts',
     find: '(last === undefined || active.offsetIndex.canHold(last))',
     replace: 'true',
     tests: ['test/storage/catalog/high-offsets.test.ts']
   },
   {
     name: 'mirror-commits-beyond-its-copy',
-    file: 'broker/features/mirror/rounds/own-groups.js',
+    file: 'broker/features/mirror/rounds/own-groups.ts',
     find: 'const offset = Math.min(wanted.offset, end)',
     replace: 'const offset = wanted.offset',
     tests: [FOLLOWING_TEST]
   },
   {
     name: 'mirror-removes-acls-of-others',
-    file: 'broker/features/mirror/rounds/acls.js',
+    file: 'broker/features/mirror/rounds/acls.ts',
     find: ' && acl.id === idOf(acl)',
     replace: '',
     tests: [FOLLOWING_TEST]
   },
   {
     name: 'mirror-deletes-promoted-topics',
-    file: 'replication/controller/mirrors/mirrors.js',
+    file: 'replication/controller/mirrors/mirrors.ts',
     find: 'if (deletesTopics && isPromoted(mirror))',
     replace: 'if (false)',
     tests: [FOLLOWING_TEST]
   },
   {
     name: 'new-leader-leaves-mirrored-transactions-open',
-    file: 'broker/partitions/partition/partition.js',
+    file: 'broker/partitions/partition/partition.ts',
     find: 'if (!this.isReadOnly)',
     replace: 'if (false)',
     tests: ['test/broker/features/mirror/new-leader.test.ts']
   },
   {
     name: 'changing-mirrors-needs-only-the-right-to-look',
-    file: 'broker/handlers/calls/mirror.js',
+    file: 'broker/handlers/calls/mirror.ts',
     find: "json.length <= STATUS_BYTES_MAX && fieldsIn(json.toString()).action === 'status'",
     replace: 'true',
     tests: [CHANGE_PERMISSIONS_TEST]
   },
   {
     name: 'restoring-needs-only-the-right-to-look',
-    file: 'broker/handlers/calls/store.js',
+    file: 'broker/handlers/calls/store.ts',
     find: "request.action === 'status' || request.action === 'verify'",
     replace: 'true',
     tests: [CHANGE_PERMISSIONS_TEST]
   },
   {
     name: 'registry-forgets-highest-id',
-    file: 'broker/features/schemas/registry/routes/deletion.js',
+    file: 'broker/features/schemas/registry/routes/deletion.ts',
     find: 'id: state.highestId(context)',
     replace: 'id: 0',
     tests: ['test/broker/features/schemas/registry/records.test.ts']
   },
   {
     name: 'registry-asks-no-majority',
-    file: 'broker/features/schemas/topic/brokers.js',
+    file: 'broker/features/schemas/topic/brokers.ts',
     find: 'replicas.length < 3 ?',
     replace: 'true ?',
     tests: ['test/broker/features/schemas/registry/leader.test.ts']
   },
   {
     name: 'registry-lets-references-reach-hidden-subjects',
-    file: 'broker/features/schemas/registry/routes/offered.js',
-    find: "permissions.require('DESCRIBE', name);",
+    file: 'broker/features/schemas/registry/routes/offered.ts',
+    find: "permissions.require('DESCRIBE', name)",
     replace: ';',
     tests: [REGISTRY_PERMISSIONS_TEST]
   },
   {
     name: 'registry-lets-any-writer-choose-ids',
-    file: 'broker/features/schemas/registry/routes/registration.js',
-    find: "situation.permissions.require('ALTER_CONFIGS', '');",
+    file: 'broker/features/schemas/registry/routes/registration.ts',
+    find: "situation.permissions.require('ALTER_CONFIGS', '')",
     replace: '',
     tests: [REGISTRY_PERMISSIONS_TEST]
   },
@@ -187,13 +187,9 @@ function asKnownBug({ name, changes, foundBy }: Plant): KnownBug[] {
   return [{ name: name.replaceAll(' ', '-'), ...changes[0]!, tests: [foundBy] }]
 }
 
-/** The text of the bug's file in `build`, with the bug. Throws if the code has changed so that the bug has no place. */
-export function withBug({ name, file, find, replace }: KnownBug, build: string): string {
-  const parts = readFileSync(path.join(build, file), 'utf8').split(find)
+/** The text of the bug's file in `tree`, with the bug. Throws if the code has changed so that the bug has no place. */
+export function withBug({ name, file, find, replace }: KnownBug, tree: string): string {
+  const parts = readFileSync(path.join(tree, file), 'utf8').split(find)
   if (parts.length !== 2) throw new Error(`${name}: found ${parts.length - 1} times in ${file}, not once: ${find}`)
   return parts.join(replace)
-}
-
-export function builtTest(test: string, build: string): string {
-  return path.join(build, test.replace(/\.ts$/, '.js'))
 }

@@ -1,14 +1,14 @@
-// Plants each bug of bug-list.ts in a copy of the compiled program, and runs its test files as `.ci/run` does. A bug that
+// Plants each bug of bug-list.ts in a copy of the sources, and runs its test files as `.ci/run` does. A bug that
 // they catch counts as passed. The last line is `N passed, N failed`.
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
 import { parseArgs } from 'node:util'
 import { firstSetOf } from '../sets.ts'
-import { builtTest, KNOWN_BUGS, type KnownBug, withBug } from './bug-list.ts'
-import { withCopyOfBuild } from './build-copy.ts'
+import { KNOWN_BUGS, type KnownBug, withBug } from './bug-list.ts'
+import { copyOfProject } from './project-copy.ts'
 
-const HELP = `node build/test/mutation/known-bugs.js [NAME...]   plants the bugs whose names contain one of these words, or all
+const HELP = `node test/mutation/known-bugs.ts [NAME...]   plants the bugs whose names contain one of these words, or all
   --no-control   leaves out the first run of the test files without a bug, for a caller that has just seen them pass`
 
 const { values: options, positionals: words } = parseArgs({
@@ -20,12 +20,12 @@ const { values: options, positionals: words } = parseArgs({
 })
 
 function runTests(copy: string, tests: readonly string[], env: NodeJS.ProcessEnv = {}) {
-  const runner = path.join(copy, 'test/runner/main.js')
+  const runner = path.join(copy, 'test/runner/main.ts')
   const args = [
     runner,
     ...(tests.every(test => firstSetOf(test) === 'short') ? [] : ['--long']),
     `--results=${path.join(copy, 'results')}`,
-    ...tests.map(each => builtTest(each, copy))
+    ...tests.map(each => path.join(copy, each))
   ]
   const { status, stdout, stderr } = spawnSync(process.execPath, args, {
     env: { ...process.env, ...env },
@@ -67,12 +67,11 @@ function passesWithoutBug(copy: string, bugs: readonly KnownBug[]): boolean {
 }
 
 function main(bugs: readonly KnownBug[]): void {
-  withCopyOfBuild(copy => {
-    const mayTry = options['no-control'] || passesWithoutBug(copy, bugs)
-    const passed = mayTry ? bugs.filter(bug => isCaught(copy, bug)).length : 0
-    console.log(`${passed} passed, ${bugs.length - passed} failed`)
-    process.exitCode = passed === bugs.length ? 0 : 1
-  })
+  const copy = copyOfProject()
+  const mayTry = options['no-control'] || passesWithoutBug(copy, bugs)
+  const passed = mayTry ? bugs.filter(bug => isCaught(copy, bug)).length : 0
+  console.log(`${passed} passed, ${bugs.length - passed} failed`)
+  process.exitCode = passed === bugs.length ? 0 : 1
 }
 
 const names = KNOWN_BUGS.map(each => each.name)

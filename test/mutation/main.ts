@@ -1,17 +1,18 @@
-// Tests the tests: plants small bugs, one at a time, in a copy of the compiled program, and runs the test files near
+// Tests the tests: plants small bugs, one at a time, in a copy of the sources, and runs the test files near
 // each bug until one fails. A first run of each test file without a bug records which code it executes, so a bug is
 // tried only with the files that reach it. A bug that no test finds is a survivor: it needs a test, or a reason why it
 // changes nothing that matters.
 
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { globSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import type { Profiler } from 'node:inspector'
 import path from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
-import { withCopyOfBuild } from './build-copy.ts'
+import { PRODUCT_FOLDERS } from '../harness/directories.ts'
 import type { Report } from './cpu-limit.ts'
 import { choose, type Mutant, mutantsOf, mutated } from './mutants.ts'
+import { copyOfProject } from './project-copy.ts'
 
 const HELP = `npm run mutate -- [--seed 1] [--count 140] [AREA...]   plants bugs, and lists those that no test finds
 npm run mutate -- --only ID,ID [--tests REGEX]         plants these bugs again, and runs the matching test files
@@ -29,28 +30,32 @@ const AREAS: Readonly<Record<string, Area>> = {
   replication: {
     weight: 30,
     sources: /^replication\//,
-    tests: /^test\/(replication\/|broker\/(controller\/controller|quorum\/metadata-log|rights\/acl-requests))/
+    tests: /^test\/(replication\/|broker\/(controller\/controller|quorum\/metadata-log|permissions\/acl-requests))/
   },
   log: { weight: 25, sources: /^storage\/log\//, tests: /^test\/storage\/log\// },
   groups: { weight: 15, sources: /^broker\/groups\//, tests: /^test\/broker\/groups\// },
   transactions: { weight: 10, sources: /^broker\/transactions\//, tests: /^test\/broker\/transactions\// },
-  shares: { weight: 10, sources: /^broker\/shares\//, tests: /^test\/broker\/shares\// },
+  shares: { weight: 10, sources: /^broker\/features\/shares\//, tests: /^test\/broker\/features\/shares\// },
   rights: {
     weight: 10,
-    sources: /^broker\/(security\/acls\/|handlers\/.*(rights|guarded|base\/check)\.js)/,
-    tests: /^test\/broker\/rights\//
+    sources: /^broker\/(security\/acls\/|handlers\/.*(permissions|guarded|base\/check)\.ts)/,
+    tests: /^test\/broker\/permissions\//
   },
   tiering: {
     weight: 10,
-    sources: /^(broker\/tiering|storage\/remote)\//,
-    tests: /^test\/(broker\/tiering|storage\/remote)\//
+    sources: /^(broker\/features\/tiering|storage\/remote)\//,
+    tests: /^test\/(broker\/features\/tiering|storage\/remote)\//
   },
-  backup: { weight: 10, sources: /^broker\/backup\//, tests: /^test\/broker\/(backup\/|tiering\/deletion)/ },
-  mirror: { weight: 10, sources: /^broker\/mirror\//, tests: /^test\/broker\/mirror\// },
+  backup: {
+    weight: 10,
+    sources: /^broker\/features\/backup\//,
+    tests: /^test\/broker\/features\/(backup\/|tiering\/deletion)/
+  },
+  mirror: { weight: 10, sources: /^broker\/features\/mirror\//, tests: /^test\/broker\/features\/mirror\// },
   schemas: {
     weight: 10,
-    sources: /^(broker\/schemas|protocol\/schema-formats)\//,
-    tests: /^test\/(broker\/schemas|protocol\/schema-formats)\//
+    sources: /^(broker\/features\/schemas|protocol\/schema-formats)\//,
+    tests: /^test\/(broker\/features\/schemas|protocol\/schema-formats)\//
   }
 }
 const ALL_WEIGHTS = Object.values(AREAS).reduce((sum, each) => sum + each.weight, 0)
@@ -85,8 +90,8 @@ interface Baseline extends Report {
 let totalCpuSeconds = 0
 
 function run(copy: string, test: string, seconds: number, env: NodeJS.ProcessEnv = {}): Run {
-  const preloads = ['test/mutation/cpu-limit.js']
-  if (readFileSync(path.join(copy, test), 'utf8').includes("'fast-check'")) preloads.push('test/runner/fixed-seed.js')
+  const preloads = ['test/mutation/cpu-limit.ts']
+  if (readFileSync(path.join(copy, test), 'utf8').includes("'fast-check'")) preloads.push('test/runner/fixed-seed.ts')
   const flags = preloads.map(file => `--import=${pathToFileURL(path.join(copy, file))}`)
   const { error, status, output } = spawnSync(process.execPath, [...flags, path.join(copy, test)], {
     env: { ...process.env, ...env, TEST_LONG: '1', TAP_BAIL: '1', MUTATION_CPU_SECONDS: String(seconds) },
@@ -141,7 +146,7 @@ function isFound(copy: string, mutant: Mutant, baselines: readonly Baseline[]): 
   const file = path.join(copy, mutant.file)
   const text = readFileSync(file, 'utf8')
   const cost = ({ test, cpuSeconds }: Baseline): number =>
-    path.basename(test, '.test.js') === path.basename(file, '.js') ? 0 : cpuSeconds
+    path.basename(test, '.test.ts') === path.basename(file, '.ts') ? 0 : cpuSeconds
   const reaching = baselines.filter(({ reached }) => reached.has(mutant)).sort((a, b) => cost(a) - cost(b))
   const lastStart = totalCpuSeconds + Number(options.budget)
   const name = `${mutant.id} ${mutant.file}:${mutant.line}`
@@ -164,9 +169,9 @@ function isFound(copy: string, mutant: Mutant, baselines: readonly Baseline[]): 
 }
 
 function tryArea(copy: string, { weight, sources, tests }: Area): boolean[] {
-  const files = readdirSync(copy, { recursive: true, encoding: 'utf8' })
+  const files = [...PRODUCT_FOLDERS, 'test']
+    .flatMap(folder => globSync(`${folder}/**/*.ts`, { cwd: copy }))
     .map(file => file.replaceAll(path.sep, '/'))
-    .filter(file => file.endsWith('.js'))
     .sort()
   const all = files
     .filter(file => sources.test(file))
@@ -178,19 +183,18 @@ function tryArea(copy: string, { weight, sources, tests }: Area): boolean[] {
   if (mutants.length === 0) return []
   const near = options.tests === undefined ? tests : new RegExp(options.tests)
   const baselines = files
-    .filter(file => file.endsWith('.test.js') && near.test(file))
+    .filter(file => file.endsWith('.test.ts') && near.test(file))
     .flatMap(test => baselineOf(copy, test, mutants))
   return mutants.map(mutant => isFound(copy, mutant, baselines))
 }
 
 function main(): void {
   const names = positionals.length > 0 ? positionals : Object.keys(AREAS)
-  withCopyOfBuild(copy => {
-    const results = names.flatMap(name => tryArea(copy, AREAS[name]!))
-    const survivors = results.filter(found => !found).length
-    console.log(`${results.length} bugs, ${survivors} survived, ${Math.round(totalCpuSeconds)} s of CPU`)
-    if (survivors > 0 || results.length === 0) process.exitCode = 1
-  })
+  const copy = copyOfProject()
+  const results = names.flatMap(name => tryArea(copy, AREAS[name]!))
+  const survivors = results.filter(found => !found).length
+  console.log(`${results.length} bugs, ${survivors} survived, ${Math.round(totalCpuSeconds)} s of CPU`)
+  if (survivors > 0 || results.length === 0) process.exitCode = 1
 }
 
 if (options.help || positionals.some(name => !Object.hasOwn(AREAS, name))) {

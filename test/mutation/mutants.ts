@@ -1,5 +1,5 @@
-// Finds the places in compiled code where a small bug can be planted, and chooses some of them by a seed. Works on the
-// lines that the compiler writes: it puts each statement on a line of its own, and spaces around each operator.
+// Finds the places in a source file where a small bug can be planted, and chooses some of them by a seed. Works on the
+// lines that the formatter writes: it puts each statement on a line of its own, and spaces around each operator.
 import { createHash } from 'node:crypto'
 
 /** One small bug. */
@@ -29,7 +29,12 @@ const REPLACEMENTS: Readonly<Record<string, string>> = {
 }
 const OPERATOR = /(?<= )(?:(?:[<>]=?|[=!]==|&&|\|\|)(?= |$)|[+-] 1(?![\w.]))/g
 /** A call, an assignment, or a jump without a value. */
-const STATEMENT = /^(?:(?:await |void )?[a-z][\w.#?[\]]*(?:\(.*\)| [-+?]*= .*|\+\+|--)|return|continue);$/
+const STATEMENT = /^(?:(?:await |void )?[a-z][\w.#?[\]]*(?:\(.*\)| [-+?]*= .*|\+\+|--)|return|continue)$/
+/** What can precede a statement on its line. */
+const HEAD = /^(?:else )?(?:if|for|while) \(|^else /
+/** The end of a line, and the start of the next, if an expression goes on between them. */
+const UNFINISHED = /(?:[,([=?&|*]|=>| [-+<>/%]|(?<!^(?:case .*|default)):)$/
+const CONTINUATION = /^[.?:)\]]/
 const TEXT_OR_COMMENT = /'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|`[^`]*`|\/\/.*|^\s*\/?\*.*/g
 /** Weakening an assertion changes nothing in a correct program. */
 const ASSERTION = /^(assert|super)\b/
@@ -39,8 +44,9 @@ export function mutantsOf(file: string, text: string): Mutant[] {
   const repeats = new Map<string, number>()
   let lineStart = 0
   let beginsStatement = true
-  for (const [index, line] of text.split('\n').entries()) {
-    const code = line.replace(TEXT_OR_COMMENT, found => ' '.repeat(found.length))
+  const lines = text.split('\n')
+  for (const [index, line] of lines.entries()) {
+    const code = withoutText(line)
     const statement = code.trim()
     const add = (column: number, length: number, replacement: string): void => {
       const key = `${file} ${line.trim()} ${replacement}`
@@ -51,13 +57,39 @@ export function mutantsOf(file: string, text: string): Mutant[] {
     }
     if (statement !== '' && !ASSERTION.test(statement)) {
       for (const found of code.matchAll(OPERATOR)) add(found.index, found[0].length, REPLACEMENTS[found[0]]!)
-      const isWhole = beginsStatement && statement.split('(').length === statement.split(')').length
-      if (isWhole && STATEMENT.test(statement)) add(code.indexOf(statement), statement.length, ';')
+      const body = bodyOf(statement)
+      const isWhole = beginsStatement && !UNFINISHED.test(body) && !CONTINUATION.test(lines[index + 1]?.trim() ?? '')
+      if (isWhole && isDroppable(body)) add(code.lastIndexOf(body), body.length, ';')
     }
-    if (statement !== '') beginsStatement = /([;{}):]|else)$/.test(statement)
+    if (statement !== '') beginsStatement = !UNFINISHED.test(statement)
     lineStart += line.length + 1
   }
   return mutants
+}
+
+/** Keeps the columns. A string keeps its quotes, so that a line that ends with it does not seem unfinished. */
+function withoutText(line: string): string {
+  return line.replace(TEXT_OR_COMMENT, found =>
+    /^['"`]/.test(found) ? `'${' '.repeat(found.length - 2)}'` : ' '.repeat(found.length)
+  )
+}
+
+/** The statement after the condition of an `if` or a loop on the same line, or else the whole line. */
+function bodyOf(statement: string): string {
+  const head = HEAD.exec(statement)?.[0]
+  if (head === undefined) return statement
+  let depth = head.endsWith('(') ? 1 : 0
+  let at = head.length
+  for (; depth > 0 && at < statement.length; at++) {
+    if (statement[at] === '(') depth++
+    else if (statement[at] === ')') depth--
+  }
+  return statement.slice(at).trim()
+}
+
+function isDroppable(statement: string): boolean {
+  const isBalanced = statement.match(/[([{]/g)?.length === statement.match(/[)\]}]/g)?.length
+  return isBalanced && STATEMENT.test(statement) && !ASSERTION.test(statement)
 }
 
 export function mutated(text: string, { start, end, replacement }: Mutant): string {

@@ -29,7 +29,7 @@ import type { Fault } from './faults.ts'
 import { batchFor, createTopic, Refused, readAll, send } from './load.ts'
 
 const KAFKA_STORAGE_ERROR = 56
-const FAULTS = new URL('./faults.js', import.meta.url).href
+const FAULTS = new URL('./faults.ts', import.meta.url).href
 const isRoot = process.getuid?.() === 0
 
 /** Checks that the process ended with status 1 and one line that starts with the program's name. */

@@ -5,7 +5,7 @@ import { test } from 'tap'
 import { temporaryDirectory } from '../harness/directories.ts'
 import { outputOf } from '../harness/processes.ts'
 
-const ENTRY = JSON.stringify(new URL('../../clients/entry.js', import.meta.url).href)
+const ENTRY = JSON.stringify(new URL('../../build/bin/entry.js', import.meta.url).href)
 
 /** Reports the number of records or the code of the failure, and the binaries that it has loaded. */
 const THREAD = `

@@ -1,4 +1,4 @@
-// `node build/test/process/many-kills.js --rounds 100 [--producers 4] [--seed 1] [--page-cache]`: kills a broker at random moments
+// `node test/process/many-kills.ts --rounds 100 [--producers 4] [--seed 1] [--page-cache]`: kills a broker at random moments
 // while it takes records, restarts it on the same directory, and checks at the end that no acknowledged record is lost
 // or stored twice.
 import { mkdtempSync, rmSync } from 'node:fs'

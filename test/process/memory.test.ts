@@ -25,7 +25,7 @@ import { needsLinux } from '../systems.ts'
 import { createTopic, send } from './load.ts'
 import { joined, watchedMember } from './member.ts'
 
-const SLOW_DISK = fileURLToPath(new URL('./slow-disk.js', import.meta.url))
+const SLOW_DISK = fileURLToPath(new URL('./slow-disk.ts', import.meta.url))
 const ON_LINUX = needsLinux('/proc')
 const LONG_ON_LINUX = { skip: ON_LINUX.skip || longOnly.skip }
 const MIB = 2 ** 20

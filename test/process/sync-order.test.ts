@@ -18,7 +18,7 @@ const PARTITIONS = 3
 const IN_FLIGHT = 20
 /** The broker sets the offset and the leader epoch within these first bytes of a batch. */
 const ASSIGNED_BYTES = 16
-const RECORDER = new URL('./recorder.js', import.meta.url).href
+const RECORDER = new URL('./recorder.ts', import.meta.url).href
 
 interface Answered {
   readonly correlationId: number

@@ -13,7 +13,7 @@ process.dlopen = (module, file) => {
   if (new RegExp(missing).test(file)) throw new Error('no binary')
   dlopen(module, file)
 }
-const { startBroker } = await import(${JSON.stringify(new URL('../../clients/entry.js', import.meta.url).href)})
+const { startBroker } = await import(${JSON.stringify(new URL('../../build/bin/entry.js', import.meta.url).href)})
 const { execFileSync } = await import('node:child_process')
 try {
   const broker = await startBroker({ dataDirectory, topics: ['orders:1'] })

@@ -274,8 +274,8 @@ function deepEqual(a: unknown, b: unknown): boolean {
 
 test('messages are decoded by the interpreter if code generation is forbidden', async t => {
   const script = `
-    const { encodeResponse, decodeResponse } = await import('./frame.js')
-    const { heartbeat } = await import('./messages/heartbeat.js')
+    const { encodeResponse, decodeResponse } = await import('./frame.ts')
+    const { heartbeat } = await import('./messages/heartbeat.ts')
     const frame = Buffer.concat(encodeResponse(heartbeat, 4, 7, { errorCode: 25 })).subarray(4)
     console.log(JSON.stringify(decodeResponse(heartbeat, 4, frame)))`
   const cwd = new URL('../../protocol/', import.meta.url)

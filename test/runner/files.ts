@@ -1,36 +1,34 @@
-// Finds the built test files, and decides which of them share a process.
+// Finds the test files, and decides which of them share a process.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, relative, resolve, sep } from 'node:path'
 import { PROJECT } from '../harness/directories.ts'
 import { withSlashes } from '../systems.ts'
 
-const BUILD = join(PROJECT, 'build')
+const TESTS = join(PROJECT, 'test', sep)
 /** Loading tap and the broker takes 1.5 s of processor time, and the code runs slowly at first. More files in one
  *  process would leave cores unused at the end of a run. */
 const FILES_IN_ONE_PROCESS = 32
 /** These take the longest, so they start first and in smaller groups. */
 const SLOW_FILES = /^test\/(releases|simulate)\//
 const SLOW_FILES_IN_ONE_PROCESS = 12
-const IMPORT = /(?:^(?:import|export) [^'"\n]*|\bimport\()['"](\.[^'"\n]+\.js)['"]/gm
+const IMPORT = /(?:^(?:import|export) (?!type )[^'"\n]*|^\} from |\bimport\()['"](\.[^'"\n]+\.ts)['"]/gm
 const RUNS_ALONE = /^\/\/ Runs alone: /m
 
-/** Returns the built test files for a path of the sources or of the build. */
+/** Returns the test files that a path names or contains. */
 export function filesOf(given: string): string[] {
   const path = resolve(given)
-  const isSource = `${path}${sep}`.startsWith(join(PROJECT, 'test', sep))
-  const built = isSource ? join(BUILD, relative(PROJECT, path)).replace(/\.ts$/, '.js') : path
-  if (!existsSync(built)) throw new Error(`${given} has no tests`)
-  const all = statSync(built).isFile()
-    ? [built]
-    : readdirSync(built, { recursive: true, encoding: 'utf8' }).map(name => join(built, name))
-  const files = all.filter(file => file.endsWith('.test.js')).sort()
+  if (!existsSync(path)) throw new Error(`${given} has no tests`)
+  const all = statSync(path).isFile()
+    ? [path]
+    : readdirSync(path, { recursive: true, encoding: 'utf8' }).map(name => join(path, name))
+  const files = all.filter(file => file.endsWith('.test.ts')).sort()
   if (files.length === 0) throw new Error(`${given} has no tests`)
   return files
 }
 
-/** The path of the source, from the root of the project. */
+/** The path from the root of the project. */
 export function nameOf(file: string): string {
-  return withSlashes(file.startsWith(BUILD + sep) ? relative(BUILD, file).replace(/\.js$/, '.ts') : file)
+  return withSlashes(file.startsWith(TESTS) ? relative(PROJECT, file) : file)
 }
 
 /** The groups depend only on the list of files, so a failure that needs the files before it can be repeated. */
@@ -67,7 +65,7 @@ function mentions(file: string, pattern: RegExp): boolean {
     if (pattern.test(text)) return true
     for (const [, specifier] of text.matchAll(IMPORT)) {
       const imported = resolve(dirname(module), specifier!)
-      if (imported.startsWith(join(BUILD, 'test', sep)) && existsSync(imported)) modules.add(imported)
+      if (imported.startsWith(TESTS) && existsSync(imported)) modules.add(imported)
     }
   }
   return false

@@ -1,10 +1,11 @@
-// `npm test`: runs the built test files of a set (../sets.ts). The last line is `N passed, N failed`. tap's own runner is
+// `npm test`: runs the test files of a set (../sets.ts). The last line is `N passed, N failed`. tap's own runner is
 // not used, because its module hooks cost two seconds of CPU in every process.
 import { availableParallelism } from 'node:os'
 import { join, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { PROJECT } from '../harness/directories.ts'
 import { isInSet, isSetName } from '../sets.ts'
+import { emptyCompileCacheIfLarge } from './compile-cache.ts'
 import { cpuSeconds } from './cpu.ts'
 import { filesOf, groupsOf, nameOf, usesSeed } from './files.ts'
 import { outcomeOf } from './outcome.ts'
@@ -118,6 +119,7 @@ try {
 process.chdir(PROJECT)
 process.once('exit', cleanUpTestProcesses)
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(130))
+emptyCompileCacheIfLarge()
 const results = await runAll(options)
 storeResults(options.results, results)
 printDearest(results)

@@ -7,8 +7,8 @@ import { directoryInProject, temporaryDirectory } from '../harness/directories.t
 import { needsLinux } from '../systems.ts'
 import { outcomeOf } from './outcome.ts'
 
-const RUNNER = join(import.meta.dirname, 'main.js')
-const FORM = new URL('../form.js', import.meta.url).href
+const RUNNER = join(import.meta.dirname, 'main.ts')
+const FORM = new URL('../form.ts', import.meta.url).href
 const HARNESS = new URL('../harness/', import.meta.url).href
 const PASSES = "test('passes', async t => { t.ok(1); t.ok(2); await t.test('inner', async t => t.ok(3)) })\n"
 
@@ -16,7 +16,7 @@ const PASSES = "test('passes', async t => { t.ok(1); t.ok(2); await t.test('inne
 function run(files: Record<string, string>, ...options: string[]) {
   const head = `import { test } from 'tap'\nimport { longOnly } from '${FORM}'\n`
   const folder = directoryInProject(
-    Object.fromEntries(Object.entries(files).map(([name, text]) => [`${name}.test.js`, text && head + text]))
+    Object.fromEntries(Object.entries(files).map(([name, text]) => [`${name}.test.ts`, text && head + text]))
   )
   const { status, stdout, stderr } = spawnSync(
     process.execPath,
@@ -24,7 +24,7 @@ function run(files: Record<string, string>, ...options: string[]) {
     { encoding: 'utf8' }
   )
   const lines = stdout.trimEnd().split(/\r?\n/)
-  const failedFiles = lines.flatMap(line => /^FAILED .*\/(\w+)\.test\.js$/.exec(line)?.[1] ?? [])
+  const failedFiles = lines.flatMap(line => /^FAILED .*\/(\w+)\.test\.ts$/.exec(line)?.[1] ?? [])
   return { status, stdout, stderr, lastLine: lines.at(-1), failedFiles }
 }
 
@@ -32,7 +32,7 @@ test('the runner counts tests and not assertions, and gives the reason of a skip
   const file = `${PASSES}test('other', { skip: 'needs a tool' }, async () => {})\ntest('long', longOnly, async () => {})`
   const short = run({ file })
   t.strictSame([short.status, short.lastLine], [0, '1 passed, 0 failed'])
-  t.match(short.stdout, /^skip .*file\.test\.js > other: needs a tool$/m)
+  t.match(short.stdout, /^skip .*file\.test\.ts > other: needs a tool$/m)
   t.match(short.stdout, /only with --long: 1$/m)
   t.equal(run({ file }, '--long').lastLine, '2 passed, 0 failed')
 })
@@ -93,14 +93,14 @@ test('files share a process, but not with one that runs alone or after one that 
   const files = { a: counts(1), b: counts(2), c: counts(0), d: counts(1), e: `// Runs alone: it counts.\n${counts(1)}` }
   const shared = run(files)
   t.strictSame([shared.failedFiles, shared.lastLine], [['c'], '4 passed, 1 failed'])
-  t.match(shared.stdout, /again: npm test -- --seed 1 \S+a\.test\.js \S+b\.test\.js \S+c\.test\.js$/m)
+  t.match(shared.stdout, /again: npm test -- --seed 1 \S+a\.test\.ts \S+b\.test\.ts \S+c\.test\.ts$/m)
   t.strictSame(run({ a: counts(1), b: counts(1) }, '--apart').lastLine, '2 passed, 0 failed')
 })
 
 test('a failure shows the logs of its own test, and its directory outlasts its teardown', async t => {
   const file = `import { existsSync } from 'node:fs'
-    import { temporaryDirectory } from '${HARNESS}directories.js'
-    import { keepLog } from '${HARNESS}logs.js'
+    import { temporaryDirectory } from '${HARNESS}directories.ts'
+    import { keepLog } from '${HARNESS}logs.ts'
     test('before', async () => keepLog('broker', 'an earlier event'))
     test('fails', async t => {
       const directory = temporaryDirectory()
@@ -116,7 +116,7 @@ test('a failure shows the logs of its own test, and its directory outlasts its t
 })
 
 test('the programs that a file leaves behind have ended before the next file begins', async t => {
-  const a = `import { TestProgram } from '${HARNESS}processes.js'
+  const a = `import { TestProgram } from '${HARNESS}processes.ts'
     test('starts', async () => { globalThis.left = new TestProgram([process.execPath, '-e', 'process.stdin.resume()']) })`
   const b = "test('looks', async t => t.equal(globalThis.left.isRunning, false))"
   t.equal(run({ a, b }).lastLine, '2 passed, 0 failed')
@@ -132,7 +132,7 @@ test('a timer that is left behind fails its own file, and does not hold up a fil
 
 test('a process that has left its group is ended before its directory is removed', needsLinux('/proc'), async t => {
   const file = `import { spawn } from 'node:child_process'
-    import { temporaryDirectory } from '${HARNESS}directories.js'
+    import { temporaryDirectory } from '${HARNESS}directories.ts'
     test('fails', async t => {
       const words = ['-e', 'setTimeout(() => {}, 60_000)', temporaryDirectory()]
       const child = spawn(process.execPath, words, { detached: true, stdio: 'ignore' })

@@ -9,6 +9,7 @@ import type { Readable } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { PROJECT } from '../harness/directories.ts'
 import { isWindows } from '../systems.ts'
+import { COMPILE_CACHE } from './compile-cache.ts'
 import { usesFastCheck } from './files.ts'
 import type { FileEnd } from './host.ts'
 import { removeWithUsers } from './leftovers.ts'
@@ -26,9 +27,9 @@ export interface FileRun extends Ended {
   readonly cpuSeconds: number
 }
 
-const HOST = fileURLToPath(new URL('./host.js', import.meta.url))
-const PRELOAD = new URL('./preload.js', import.meta.url).href
-const FIXED_SEED = new URL('./fixed-seed.js', import.meta.url).href
+const HOST = fileURLToPath(new URL('./host.ts', import.meta.url))
+const PRELOAD = new URL('./preload.ts', import.meta.url).href
+const FIXED_SEED = new URL('./fixed-seed.ts', import.meta.url).href
 /** A large young generation saves a fifth of the processor time of tests that allocate much, and a late first full
  *  collection another 5 %. The collector's helper threads only cost time, because other files keep all cores busy. */
 export const COLLECTOR_FLAGS = ['--min-semi-space-size=16', '--initial-old-space-size=256', '--single-threaded-gc']
@@ -123,6 +124,7 @@ class TestProcess {
       ...process.env,
       // Every Node.js process parses these certificates at its start, and the tests trust only their own authorities.
       NODE_EXTRA_CA_CERTS: undefined,
+      NODE_COMPILE_CACHE: COMPILE_CACHE,
       // A command in a test must never go to a cluster in the developer's own profiles.
       MOLDAU_PROFILE: undefined,
       MOLDAU_PROFILES_DIR: devNull,

@@ -4,7 +4,7 @@ import { test } from 'tap'
 import { longOnly } from '../form.ts'
 import { outputOf, UNHOOKED } from '../harness/processes.ts'
 
-const BENCH = fileURLToPath(new URL('../../scripts/bench.js', import.meta.url))
+const BENCH = fileURLToPath(new URL('../../scripts/bench.ts', import.meta.url))
 
 test('each kind of row has a figure for the clients that support it', longOnly, async t => {
   const shared = ['busy-send', 'first-message']

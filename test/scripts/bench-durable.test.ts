@@ -8,7 +8,7 @@ import { addFigures, type Run } from '../../scripts/bench/runs.ts'
 import { longOnly } from '../form.ts'
 import { outputOf, UNHOOKED } from '../harness/processes.ts'
 
-const DURABLE_BENCH = [...UNHOOKED, fileURLToPath(new URL('../../scripts/bench.js', import.meta.url)), 'durable']
+const DURABLE_BENCH = [...UNHOOKED, fileURLToPath(new URL('../../scripts/bench.ts', import.meta.url)), 'durable']
 
 test('the published ratio is to the best peer with as many nodes, also where moldau loses', async t => {
   const speeds = [200, 100, 400, 800, 30, 10]

@@ -236,17 +236,17 @@ test('the profile lists self time by function, and system calls by name', async 
   const frame = (functionName: string, url: string, lineNumber = 0) => ({ functionName, url, lineNumber })
   const nodes = [
     { id: 1, callFrame: frame('(idle)', '') },
-    { id: 2, callFrame: frame('parse', 'file:///x/build/protocol/records/batch.js', 9) },
+    { id: 2, callFrame: frame('parse', 'file:///x/protocol/records/batch.ts', 9) },
     { id: 3, callFrame: frame('(garbage collector)', '') },
     // The same function again, but called by another function.
-    { id: 4, callFrame: frame('parse', 'file:///x/build/protocol/records/batch.js', 9) }
+    { id: 4, callFrame: frame('parse', 'file:///x/protocol/records/batch.ts', 9) }
   ]
   const samples = [3, 1, 2, 3, 4, 1, 2]
   const timeDeltas = [100, 5000, 1000, 1000, 2000, 9000, 5000]
   const span = { fromMicros: 6000, untilMicros: 20_000 }
   const times = selfTimes({ nodes, samples, timeDeltas, startTime: 1000 }, span)
   t.strictSame(times, [
-    { name: 'parse protocol/records/batch.js:10', ms: 3, share: 0.75 },
+    { name: 'parse protocol/records/batch.ts:10', ms: 3, share: 0.75 },
     { name: '(garbage collector)', ms: 1, share: 0.25 }
   ])
   const text = [

@@ -3,10 +3,10 @@
 import { isAscii } from 'node:buffer'
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { test } from 'tap'
-import { temporaryDirectory } from '../harness/directories.ts'
+import { PROJECT, temporaryDirectory } from '../harness/directories.ts'
 import { UNHOOKED } from '../harness/processes.ts'
 
 const READER = `
@@ -18,7 +18,10 @@ test('a new process accepts the compiled code that the build writes', async t =>
   const file = join(temporaryDirectory(), 'whole.cache')
   const node = (...args: string[]): string =>
     execFileSync(UNHOOKED[0], [...UNHOOKED.slice(1), ...args], { encoding: 'utf8' })
-  node(fileURLToPath(new URL('../../scripts/code-cache.js', import.meta.url)), file)
+  node(fileURLToPath(new URL('../../scripts/code-cache.ts', import.meta.url)), file)
   t.equal(node('--print', READER, file).trim(), 'false')
-  t.ok(isAscii(readFileSync(join(dirname(file), 'whole.cjs'))), 'one other character doubles the memory of the script')
+  t.ok(
+    isAscii(readFileSync(join(PROJECT, 'build/bin/whole.cjs'))),
+    'one other character doubles the memory of the script'
+  )
 })

@@ -29,7 +29,7 @@ const resultOf = (changes: Partial<Result>): Result => ({
 const failover = (words: string) =>
   new TestProgram([
     process.execPath,
-    resolve(import.meta.dirname, '../../scripts/examples/failover.js'),
+    resolve(import.meta.dirname, '../../scripts/examples/failover.ts'),
     ...words.split(' ')
   ]).ended
 

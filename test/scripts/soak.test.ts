@@ -96,7 +96,7 @@ test('the soak summary checks each requirement, and names those that are not met
   t.end()
 })
 
-const SOAK = fileURLToPath(new URL('../../scripts/soak.js', import.meta.url))
+const SOAK = fileURLToPath(new URL('../../scripts/soak.ts', import.meta.url))
 
 test('a restarted soak test continues with the next seed, and saves the options of each run', t => {
   const file = join(temporaryDirectory(), 'sum')
@@ -161,7 +161,7 @@ console.log(JSON.stringify(told))
 
 test("the soak test's disk quota acts like a full disk: one short write, then errors until space is free", t => {
   const folder = temporaryDirectory()
-  const hook = new URL('../../scripts/soak/full-disk-hook.js', import.meta.url).href
+  const hook = new URL('../../scripts/soak/full-disk-hook.ts', import.meta.url).href
   const flag = join(folder, 'full')
   const args = ['--import', hook, '--input-type=module', '-e', QUOTA, join(folder, 'log'), flag]
   const options = { encoding: 'utf8', env: { ...process.env, QUOTA_FLAG: flag } } as const

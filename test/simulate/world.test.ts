@@ -25,7 +25,7 @@ test('a seed gives the same simulated run in this process and in another', async
   t.strictSame(again, first)
   t.not(other.hash, first.hash)
   const [program, ...options] = UNHOOKED
-  const script = fileURLToPath(new URL('./replay.js', import.meta.url))
+  const script = fileURLToPath(new URL('./replay.ts', import.meta.url))
   const text = execFileSync(program, [...options, script, '11'], { encoding: 'utf8' })
   t.equal(text.trim(), first.hash)
 })

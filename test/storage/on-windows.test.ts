@@ -8,11 +8,11 @@ import { longOnly } from '../form.ts'
 import { TestProgram } from '../harness/processes.ts'
 
 const HERE = path.dirname(fileURLToPath(import.meta.url))
-const RULES = new URL('./as-on-windows.js', import.meta.url).href
-const PRELOAD = new URL('../runner/preload.js', import.meta.url).href
-const SEED = new URL('../runner/fixed-seed.js', import.meta.url).href
+const RULES = new URL('./as-on-windows.ts', import.meta.url).href
+const PRELOAD = new URL('../runner/preload.ts', import.meta.url).href
+const SEED = new URL('../runner/fixed-seed.ts', import.meta.url).href
 /** Syncs overlap only on Linux. */
-const ONLY_ON_LINUX = path.join(HERE, 'journal', 'overlap.test.js')
+const ONLY_ON_LINUX = path.join(HERE, 'journal', 'overlap.test.ts')
 
 /** Whether a test file, or a fixture that it imports, creates an in-memory disk. */
 function usesMemoryDisk(file: string): boolean {
@@ -30,7 +30,7 @@ async function failuresOf(file: string): Promise<string | null> {
 
 for (const folder of ['log', 'journal', 'cleaner', 'catalog']) {
   test(`the tests in ${folder}/ pass under the rules of Windows`, longOnly, async t => {
-    const names = readdirSync(path.join(HERE, folder)).filter(name => name.endsWith('.test.js'))
+    const names = readdirSync(path.join(HERE, folder)).filter(name => name.endsWith('.test.ts'))
     const files = names
       .map(name => path.join(HERE, folder, name))
       .filter(file => file !== ONLY_ON_LINUX && usesMemoryDisk(file))

@@ -10,7 +10,7 @@ import { httpAddress } from '../../config/endpoints.ts'
 import { threadHeapMb } from '../../config/process-memory.ts'
 import { type Address, isLoopback } from '../../net/network.ts'
 import type { Logger } from '../../runtime/logger.ts'
-import { Thread } from '../../runtime/thread.ts'
+import { Thread, threadProgram } from '../../runtime/thread.ts'
 import type { Authorizer } from '../../security/acls/authorizer.ts'
 import type { Security } from '../../security/security.ts'
 import { resultOfWrite } from './logged-changes.ts'
@@ -35,7 +35,7 @@ export interface RegistryThreadOptions {
   readonly clockOffsetMs?: () => number
 }
 
-const PROGRAM = new URL('./registry-worker.js', import.meta.url)
+const PROGRAM = threadProgram('registry-worker', import.meta.url)
 export const REQUEST_BYTES_MAX = 4 * 1024 * 1024
 const WAITING_MAX = 4096
 const WAITING_CHARACTERS_MAX = 8 * REQUEST_BYTES_MAX

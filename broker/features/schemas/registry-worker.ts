@@ -11,6 +11,7 @@ import type { Network } from '../../net/network.ts'
 import type { Caller } from '../../net/request-context.ts'
 import { systemClock, systemRandom } from '../../runtime/clock.ts'
 import { JobThread, NoResult } from '../../runtime/job-thread.ts'
+import { threadProgram } from '../../runtime/thread.ts'
 import { DecisionCache } from '../../security/acls/decision-cache.ts'
 import { bitOf, policyOf } from '../../security/acls/rules.ts'
 import { clientNetwork } from '../../security/client-network.ts'
@@ -77,7 +78,7 @@ let topics = new Set<string>()
 
 const settings = workerData as WorkerSettings
 const comparing = new JobThread<Pair, Verdict>({
-  program: new URL('./comparison-worker.js', import.meta.url),
+  program: threadProgram('comparison-worker', import.meta.url),
   inheritsFlags: false,
   heapMb: settings.comparisonHeapMb,
   clock: systemClock,

@@ -6,7 +6,7 @@ import type {
   RegistryRequest,
   RegistryResponse
 } from '../../../broker/features/schemas/registry/calls.ts'
-import { Thread } from '../../../broker/runtime/thread.ts'
+import { Thread, threadProgram } from '../../../broker/runtime/thread.ts'
 import { isArray, isObject, type Json, JsonNumber, parseJson } from '../../../protocol/schema-formats/base/json-tree.ts'
 import type { TopicRecord } from '../../operations/records/topic-record.ts'
 import { type Decoding, frameOf, SIDES } from '../../operations/schemas/decoder.ts'
@@ -33,7 +33,7 @@ export type ToThread = RegistryResponse | { readonly problem: string }
 /** `decodings` is JSON, because under jest the objects of a message would not be those of the test's context. */
 export type FromThread = { readonly request: RegistryRequest } | { readonly decodings: string }
 
-const PROGRAM = new URL('./decoding-worker.js', import.meta.url)
+const PROGRAM = threadProgram('decoding-worker', import.meta.url)
 
 export async function withDecoded(
   call: CallRegistry,

@@ -1,4 +1,4 @@
-// Loads `moldau/kafkajs` at its first use. In the package's script, the build replaces this file (scripts/code-cache.ts):
+// Loads `moldau/kafkajs` at its first use. In the package's script, scripts/bundle/whole-script.ts replaces this file:
 // there, clients/library.ts supplies a copy that fake timers do not stop.
 import { createRequire } from 'node:module'
 

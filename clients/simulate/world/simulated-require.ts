@@ -133,6 +133,7 @@ function globalsOf(machine: Machine, getBuiltinModule: (name: string) => unknown
       env: {},
       arch: process.arch,
       platform: process.platform,
+      versions: process.versions,
       nextTick: process.nextTick,
       hrtime,
       getBuiltinModule

@@ -9,7 +9,7 @@ export interface Client {
   readonly command: Command
 }
 
-const SERVICES = join(import.meta.dirname, 'services.js')
+const SERVICES = join(import.meta.dirname, 'services.ts')
 const services = (from: string, ...nodeOptions: string[]): Command => [process.execPath, ...nodeOptions, SERVICES, from]
 
 const COMMANDS: Readonly<Record<string, () => Command | Promise<Command>>> = {

@@ -1,5 +1,5 @@
 // The ordinary application, as a program: several services that produce, and two groups, all on kafkajs's default
-// settings. `node services.js PACKAGE BOOTSTRAP NAME PAUSE_MS`. It prints the lines that reports.ts describes, takes the
+// settings. `node services.ts PACKAGE BOOTSTRAP NAME PAUSE_MS`. It prints the lines that reports.ts describes, takes the
 // commands that application.ts describes, and ends with its standard input.
 import { createRequire } from 'node:module'
 import { createInterface } from 'node:readline'

@@ -54,7 +54,7 @@ export class Deploy {
 
   #start(): ChildProcess {
     // Stock kafkajs causes a warning about negative timeouts in each process.
-    const member = fork(join(import.meta.dirname, 'program.js'), [JSON.stringify(this.#task)], {
+    const member = fork(join(import.meta.dirname, 'program.ts'), [JSON.stringify(this.#task)], {
       execArgv: ['--no-warnings']
     })
     member.on('message', (call: Call) => this.#calls[call.partition]!.push(call))

@@ -52,7 +52,7 @@ export async function measure(cluster: Cluster, row: Row, client: Client, limitM
   const task: Task = { client, row, brokers: [far], topic, isTls, tripMs }
   const args =
     command === undefined
-      ? ['--no-warnings', join(import.meta.dirname, 'program.js'), JSON.stringify(task)]
+      ? ['--no-warnings', join(import.meta.dirname, 'program.ts'), JSON.stringify(task)]
       : [join(dirname(client.entry), 'moldau.cjs'), ...command, '-b', far, '--config', cluster.clientFile]
   connectedMs.length = 0
   const env = { PATH: process.env.PATH, NODE_EXTRA_CA_CERTS: cluster.authorityFile }

@@ -73,7 +73,7 @@ async function measureRow(row: Row, running: ReadonlyMap<Subject, Servers>, plan
     .filter(([subject]) => takesPart(subject, row))
     .map(([{ name, product }, { ports }]) => {
       const task: Task = { product, ports, packages: resolve(plan.packages), row }
-      return new ClientProcess<Order, Figures>(name, join(import.meta.dirname, 'program.js'), task)
+      return new ClientProcess<Order, Figures>(name, join(import.meta.dirname, 'program.ts'), task)
     })
   const perform = async (client: (typeof clients)[number], step: Order['step']): Promise<Figures> => {
     // An fsync must not wait for the writes of the previous subject.

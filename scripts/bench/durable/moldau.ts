@@ -5,7 +5,7 @@ import type * as Client from '../../../clients/kafkajs/types.ts'
 import type * as Queues from '../../../clients/queue/index.ts'
 import { HOST, type Store, type Task } from './store.ts'
 
-const built = createRequire(new URL('../../../bin/', import.meta.url))
+const built = createRequire(new URL('../../../build/bin/', import.meta.url))
 
 export async function openMoldau({ ports, row }: Task): Promise<Store> {
   const topic = row.name

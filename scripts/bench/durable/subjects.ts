@@ -73,7 +73,7 @@ function serversOf(ports: readonly number[], nodes: readonly ServerProcess[]): S
 
 async function startOneMoldau(): Promise<Servers> {
   const port = await reservePorts(1)
-  const program = resolve(import.meta.dirname, '../../../bin/moldau.cjs')
+  const program = resolve(import.meta.dirname, '../../../build/bin/moldau.cjs')
   const launch = { kind: 'moldau', program, flags: [], settings: [] } as const
   const node = startMoldau(launch, freshDirectory(DEFAULT_DIRECTORY), [`listeners=PLAINTEXT://${HOST}:${port}`])
   await node.prints(/ready on/)

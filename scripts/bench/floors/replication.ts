@@ -1,7 +1,7 @@
 // The floor of three nodes: three processes that replicate records of a fixed size and do nothing else. They have no
 // protocol, checksum or index. Each leads one partition and follows the other two. Like a broker, each writes a record
 // to its log and to a journal, syncs the journal, and answers a producer and a consumer when all three have synced.
-//   node build/scripts/bench/floors/replication.js [--per-second 1000] [--bytes 300] [--seconds 10] [--no-sync]
+//   node scripts/bench/floors/replication.ts [--per-second 1000] [--bytes 300] [--seconds 10] [--no-sync]
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import fs from 'node:fs'

@@ -1,6 +1,6 @@
 // The floor of a start after a crash: a process that makes the system calls that a start needs for each log, and does
 // nothing else. It lists the log's directory, reads its topic id and the beginning of its segment, and syncs the segment.
-//   node build/scripts/bench/floors/restart.js [--partitions 10000]
+//   node scripts/bench/floors/restart.ts [--partitions 10000]
 import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import { tmpdir } from 'node:os'

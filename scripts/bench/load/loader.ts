@@ -11,7 +11,7 @@ export class Loader {
   #answer: ((answer: Answer) => void) | null = null
 
   constructor(progress: (text: string) => void) {
-    this.#child = fork(join(import.meta.dirname, 'load.js'), {
+    this.#child = fork(join(import.meta.dirname, 'load.ts'), {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       // The default IPC format is JSON, which cannot represent the NaN values in the results.
       serialization: 'advanced'

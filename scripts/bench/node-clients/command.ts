@@ -44,7 +44,7 @@ const OPTIONS = {
   markdown: MARKDOWN
 }
 
-const OWN_BUILD = resolve(import.meta.dirname, '../../..')
+const OWN_BUILD = resolve(import.meta.dirname, '../../../build')
 const OTHERS = new Map<string, Client['api']>([
   ['@platformatic/kafka', 'platformatic'],
   ['node-rdkafka', 'rdkafka']

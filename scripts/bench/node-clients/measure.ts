@@ -44,7 +44,7 @@ export async function startClusters(subjects: readonly Subject[]): Promise<Clust
 type Process = ClientProcess<Order, Round>
 
 const startClient = (task: Task): Process =>
-  new ClientProcess(`${task.client.name} on ${task.cluster}`, join(import.meta.dirname, 'program.js'), task)
+  new ClientProcess(`${task.client.name} on ${task.cluster}`, join(import.meta.dirname, 'program.ts'), task)
 
 async function profile(client: Process, row: Row, { seconds, profileDirectory }: Plan): Promise<void> {
   if (profileDirectory === undefined) return

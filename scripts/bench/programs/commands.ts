@@ -1,14 +1,14 @@
 // The commands that start the programs of this folder, which are written in other languages.
 import { execFileSync, spawnSync } from 'node:child_process'
 import { tmpdir } from 'node:os'
-import { delimiter, join, resolve } from 'node:path'
+import { delimiter, join } from 'node:path'
 import { kafkaJars } from '../../kafka/java-program.ts'
 import { findKafka, KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
 import { which } from '../../kafka/process.ts'
 import { freshDirectory } from '../subjects/launch.ts'
 import { CannotRun } from '../workload.ts'
 
-const SOURCES = resolve(import.meta.dirname, '../../../../scripts/bench/programs')
+const SOURCES = import.meta.dirname
 
 export type Command = [program: string, ...words: string[]]
 

@@ -26,8 +26,8 @@ import { summaryOf } from './summary.ts'
 
 /** The first fails at once if a peer is missing. */
 const PARTS = [DURABLE, SIZING, APPLICATION, FAILOVER, ONE_NODE, RENTED, QUEUES]
-const PROJECT = resolve(import.meta.dirname, '../../../..')
-const BENCH = resolve(import.meta.dirname, '../../bench.js')
+const PROJECT = resolve(import.meta.dirname, '../../..')
+const BENCH = resolve(import.meta.dirname, '../../bench.ts')
 const PAGE = 'docs/reference/performance.md'
 const SAVED = join(PROJECT, '.work/published')
 

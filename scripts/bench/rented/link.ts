@@ -37,7 +37,7 @@ export async function openLink(ports: readonly number[], isProxy: boolean): Prom
   await once(server.listen(0, nearHost), 'listening')
   const { port } = server.address() as net.AddressInfo
   const [program, ...words]: Command = isProxy
-    ? [process.execPath, join(import.meta.dirname, 'proxy.js'), farHost, nearHost, ...[port, ...ports].map(String)]
+    ? [process.execPath, join(import.meta.dirname, 'proxy.ts'), farHost, nearHost, ...[port, ...ports].map(String)]
     : [compileC('rented/link.c'), DEVICE, String((ROUND_TRIP_MS / 2) * 1e6)]
   const child = spawn(program, words, { stdio: ['pipe', 'pipe', 'inherit'] })
   await said(child, /ready/).catch(() => Promise.reject(new Error('the link has not started')))

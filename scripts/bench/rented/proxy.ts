@@ -1,4 +1,4 @@
-// A program: `proxy.js FAR_HOST NEAR_HOST PORT...` passes connections on with a delay. Ends with its standard input.
+// A program: `proxy.ts FAR_HOST NEAR_HOST PORT...` passes connections on with a delay. Ends with its standard input.
 
 import { TcpProxy } from '../../harness/proxy.ts'
 import { ROUND_TRIP_MS } from './machine.ts'

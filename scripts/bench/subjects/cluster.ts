@@ -14,7 +14,7 @@ import { atWorst, freshDirectory, KafkaHome } from './launch.ts'
 import { DEFAULT_DIRECTORY, type Subject } from './subject.ts'
 
 const COUNT = 3
-const OWN_PROGRAM = resolve(import.meta.dirname, '../../../bin/moldau.cjs')
+const OWN_PROGRAM = resolve(import.meta.dirname, '../../../build/bin/moldau.cjs')
 
 /** `build` is `moldau` for this build, or the directory of another one. */
 export function programIn(build = 'moldau'): string {

@@ -1,7 +1,7 @@
 // Measures the floor, the minimum cost for any broker on this machine: receiving bytes from a socket (and computing
 // their checksum and writing them to one file for each partition), or sending bytes from memory or from a file. Received
 // bytes are neither parsed nor answered, except in the modes of answering-floor.ts. Runs as a separate process:
-// node floor.js MODE FILE BYTES-OF-A-BATCH-OR-RESPONSE FILE-COUNT. FLOOR_MODES in subject.ts lists the modes.
+// node floor.ts MODE FILE BYTES-OF-A-BATCH-OR-RESPONSE FILE-COUNT. FLOOR_MODES in subject.ts lists the modes.
 import { ftruncateSync, openSync, readSync, writeSync } from 'node:fs'
 import { type ByteStream, nodeNetwork } from '../../../broker/net/network.ts'
 import { encodeResponse } from '../../../protocol/frame.ts'

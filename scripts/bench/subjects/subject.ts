@@ -41,13 +41,9 @@ export interface SubjectOptions {
   readonly asModules?: boolean
 }
 
-/** Returns the path of a build's bundled program, or of its unbundled entry module if there is no bundle. */
+/** Returns the path of a build's bundled program, or of the entry module of the sources beside the build. */
 function programOf(build: string, asModules: boolean): string {
-  const bundle = resolve(build, 'bin/moldau.cjs')
-  if (existsSync(bundle) && !asModules) return bundle
-  // The second path is for builds of version 0.1, which have the program in broker/.
-  const places = ['clients/moldau.cjs', 'broker/moldau.cjs'].map(place => resolve(build, place))
-  return places.find(existsSync) ?? places[0]!
+  return resolve(build, asModules ? '../clients/moldau.cts' : 'bin/moldau.cjs')
 }
 
 /** Lets a subject run the rows that need brokers with security. */
@@ -165,7 +161,7 @@ export function floorOf(mode: (typeof FLOOR_MODES)[number], options: SubjectOpti
   const start = async (sizes: readonly string[]) => {
     const directory = freshDirectory(options.directory)
     const file = join(directory, 'floor')
-    const child = fork(join(import.meta.dirname, 'floor.js'), [mode, file, ...sizes], {
+    const child = fork(join(import.meta.dirname, 'floor.ts'), [mode, file, ...sizes], {
       stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
       // As many syncs at a time as a broker has.
       env: { UV_THREADPOOL_SIZE: '16', ...process.env }

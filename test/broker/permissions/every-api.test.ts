@@ -91,7 +91,7 @@ test('every API of the protocol has exactly one definition', async t => {
   t.strictSame(HANDLERS.map(each => each.api.name).sort(), APIS.map(each => each.name).sort())
 })
 
-// The build fails if the compiler accepts one of these definitions.
+// The type check fails if the compiler accepts one of these definitions.
 // @ts-expect-error The permissions are missing.
 handler({ api: heartbeat, guard: null, handle: () => ({}) })
 // @ts-expect-error The guard is missing.

@@ -26,7 +26,7 @@ test('compiled code does not end the small heap', async t => {
 function fullCollections(prelude: string, flags: readonly string[] = []): number {
   const source = `
     import { setFlagsFromString } from 'node:v8'
-    import { keepHeapHeadroom } from '${new URL('../../../broker/runtime/heap-headroom.js', import.meta.url)}'
+    import { keepHeapHeadroom } from '${new URL('../../../broker/runtime/heap-headroom.ts', import.meta.url)}'
     const turn = () => new Promise(setImmediate)
     const megabyte = () => Array.from({ length: 125 }, () => new Array(1000).fill(0))
     setFlagsFromString('--heap-growing-percent=10')
@@ -74,7 +74,7 @@ test('the heap needs room while collections are frequent, and for a minute after
 test('the young generation stays small while collections are rare, and grows when they are frequent', async t => {
   const source = `
     import { getHeapSpaceStatistics } from 'node:v8'
-    import * as heap from '${new URL('../../../broker/runtime/heap-headroom.js', import.meta.url)}'
+    import * as heap from '${new URL('../../../broker/runtime/heap-headroom.ts', import.meta.url)}'
     const young = () => getHeapSpaceStatistics().find(each => each.space_name === 'new_space').space_size
     const kept = []
     const allocate = () => { for (let n = 0; n < 2000; n++) kept[n % 500] = new Array(500).fill(0) }
@@ -95,7 +95,7 @@ test('a thread has its own heap limit in a process with --max-old-space-size', a
   const source = `
     import { getHeapStatistics } from 'node:v8'
     import { Worker } from 'node:worker_threads'
-    import { enforceThreadHeaps } from '${new URL('../../../broker/runtime/thread.js', import.meta.url)}'
+    import { enforceThreadHeaps } from '${new URL('../../../broker/runtime/thread.ts', import.meta.url)}'
     enforceThreadHeaps()
     console.log(getHeapStatistics().heap_size_limit > 2 ** 29)
     const program = 'console.log(require("node:v8").getHeapStatistics().heap_size_limit > 2 ** 29)'

@@ -5,7 +5,7 @@ import { freePort, isFree } from '../../../clients/launch/processes/free-ports.t
 import { listen } from '../../harness/ports.ts'
 import { TestProgram } from '../../harness/processes.ts'
 
-const MODULE = new URL('../../../clients/launch/processes/free-ports.js', import.meta.url).href
+const MODULE = new URL('../../../clients/launch/processes/free-ports.ts', import.meta.url).href
 const PROGRAM = `Math.random = () => 0.5
 const { freePorts } = await import('${MODULE}')
 console.log(JSON.stringify(await freePorts(120)))

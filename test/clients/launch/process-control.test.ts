@@ -8,7 +8,7 @@ import { temporaryDirectory } from '../../harness/directories.ts'
 import { CLI, TestProgram, UNHOOKED } from '../../harness/processes.ts'
 import { shows } from '../../harness/shows.ts'
 
-const MODULE = new URL('../../../clients/launch/processes/process-control.js', import.meta.url).href
+const MODULE = new URL('../../../clients/launch/processes/process-control.ts', import.meta.url).href
 /** Prints a line before and after it handles a message. */
 const CHILD = `import { writeSync } from 'node:fs'
 import { acceptControlMessages } from '${MODULE}'

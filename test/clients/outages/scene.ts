@@ -31,7 +31,7 @@ export interface Reports {
   readonly overview: Overview
 }
 
-const LINK_HOOK = new URL('../../../scripts/soak/link-hook.js', import.meta.url).href
+const LINK_HOOK = new URL('../../../scripts/soak/link-hook.ts', import.meta.url).href
 
 /** Three nodes with the topic `orders`, whose connections to each other can be cut. */
 export async function threeNodes(t: Test, set: readonly string[] = []) {

@@ -30,7 +30,7 @@ test('corrupt records without another copy are discarded, and only these are los
 
 test('a disk is full, and trimming another topic lets the producer continue', async t => {
   const site = await Site.configure(t, 1, 'log.initial.task.delay.ms=0', 'log.segment.delete.delay.ms=3600000')
-  await site.nodes.start(1, { preload: new URL('small-disk.js', import.meta.url).href })
+  await site.nodes.start(1, { preload: new URL('small-disk.ts', import.meta.url).href })
   const application = await Application.start(t, site)
   await site.run('topic create bulk -p 1')
   const producer = site.kafka.producer()

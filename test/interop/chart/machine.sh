@@ -48,6 +48,6 @@ if [ -z "${IS_CONFINED:-}" ]; then
 else
   prepare
   # The shell stays process 1, because Node.js does not collect the processes that lose their parent.
-  KAFKAJS_NO_PARTITIONER_WARNING=1 /mnt/node /mnt/clone/build/test/interop/chart/play.js "$story"
+  KAFKAJS_NO_PARTITIONER_WARNING=1 /mnt/node /mnt/clone/test/interop/chart/play.ts "$story"
 fi
 exit

@@ -1,4 +1,4 @@
-// The program that runs in the namespaces of machine.sh: play.js STORY
+// The program that runs in the namespaces of machine.sh: play.ts STORY
 import { Checks } from '../frame/suite.ts'
 import { addCustomKinds } from './acceptance.ts'
 import { ControlPlane } from './control-plane.ts'

@@ -9,7 +9,7 @@ import type { Kubelet } from './kubelet.ts'
 import type { NameServer } from './name-server.ts'
 import type { Pod, StatefulSet, Texts } from './objects.ts'
 
-export const CLONE = fileURLToPath(new URL('../../../..', import.meta.url)).replace(/\/$/, '')
+export const CLONE = fileURLToPath(new URL('../../..', import.meta.url)).replace(/\/$/, '')
 export const CHART = `${CLONE}/chart`
 export const PREVIOUS_CHART = '/mnt/previous/chart'
 export const WAIT_MS = 240_000

@@ -52,7 +52,7 @@ export const clientPackage: Suite = {
   name: 'client-package',
   settings: tracing.settings,
   async run(target, checks) {
-    const output = await succeed(target.scratch, process.execPath, [join(repository, 'build/scripts/pack-client.js')])
+    const output = await succeed(target.scratch, process.execPath, [join(repository, 'scripts/pack-client.ts')])
     const setting = { ...target, tarball: output.trim() }
     await checks.check('an alias with npm, below 5 MB', () => checkAlias(setting), LIMIT)
     if (target.fast) return

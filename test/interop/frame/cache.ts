@@ -80,7 +80,7 @@ export type Release = keyof typeof RELEASES
 export const NEWEST_RELEASE = PREVIOUS_RELEASE satisfies Release
 export const folderOf = (commit: string): string => join(cache, `moldau-${commit}`)
 export const programOf = (commit: string): string => join(folderOf(commit), 'build/bin/moldau.cjs')
-export const repository = resolve(import.meta.dirname, '../../../..')
+export const repository = resolve(import.meta.dirname, '../../..')
 
 /** The clients of schema registries. */
 const SCHEMA_CLIENTS = {

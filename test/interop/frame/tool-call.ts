@@ -1,4 +1,4 @@
-// What a script of tool-scripts.ts runs: `tool-call.js PORT TOOL ARGUMENT...`. Has the output and status of the tool.
+// What a script of tool-scripts.ts runs: `tool-call.ts PORT TOOL ARGUMENT...`. Has the output and status of the tool.
 import { once } from 'node:events'
 import { request } from 'node:http'
 import { json } from 'node:stream/consumers'

@@ -8,7 +8,7 @@ import { json } from 'node:stream/consumers'
 import type { ToolName, Tools } from '../../../scripts/kafka/tools.ts'
 import { listen } from '../../harness/ports.ts'
 
-const CALLER = join(import.meta.dirname, 'tool-call.js')
+const CALLER = join(import.meta.dirname, 'tool-call.ts')
 
 /** Writes NAME.sh into `folder` for each tool. The scripts work until the returned function is called. */
 export async function serveToolScripts(tools: Tools, folder: string, names: readonly ToolName[]): Promise<() => void> {

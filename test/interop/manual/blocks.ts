@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-export const CLONE = fileURLToPath(new URL('../../../..', import.meta.url))
+export const CLONE = fileURLToPath(new URL('../../..', import.meta.url))
 
 export interface Block {
   readonly language: string

@@ -12,7 +12,7 @@ import { checkInstallation } from './project.ts'
 import { SCENES } from './scenes.ts'
 
 const LONG = { limitMs: 600_000 }
-const PLAY = fileURLToPath(new URL('play.js', import.meta.url))
+const PLAY = fileURLToPath(new URL('play.ts', import.meta.url))
 const HOSTS = ['127.0.0.1 localhost', ...[1, 2, 3].map(id => `127.0.0.1${id} kafka-${id}`)]
 const UNSHARE = ['--map-root-user', '--mount', '--net', '--pid', '--fork', '--mount-proc', '--kill-child']
 /** Runs its arguments after the first, which is the file with the host names. */

@@ -1,6 +1,6 @@
 // Writes the files and runs the commands of pages, one page after another in one directory, and fails at the first that does not work.
 // Uses the default ports and the host names kafka-1 to kafka-3, so manual.ts starts it in namespaces of its own.
-//   node play.js DIRECTORY PAGE...
+//   node play.ts DIRECTORY PAGE...
 import assert from 'node:assert/strict'
 import { endAll } from '../../../scripts/kafka/process.ts'
 import { blocksOf, commandsOf, fileOf, type ShownCommand } from './blocks.ts'

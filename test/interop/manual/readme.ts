@@ -14,7 +14,7 @@ export const README: Scene = {
   async prepare(terminal) {
     const { cluster } = JSON.parse(read('package.json')).scripts
     terminal.write('package.json', [JSON.stringify({ name: 'moldau', scripts: { cluster } })])
-    terminal.write('scripts/build.mjs', [])
+    terminal.write('scripts/run-build.cjs', [])
     terminal.write('scripts/moldau.cjs', [
       'process.stdout.isTTY = true',
       "process.env.NO_COLOR = '1'",

@@ -72,7 +72,7 @@ await work({})
 await database.end()`
 
 async function checkGuard(terminal: Terminal): Promise<void> {
-  const page = readFileSync(new URL('../../../../docs/reference/ordered-queues.md', import.meta.url), 'utf8')
+  const page = readFileSync(new URL('../../../docs/reference/ordered-queues.md', import.meta.url), 'utf8')
   terminal.write('guard.sql', [/```sql\n(.*?)```/s.exec(page)![1]!])
   terminal.write('guard.mjs', [GUARD])
   await terminal.run('moldau topic create statuses -p 1 && node guard.mjs')

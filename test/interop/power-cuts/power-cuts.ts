@@ -17,7 +17,7 @@ const ROUNDS = 4
 const LIMIT_MS = 180_000
 /** Five appends of the writer fill one of the two files. */
 const JOURNAL_BYTES = 4 * 1024 * 1024
-const FAST_DISK = new URL('fast-disk.js', import.meta.url)
+const FAST_DISK = new URL('fast-disk.ts', import.meta.url)
 
 interface Stage {
   readonly node: Node

@@ -1,5 +1,5 @@
 // Runs the checks of test/interop/systems/main-job.ts with this Node.js, on any system. The last line is `N passed, N failed`.
-//   node build/test/interop/systems/main-job-here.js [TEXT]      with TEXT: only the groups of checks whose name contains it
+//   node test/interop/systems/main-job-here.ts [TEXT]      with TEXT: only the groups of checks whose name contains it
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

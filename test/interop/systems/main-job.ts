@@ -6,7 +6,6 @@ import { existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { open, readFile } from 'node:fs/promises'
 import { join, sep } from 'node:path'
 import type { Admin, Kafka } from 'kafkajs'
-import { startBroker, startCluster } from '../../../clients/entry.ts'
 import { reserveRange } from '../../../clients/launch/processes/layout.ts'
 import { CODECS } from '../../../protocol/records/batch.ts'
 import { Program } from '../../../scripts/program.ts'
@@ -15,9 +14,11 @@ import { sendfile } from '../../../storage/files/sendfile.ts'
 import { BrokerProcess } from '../../harness/broker-process.ts'
 import { freePort } from '../../harness/ports.ts'
 import { CLI } from '../../harness/processes.ts'
+import { required } from '../../releases/package.ts'
 import { kafkaOf, read, send } from '../frame/kafkajs-client.ts'
 import { type Checks, until } from '../frame/suite.ts'
 
+const { startBroker, startCluster } = required('moldau')
 const WAIT_MS = 30_000
 const LONG = { limitMs: 120_000 }
 const QUICK_HOUSEKEEPING = {

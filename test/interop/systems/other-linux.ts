@@ -7,7 +7,7 @@ import type { Suite } from '../frame/suite.ts'
 import { copyOfProgram, packagesFor, report } from './other-system.ts'
 import { unpacked } from './unpacked.ts'
 
-const JOB = 'build/test/interop/systems/main-job-here.js'
+const JOB = 'test/interop/systems/main-job-here.ts'
 const JOB_MS = 1_200_000
 const PLATFORMS = unpacked('platforms')
 

@@ -4,6 +4,7 @@ import { copyFileSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFi
 import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { run } from '../../../scripts/kafka/process.ts'
+import { PRODUCT_FOLDERS } from '../../harness/directories.ts'
 import { cache, FOR_DOWNLOADS, repository } from '../frame/cache.ts'
 import type { Checks } from '../frame/suite.ts'
 
@@ -28,7 +29,7 @@ export async function packagesFor(system: string, flags: string): Promise<string
   mkdirSync(folder, { recursive: true })
   for (const name of ['package.json', 'package-lock.json']) copyFileSync(join(repository, name), join(folder, name))
   await prepare(folder, `npm ci --prefix . ${flags} --omit=dev --ignore-scripts --no-audit --no-fund`)
-  // The package has this in its bundles, but the checks also import the compiled sources.
+  // The package has this in its bundles, but the checks also import the sources.
   await cp(join(repository, 'node_modules/msgpackr'), join(folder, 'node_modules/msgpackr'), { recursive: true })
   return join(folder, 'node_modules')
 }
@@ -36,8 +37,8 @@ export async function packagesFor(system: string, flags: string): Promise<string
 /** Node.js looks for packages above the program's files, so these must be beside the other system's packages. */
 export async function copyOfProgram(scratch: string, packages: string): Promise<string> {
   const folder = join(scratch, 'moldau')
-  const filter = (path: string): boolean => !/\.(map|d\.ts|test\.js)$/.test(path)
-  for (const name of ['build', 'package.json'])
+  const filter = (path: string): boolean => !/\.(map|d\.ts|test\.ts)$/.test(path)
+  for (const name of [...PRODUCT_FOLDERS, 'build', 'scripts', 'test', 'package.json'])
     await cp(join(repository, name), join(folder, name), { recursive: true, filter })
   symlinkSync(packages, join(folder, 'node_modules'))
   return folder

@@ -13,7 +13,7 @@ import { kafkaOf } from '../frame/kafkajs-client.ts'
 import { until } from '../frame/suite.ts'
 
 /** Writes the offset of each input to the same partition of the output, and aborts some transactions. */
-const SERVICE = resolve(import.meta.dirname, '../../../scripts/soak/chain-kafkajs.js')
+const SERVICE = resolve(import.meta.dirname, '../../../scripts/soak/chain-kafkajs.ts')
 const INPUT = 'input'
 /** Also the name of the group. */
 const OUTPUT = 'output'

@@ -1,6 +1,7 @@
 // TypeScript programs that were written for a release still compile, as ES modules and as CommonJS.
 import { join } from 'node:path'
 import { test } from 'tap'
+import { ensureDeclarations } from '../../../scripts/bundle/package-types.ts'
 import { writeClientPackage } from '../../../scripts/client-package/contents.ts'
 import { directoryInProject, PROJECT } from '../../harness/directories.ts'
 import { NodeProgram } from '../../harness/processes.ts'
@@ -160,6 +161,7 @@ const TSCONFIG = JSON.stringify({
 for (const [release, program] of Object.entries(PROGRAMS)) {
   test(`the types of ${release}`, async t => {
     const cwd = directoryInProject({ 'tsconfig.json': TSCONFIG, 'program.mts': program, 'program.cts': program })
+    ensureDeclarations()
     if (release === CLIENT_PACKAGE) writeClientPackage(join(cwd, 'node_modules/kafkajs'))
     const { code, out } = await new NodeProgram([TSC, '-p', '.'], { cwd }).ended
     t.strictSame({ code, out }, { code: 0, out: '' })

@@ -89,7 +89,7 @@ async function killUnderLoad(broker: Broker): Promise<JournalFacts['acknowledged
 }
 
 export const writeOverlappingJournal: Writer = async (t, workspace) => {
-  const nodeOptions = ['--import', new URL('./slow-fsync.js', import.meta.url).href]
+  const nodeOptions = ['--import', new URL('./slow-fsync.ts', import.meta.url).href]
   const broker = await brokerIn(t, workspace.directory, { settings: WITHOUT_CHECKPOINTS, nodeOptions })
   await broker.ok(`topic create small medium -p ${JOURNAL_PARTITIONS.length}`)
   await broker.ok('topic create payments -p 1 --set segment.ms=36500d')

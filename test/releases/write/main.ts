@@ -32,7 +32,7 @@ const output = resolve(directory)
 
 /** The API tests collect the names. */
 async function writeNames(): Promise<void> {
-  const runner = join(PROJECT, 'build/test/runner/main.js')
+  const runner = join(PROJECT, 'test/runner/main.ts')
   const env = { ...process.env, RELEASE_CANDIDATE: output, UPDATE: '1' }
   await outputOf([process.execPath, runner, '--jobs', '1', 'test/releases/api'], { cwd: PROJECT, env })
 }
@@ -78,7 +78,7 @@ const STEPS: Readonly<Record<string, Writer>> = {
 }
 
 if (directory === '' || directory.startsWith('-') || selected.some(name => !Object.hasOwn(STEPS, name))) {
-  console.log('Usage: node build/test/releases/write/main.js DIRECTORY [STEP...]')
+  console.log('Usage: node test/releases/write/main.ts DIRECTORY [STEP...]')
   console.log(`Steps (default: all): ${Object.keys(STEPS).join(', ')}`)
   process.exit(directory === '--help' ? 0 : 2)
 }

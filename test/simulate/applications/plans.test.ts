@@ -64,7 +64,7 @@ function methodsOf(object: object | null): string[] {
 
 test('each public method is called by a step or by the simulated process, or is excused', async t => {
   const folder = new URL('process/', import.meta.url)
-  const files = readdirSync(folder).filter(name => name.endsWith('.js'))
+  const files = readdirSync(folder).filter(name => name.endsWith('.ts'))
   const source = files.map(name => readFileSync(new URL(name, folder), 'utf8')).join()
   const kafka = new Kafka({ brokers: ['localhost:9'] })
   const objects = {

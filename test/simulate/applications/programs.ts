@@ -2,13 +2,12 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { buildSync } from 'esbuild'
-import { directoryInProject } from '../../harness/directories.ts'
-import { BUILD } from '../../mutation/build-copy.ts'
+import { directoryInProject, PROJECT } from '../../harness/directories.ts'
 
 const SOURCES = {
-  'moldau/kafkajs': 'clients/kafkajs/index.js',
-  'moldau/queue': 'clients/queue/index.js',
-  consume: 'clients/commands/records/consume.js'
+  'moldau/kafkajs': 'clients/kafkajs/index.ts',
+  'moldau/queue': 'clients/queue/index.ts',
+  consume: 'clients/commands/records/consume.ts'
 } as const
 
 export type Program = keyof typeof SOURCES
@@ -20,9 +19,10 @@ require = (own => name => (name.startsWith('node:') ? own : packages)(name))(req
 
 const bundles = new Map<string, string>()
 
-/** `tree` is the build, or a copy of it with a planted bug. The build has the libraries as users get them. */
-export function fileOf(program: Program, tree = BUILD): string {
-  if (tree === BUILD && program !== 'consume') return program
+/** `tree` is the project, or a copy of its sources with a planted bug. The project's build has
+ *  the libraries as users get them. */
+export function fileOf(program: Program, tree = PROJECT): string {
+  if (tree === PROJECT && program !== 'consume') return program
   const source = join(tree, SOURCES[program])
   if (bundles.has(source)) return bundles.get(source)!
   const outfile = join(directoryInProject(), 'program.cjs')

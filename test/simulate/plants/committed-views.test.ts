@@ -2,14 +2,14 @@
 // has to be older than two compactions, and random faults are shorter.
 import { test } from 'tap'
 import { longOnly } from '../../form.ts'
-import { directoryInProject } from '../../harness/directories.ts'
+import { directoryInProject, PROJECT } from '../../harness/directories.ts'
 import { one, type Plant } from './planted.ts'
-import { BUILD, plant, type SearchOptions, search, verdictOf } from './plants.ts'
+import { plant, type SearchOptions, search, verdictOf } from './plants.ts'
 
 const PLANTED: Plant = {
   name: 'a follower skips the offsets of removed tombstones',
   expected: ['committed-views'],
-  changes: one('replication/gap-rule.js', 'isConsistent || !skipsRemovals', 'true')
+  changes: one('replication/gap-rule.ts', 'isConsistent || !skipsRemovals', 'true')
 }
 const SEARCH: SearchOptions = {
   firstSeed: 1,
@@ -24,6 +24,6 @@ test(`the simulator finds a planted bug: ${PLANTED.name}`, longOnly, async t => 
   const caught = await search(PLANTED, tree, SEARCH)
   const { holds, line } = verdictOf(PLANTED, caught)
   t.ok(holds, line)
-  const unchanged = await search(PLANTED, BUILD, { ...SEARCH, firstSeed: caught.seeds ?? 1, seeds: 1 })
+  const unchanged = await search(PLANTED, PROJECT, { ...SEARCH, firstSeed: caught.seeds ?? 1, seeds: 1 })
   t.equal(unchanged.seeds, null, `the unchanged program passes that seed ${unchanged.message}`)
 })

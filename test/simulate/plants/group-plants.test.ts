@@ -2,9 +2,9 @@
 // of one broker find them.
 import { test } from 'tap'
 import { variant } from '../../form.ts'
-import { directoryInProject } from '../../harness/directories.ts'
+import { directoryInProject, PROJECT } from '../../harness/directories.ts'
 import type { Plant } from './planted.ts'
-import { ALL_PLANTS, BUILD, plant, type SearchOptions, search, verdictOf } from './plants.ts'
+import { ALL_PLANTS, plant, type SearchOptions, search, verdictOf } from './plants.ts'
 
 const QUICK = ['before its owner has revoked it', 'while another process runs it', 'a renewal ends the lock']
 const SEARCH: SearchOptions = { firstSeed: 1, seeds: 20, ms: 15_000, brokers: 1, faults: [] }
@@ -17,7 +17,7 @@ for (const [index, words] of QUICK.entries()) {
     const caught = await search(planted, tree, SEARCH)
     const { holds, line } = verdictOf(planted, caught)
     t.ok(holds, line)
-    const control = await search(planted, BUILD, { ...SEARCH, firstSeed: caught.seeds ?? 1, seeds: 1 })
+    const control = await search(planted, PROJECT, { ...SEARCH, firstSeed: caught.seeds ?? 1, seeds: 1 })
     t.equal(control.message, '', 'the same seed finds nothing in the unchanged program')
   })
 }

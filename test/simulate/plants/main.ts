@@ -3,14 +3,14 @@ import { rmSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 import { severalAtOnce } from '../../../storage/files/limiter.ts'
-import { directoryInProject } from '../../harness/directories.ts'
+import { directoryInProject, PROJECT } from '../../harness/directories.ts'
 import { outputOf } from '../../harness/processes.ts'
 import { COLLECTOR_FLAGS } from '../../runner/test-process.ts'
 import type { Plant } from './planted.ts'
-import { ALL_PLANTS, BUILD, type Caught, controlsOf, plant, searchRuns, verdictOf } from './plants.ts'
+import { ALL_PLANTS, type Caught, controlsOf, plant, searchRuns, verdictOf } from './plants.ts'
 import { runsToTry, type SeededRun, storedRuns, storeRun } from './stored-runs.ts'
 
-const USAGE = `node build/test/simulate/plants/main.js [options] [TEXT ...]
+const USAGE = `node test/simulate/plants/main.ts [options] [TEXT ...]
   TEXT            only the bugs whose names contain this text
   --runs COUNT    give up after so many runs, of which the stored one is the first; by default after about 140
   --update        write the runs that a search finds to seeds.json
@@ -59,7 +59,7 @@ async function findRun(job: Job, stored: SeededRun | undefined): Promise<SeededR
   const { holds, line } = verdictOf(planted, caught)
   const run = holds ? runs[caught.seeds! - 1]! : null
   if (run !== null && run !== stored) {
-    const control = await inChildProcess({ planted, tree: BUILD, runs: [run] })
+    const control = await inChildProcess({ planted, tree: PROJECT, runs: [run] })
     if (control.seeds !== null) {
       console.log(`note    ${planted.name}: ${JSON.stringify(run)} also fails without the bug: ${control.message}`)
       return findRun({ ...job, runs: runs.slice(caught.seeds!) }, stored)
@@ -83,7 +83,7 @@ async function isFound(planted: Plant): Promise<boolean> {
 }
 
 async function passesWithoutBug(planted: Plant): Promise<boolean> {
-  const { seeds, message } = await inChildProcess({ planted, tree: BUILD, runs: [storedRuns()[planted.name]!] })
+  const { seeds, message } = await inChildProcess({ planted, tree: PROJECT, runs: [storedRuns()[planted.name]!] })
   console.log(`${seeds === null ? 'ok     ' : 'not ok '} the control of ${planted.name} ${message}`)
   return seeds === null
 }

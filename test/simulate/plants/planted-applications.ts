@@ -9,7 +9,7 @@ const BUGS: readonly Plant[] = [
     name: 'applications: no retry after a lost connection',
     expected: ['calls-succeed'],
     changes: one(
-      `${PRODUCER}/recovery.js`,
+      `${PRODUCER}/recovery.ts`,
       'if (mayPass(error))',
       "if (mayPass(error) && error.code !== 'ERR_DISCONNECTED')"
     )
@@ -17,27 +17,27 @@ const BUGS: readonly Plant[] = [
   {
     name: 'applications: retries go to the front of the queue',
     expected: ['send-stored', 'calls-succeed'],
-    changes: one(`${PRODUCER}/partition-queue.js`, 'later < 0 ? this.waiting.length : later', '0')
+    changes: one(`${PRODUCER}/partition-queue.ts`, 'later < 0 ? this.waiting.length : later', '0')
   },
   {
     name: 'applications: a split drops records',
     expected: ['send-stored', 'nothing-skipped'],
-    changes: one(`${PRODUCER}/batch.js`, 'let left = part.records.length;', 'let left = 1;')
+    changes: one(`${PRODUCER}/batch.ts`, 'let left = part.records.length;', 'let left = 1;')
   },
   {
     name: 'applications: the producer id is kept after an unknown outcome',
     expected: ['send-stored', 'nothing-skipped'],
-    changes: one(`${PRODUCER}/delivery.js`, 'if (isInDoubt || whole !== undefined)', 'if (false)')
+    changes: one(`${PRODUCER}/delivery.ts`, 'if (isInDoubt || whole !== undefined)', 'if (false)')
   },
   {
     name: 'applications: a response to an old fetch is accepted after a seek',
     expected: ['seek-obeyed', 'nothing-skipped'],
-    changes: one(`${FETCH}/broker-loop.js`, 'target.buffer.fetchOffset !== asked.fetchOffset || ', '')
+    changes: one(`${FETCH}/broker-loop.ts`, 'target.buffer.fetchOffset !== asked.fetchOffset || ', '')
   },
   {
     name: 'applications: a handover awaits no handler',
     expected: ['one-handler'],
-    changes: one('clients/kafkajs/consumer/handover.js', 'released?.isOpen === false', 'false')
+    changes: one('clients/kafkajs/consumer/handover.ts', 'released?.isOpen === false', 'false')
   }
 ]
 

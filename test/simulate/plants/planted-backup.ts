@@ -1,28 +1,28 @@
-// Bugs in snapshots, their history and restores. Like the bugs in planted.ts, they are injected into the compiled program.
+// Bugs in snapshots, their history and restores. Like the bugs in planted.ts, they are injected into a copy of the sources.
 import type { Disaster } from '../../../clients/simulate/world/fault-kinds.ts'
 import { one, type Plant } from './planted.ts'
 
-const TAKER = 'broker/features/backup/snapshots/snapshot-taker.js'
-const HISTORY = 'broker/features/backup/history/history.js'
-const OWNERSHIP = 'broker/features/tiering/access/ownership.js'
+const TAKER = 'broker/features/backup/snapshots/snapshot-taker.ts'
+const HISTORY = 'broker/features/backup/history/history.ts'
+const OWNERSHIP = 'broker/features/tiering/access/ownership.ts'
 
 const BUGS: readonly (Plant & { readonly disasters?: readonly Disaster[] })[] = [
   {
     name: 'backup: commits are not held back',
     expected: ['cut-consistent'],
-    changes: one('broker/transactions/shard.js', 'hold?.isHolding', 'false')
+    changes: one('broker/transactions/shard.ts', 'hold?.isHolding', 'false')
   },
   {
     name: 'backup: a snapshot does not wait for the markers of earlier commits',
     expected: ['cut-consistent'],
-    changes: one('broker/transactions/shard.js', "?.state === 'PrepareCommit'", ' === null'),
+    changes: one('broker/transactions/shard.ts', "?.state === 'PrepareCommit'", ' === null'),
     kinds: ['slow-disk']
   },
   {
     name: 'backup: the offsets are read after the ends',
     expected: ['cut-consistent'],
     changes: [
-      ...one(TAKER, "await askAll({ kind: 'offsets' });", ''),
+      ...one(TAKER, "await askAll({ kind: 'offsets' })", ''),
       ...one(TAKER, 'const released =', "await askAll({ kind: 'offsets' }); const released =")
     ]
   },
@@ -47,25 +47,25 @@ const BUGS: readonly (Plant & { readonly disasters?: readonly Disaster[] })[] = 
   {
     name: 'backup: the marks of progress are not checked',
     expected: ['one-writer'],
-    changes: one('broker/features/tiering/access/progress.js', 'age >= TOKENS_KEPT', 'true'),
+    changes: one('broker/features/tiering/access/progress.ts', 'age >= TOKENS_KEPT', 'true'),
     disasters: ['old-disks']
   },
   {
     name: 'backup: the leaders of a restored cluster delete before its first snapshot',
     expected: ['cut-restorable'],
-    changes: one(OWNERSHIP, 'await this.#beginHistory();', ''),
+    changes: one(OWNERSHIP, 'await this.#beginHistory()', ''),
     disasters: ['restore-earlier']
   },
   {
     name: 'backup: a restore commits the open transactions',
     expected: ['cut-restorable'],
-    changes: one('storage/remote/tail-segment.js', '...producer, commits', '...producer, commits: true'),
+    changes: one('storage/remote/tail-segment.ts', '...producer, commits', '...producer, commits: true'),
     disasters: ['restore']
   },
   {
     name: 'backup: a lost partition does not get the tail of the snapshot',
     expected: ['cut-complete'],
-    changes: one('broker/features/backup/restore/lost-partitions.js', 'saved?.kind !== kind', 'true'),
+    changes: one('broker/features/backup/restore/lost-partitions.ts', 'saved?.kind !== kind', 'true'),
     disasters: ['lost-partition']
   }
 ]

@@ -1,8 +1,8 @@
-// Bugs that let one wrong clock decide. Like the bugs in planted.ts, they are injected into the compiled program to test the
+// Bugs that let one wrong clock decide. Like the bugs in planted.ts, they are injected into a copy of the sources to test the
 // simulator.
 import { one, type Plant } from './planted.ts'
 
-const CLUSTER_CLOCK = 'broker/health/cluster-clock.js'
+const CLUSTER_CLOCK = 'broker/health/cluster-clock.ts'
 
 export const CLOCK_PLANTS: readonly Plant[] = [
   {
@@ -23,7 +23,7 @@ export const CLOCK_PLANTS: readonly Plant[] = [
     changes: [
       { file: CLUSTER_CLOCK, find: 'nowMs: () => this.now(),', replace: 'nowMs: () => this.ownNow(),' },
       {
-        file: 'broker/features/tiering/uploads/partition-uploads.js',
+        file: 'broker/features/tiering/uploads/partition-uploads.ts',
         find: 'expiryMs(this.#o.dataClock)',
         replace: 'this.#o.dataClock.nowMs()'
       }

@@ -1,12 +1,12 @@
 // Each of these bugs undoes one thing that the broker does for kafkajs. Like the bugs in planted.ts, they are injected
-// into the compiled program to test the simulator. Planned changes alone must find them, unless they name faults.
+// into a copy of the sources to test the simulator. Planned changes alone must find them, unless they name faults.
 import { one, type Plant } from './planted.ts'
 
 const OWN = 'broker/features/kafkajs'
-const DEPARTURE = `${OWN}/stop/departure.js`
-const GROUPS = 'broker/groups/kafkajs-groups.js'
-const WITHOUT_FORWARDED_FETCH = one(`${OWN}/forwarding/reads.js`, 'client.canForwardTo(each.leader)', 'false')
-const CHANGES = 'clients/simulate/models/kafkajs/planned-changes.js'
+const DEPARTURE = `${OWN}/stop/departure.ts`
+const GROUPS = 'broker/groups/kafkajs-groups.ts'
+const WITHOUT_FORWARDED_FETCH = one(`${OWN}/forwarding/reads.ts`, 'client.canForwardTo(each.leader)', 'false')
+const CHANGES = 'clients/simulate/models/kafkajs/planned-changes.ts'
 /** No bug: every planned change adds partitions, and their first record arrives before the group has rebalanced. */
 const ONLY_ADDED_PARTITIONS = [
   ...one(CHANGES, 'dice.below(10)', '9'),
@@ -22,13 +22,13 @@ const BUGS: readonly Plant[] = [
   {
     name: 'kafkajs: a former leader refuses writes',
     expected: ['send-whole'],
-    changes: one(`${OWN}/forwarding/write-rules.js`, 'return MOVE_MS', 'return 0')
+    changes: one(`${OWN}/forwarding/write-rules.ts`, 'return MOVE_MS', 'return 0')
   },
   {
     // Without the first change, the forwarding of fetches would hide the second.
     name: 'kafkajs: a former leader refuses fetches',
     expected: ['group-stays'],
-    changes: [...WITHOUT_FORWARDED_FETCH, ...one('broker/fetch/read.js', 'isKafkajs || isInRack', 'isInRack')]
+    changes: [...WITHOUT_FORWARDED_FETCH, ...one('broker/fetch/read.ts', 'isKafkajs || isInRack', 'isInRack')]
   },
   {
     name: 'kafkajs: a broker that has lost its replica refuses fetches',
@@ -43,13 +43,13 @@ const BUGS: readonly Plant[] = [
   {
     name: 'kafkajs: a stopping broker does not store the write that it refuses',
     expected: ['send-whole'],
-    changes: one(`${OWN}/stop/producers.js`, 'await handle(request)', '{}')
+    changes: one(`${OWN}/stop/producers.ts`, 'await handle(request)', '{}')
   },
   {
     name: 'kafkajs: a stopping broker drops a write that equals the one before it',
     expected: ['send-whole'],
     changes: one(
-      `${OWN}/stop/producers.js`,
+      `${OWN}/stop/producers.ts`,
       'const isLast =',
       `const before = client.content;
       client.content = request.topicData[0]?.partitionData[0]?.records.toString('hex', 61);
@@ -62,13 +62,13 @@ const BUGS: readonly Plant[] = [
     expected: ['send-order'],
     kinds: ['cut'],
     foundBy: 'test/simulate/plants/kafkajs.test.ts',
-    changes: one(`${OWN}/forwarding/recent-writers.js`, 'stamp ? admissionOf', 'false ? admissionOf')
+    changes: one(`${OWN}/forwarding/recent-writers.ts`, 'stamp ? admissionOf', 'false ? admissionOf')
   },
   {
     name: 'kafkajs: other records with the same sequence numbers count as a duplicate',
     expected: ['send-whole', 'acked-is-committed'],
     kinds: ['kill', 'reset'],
-    changes: one(`${OWN}/failover/reused-sequences.js`, "result.kind === 'duplicate'", 'false')
+    changes: one(`${OWN}/failover/reused-sequences.ts`, "result.kind === 'duplicate'", 'false')
   },
   {
     name: 'kafkajs: a stopping coordinator leaves its members behind',
@@ -79,8 +79,8 @@ const BUGS: readonly Plant[] = [
     name: 'kafkajs: added partitions cause no rebalance',
     expected: ['nothing-skipped'],
     changes: [
-      ...one('broker/groups/coordinator.js', 'shard.kafkajs.beforeHeartbeat(request.groupId)', 'void 0'),
-      ...one('broker/features/kafkajs/grown-topics.js', 'this.#noticeMs.set(topic, noticeMs)', 'void 0')
+      ...one('broker/groups/coordinator.ts', 'shard.kafkajs.beforeHeartbeat(request.groupId)', 'void 0'),
+      ...one('broker/features/kafkajs/grown-topics.ts', 'this.#noticeMs.set(topic, noticeMs)', 'void 0')
     ]
   },
   {

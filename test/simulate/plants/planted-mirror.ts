@@ -1,9 +1,9 @@
-// Bugs in mirrors. Like the bugs in planted.ts, they are injected into the compiled program to test the simulator.
+// Bugs in mirrors. Like the bugs in planted.ts, they are injected into a copy of the sources to test the simulator.
 import { one, type Plant } from './planted.ts'
 
-const STEP = 'broker/features/mirror/records/step.js'
-const COPY = 'broker/features/mirror/records/copy.js'
-const PARTITION = 'broker/partitions/partition/partition.js'
+const STEP = 'broker/features/mirror/records/step.ts'
+const COPY = 'broker/features/mirror/records/copy.ts'
+const PARTITION = 'broker/partitions/partition/partition.ts'
 
 const BUGS: readonly Plant[] = [
   {
@@ -30,13 +30,13 @@ const BUGS: readonly Plant[] = [
   {
     name: 'mirror: a promotion commits the open transactions',
     expected: ['mirror-prefix', 'mirror-view'],
-    changes: one('broker/partitions/mirrored-transactions.js', 'commits: false', 'commits: true')
+    changes: one('broker/partitions/mirrored-transactions.ts', 'commits: false', 'commits: true')
   },
   {
     name: "mirror: a group's offset is copied before its records",
     expected: ['group-offsets'],
     changes: one(
-      'broker/features/mirror/rounds/own-groups.js',
+      'broker/features/mirror/rounds/own-groups.ts',
       'const offset = Math.min(wanted.offset, end)',
       'const offset = wanted.offset'
     ),
@@ -47,7 +47,7 @@ const BUGS: readonly Plant[] = [
     name: 'mirror: a restarted broker takes a mirrored topic for an ordinary one',
     expected: ['mirror-prefix'],
     changes: one(
-      'broker/partitions/open-partitions.js',
+      'broker/partitions/open-partitions.ts',
       'this.#applyRules(partition)',
       'if (log.logEndOffset === 0) this.#applyRules(partition)'
     ),
@@ -56,7 +56,7 @@ const BUGS: readonly Plant[] = [
   {
     name: 'mirror: a promotion does not wait for the records',
     expected: ['mirror-whole'],
-    changes: one('clients/operations/mirror/promotion.js', 'isForced ? null : judge(', 'true ? null : judge('),
+    changes: one('clients/operations/mirror/promotion.ts', 'isForced ? null : judge(', 'true ? null : judge('),
     kinds: ['cut']
   },
   {

@@ -1,15 +1,15 @@
-// Bugs in tiered storage. Like the bugs in planted.ts, they are injected into the compiled program to test the simulator.
+// Bugs in tiered storage. Like the bugs in planted.ts, they are injected into a copy of the sources to test the simulator.
 import { one, type Plant } from './planted.ts'
 
-const NEW_LEADERS = 'broker/features/tiering/replicas/new-leaders.js'
-const WRITER = 'broker/features/tiering/segment-writer.js'
-const UPLOADS = 'broker/features/tiering/uploads/partition-uploads.js'
+const NEW_LEADERS = 'broker/features/tiering/replicas/new-leaders.ts'
+const WRITER = 'broker/features/tiering/segment-writer.ts'
+const UPLOADS = 'broker/features/tiering/uploads/partition-uploads.ts'
 
 const BUGS: readonly Plant[] = [
   {
     name: 'tiering: local retention does not wait for the upload',
     expected: ['copy-whole'],
-    changes: one('storage/log/retention.js', 'isStored ? storedEnd : 0', 'isStored ? recoveryPoint : 0')
+    changes: one('storage/log/retention.ts', 'isStored ? storedEnd : 0', 'isStored ? recoveryPoint : 0')
   },
   {
     name: 'tiering: retention by size counts the records of both tiers twice (KAFKA-20732)',
@@ -19,7 +19,7 @@ const BUGS: readonly Plant[] = [
   {
     name: 'tiering: after a restart, the log begins with its first local segment (KAFKA-15351)',
     expected: ['retention-kept'],
-    changes: one('storage/log/tiers.js', 'log.recordedStart === null', 'true'),
+    changes: one('storage/log/tiers.ts', 'log.recordedStart === null', 'true'),
     kinds: ['restart-all', 'power-loss-all']
   },
   {
@@ -32,7 +32,7 @@ const BUGS: readonly Plant[] = [
     name: 'tiering: a store that fails looks like an offset out of range',
     expected: ['reads-committed'],
     changes: one(
-      'broker/net/error-code.js',
+      'broker/net/error-code.ts',
       'ERR_REMOTE_STORE: ErrorCode.KAFKA_STORAGE_ERROR',
       'ERR_REMOTE_STORE: ErrorCode.OFFSET_OUT_OF_RANGE'
     ),
@@ -48,7 +48,7 @@ const BUGS: readonly Plant[] = [
     name: 'tiering: a segment does not name the aborts whose markers come later (KAFKA-17801)',
     expected: ['isolation'],
     changes: one(
-      'storage/remote/upload.js',
+      'storage/remote/upload.ts',
       'abortedBetween(state, name.baseOffset, name.endOffset)',
       'abortedBetween(state, name.baseOffset, name.endOffset).filter(each => each.lastOffset < name.endOffset)'
     )

@@ -1,4 +1,4 @@
-// Bugs that are put into the compiled program to test the simulator. Each bug names a file, a text in that file, and a
+// Bugs that are put into a copy of the sources to test the simulator. Each bug names a file, a text in that file, and a
 // replacement for the text. Some are bugs that a real system had. The others leave out a step that prevents the loss of
 // data.
 
@@ -33,13 +33,13 @@ export const PLANTS: readonly Plant[] = [
     name: 'commit below min ISR',
     kinds: ['blocked-port', 'cut', 'restart', 'kill'],
     expected: ['enough-copies'],
-    changes: one('replication/leader.js', 'if (isUnderMinIsr(leader))\n        return leader.highWatermark;', '')
+    changes: one('replication/leader.ts', 'if (isUnderMinIsr(leader)) return leader.highWatermark', '')
   },
   {
     name: 'truncate to the high watermark',
     expected: ['kept-prefix'],
     changes: one(
-      'replication/follower.js',
+      'replication/follower.ts',
       'if (input.divergingEpoch !== null) {',
       `if (follower.hasBegun !== true && follower.log.logEndOffset > follower.highWatermark) {
         follower.hasBegun = true
@@ -54,32 +54,32 @@ export const PLANTS: readonly Plant[] = [
     name: 'omit the epoch check: diverging logs are not detected',
     kinds: ['slow-link', 'isolate', 'kill'],
     expected: ['equal-prefix'],
-    changes: one('broker/fetch/read.js', 'const diverging = divergence(target, partition)', 'const diverging = null')
+    changes: one('broker/fetch/read.ts', 'const diverging = divergence(target, partition)', 'const diverging = null')
   },
   {
     name: 'send batches from the disk unchecked',
     expected: ['reads-committed'],
     kinds: ['damaged-records'],
-    changes: one('storage/log/state/state.js', 'return this.options.settings?.checksReads ?? true', 'return false')
+    changes: one('storage/log/state/state.ts', 'return this.options.settings?.checksReads ?? true', 'return false')
   },
   {
     name: 'scrub nothing',
     expected: ['progress'],
     kinds: ['damaged-records'],
-    changes: one('broker/features/repair/scrub.js', 'return this.#rate > 0', 'return false')
+    changes: one('broker/features/repair/scrub.ts', 'return this.#rate > 0', 'return false')
   },
   {
     name: 'vote twice in an epoch',
     kinds: ['kill', 'slow-disk', 'slow-link'],
     // The second vote is not stored, so the first leader that it elects already lacks a majority.
     expected: ['one-leader', 'voter-majority'],
-    changes: one('replication/quorum/election.js', 'return quorum.votedId === input.candidateId', 'return true')
+    changes: one('replication/quorum/election.ts', 'return quorum.votedId === input.candidateId', 'return true')
   },
   {
     name: 'serve above the high watermark',
     expected: ['reads-committed'],
     changes: one(
-      'broker/fetch/read.js',
+      'broker/fetch/read.ts',
       'return request.isolationLevel === READ_COMMITTED ? partition.lastStableOffset : partition.highWatermark',
       'return partition.logEndOffset'
     )
@@ -89,35 +89,35 @@ export const PLANTS: readonly Plant[] = [
     // The metadata log has the same writer, and commits before any topic does.
     expected: ['voter-majority', 'enough-copies'],
     changes: one(
-      'storage/log/write/writer.js',
-      'if (this.#wantedEnd < this.#writtenEnd)\n            this.#publish',
+      'storage/log/write/writer.ts',
+      'if (this.#wantedEnd < this.#writtenEnd) this.#publish',
       'this.#publish'
     )
   },
   {
     name: 'a commit of the journal is not synced',
     expected: ['enough-copies'],
-    changes: one('storage/journal/journal.js', 'file.sync(commit.sizeInBytes));', 'Promise.resolve());')
+    changes: one('storage/journal/journal.ts', 'file.sync(commit.sizeInBytes))', 'Promise.resolve())')
   },
   {
     name: 'commits of the journal are acknowledged out of order',
     kinds: ['slow-disk'],
     expected: ['enough-copies'],
     changes: one(
-      'storage/journal/commit-order.js',
-      'own.isSynced = true;',
+      'storage/journal/commit-order.ts',
+      'own.isSynced = true',
       'return this.#open.splice(this.#open.indexOf(own), 1).map(each => each.commit);'
     ).concat(
       // Otherwise the disk would notice a shared descriptor first.
-      one('storage/files/files-memory.js', 'descriptor.runningSyncs === 0', 'true')
+      one('storage/files/files-memory.ts', 'descriptor.runningSyncs === 0', 'true')
     )
   },
   {
     name: 'a failed sync of the journal is ignored if another one overlaps it',
     expected: ['enough-copies'],
     changes: one(
-      'storage/journal/journal.js',
-      'this.#runningSyncs--;\n            this.#fail(error);',
+      'storage/journal/journal.ts',
+      'this.#runningSyncs--\n        this.#fail(error)',
       'this.#runningSyncs--; if (commit.overlaps || this.#open.size > 1) this.#synced(commit); else this.#fail(error);'
     ),
     kinds: ['failed-sync', 'slow-disk'],
@@ -126,19 +126,19 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'a blocking commit of the journal is not synced',
     expected: ['enough-copies'],
-    changes: one('storage/journal/journal-file.js', 'syncs.fdatasync(this.#fd);', '')
+    changes: one('storage/journal/journal-file.ts', 'syncs.fdatasync(this.#fd)', '')
   },
   {
     name: 'a file of the journal is reused before its logs have synced their segments',
     expected: ['enough-copies', 'complete-leader', 'kept-prefix'],
-    changes: one('storage/journal/journal.js', 'syncPaced([...sources],', 'syncPaced([],'),
+    changes: one('storage/journal/journal.ts', 'syncPaced([...sources],', 'syncPaced([],'),
     kinds: ['power-loss', 'power-loss-all', 'torn-write']
   },
   {
     name: 'a follower reports unsynced records',
     expected: ['enough-copies'],
     changes: one(
-      'replication/follower.js',
+      'replication/follower.ts',
       'follower.log.syncedEndOffset < follower.log.logEndOffset ? null : endPositionOf(follower)',
       'endPositionOf(follower)'
     )
@@ -146,13 +146,13 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'a continued session counts what was sent as synced',
     expected: ['enough-copies'],
-    changes: one('broker/fetch/follower-progress.js', 'window?.syncedEndOffset ?? fetchOffset', 'fetchOffset')
+    changes: one('broker/fetch/follower-progress.ts', 'window?.syncedEndOffset ?? fetchOffset', 'fetchOffset')
   },
   {
     name: 'a continued session reports the log end as the synced end',
     expected: ['enough-copies'],
     changes: one(
-      'broker/partitions/partition/following.js',
+      'broker/partitions/partition/following.ts',
       'this.#follower.log.syncedEndOffset',
       'this.#follower.log.logEndOffset'
     )
@@ -161,7 +161,7 @@ export const PLANTS: readonly Plant[] = [
     name: 'keep a fenced broker in the in-sync set',
     expected: ['isr-alive'],
     changes: one(
-      'replication/controller/brokers/brokers.js',
+      'replication/controller/brokers/brokers.ts',
       "return [...withoutBroker(image, brokerId, 'gone', rules), fenced]",
       'return [fenced]'
     )
@@ -170,15 +170,15 @@ export const PLANTS: readonly Plant[] = [
     name: 'elect a replica that is not in sync',
     expected: ['complete-leader', 'progress'],
     changes: one(
-      'replication/controller/partitions/election.js',
-      'const isClean = (id) => !needsComparison && (isr.includes(id) || (isr.length === 0 && elr.includes(id))) && mayLead(id)',
-      'const isClean = (id) => mayLead(id)'
+      'replication/controller/partitions/election.ts',
+      '!needsComparison && (isr.includes(id) || (isr.length === 0 && elr.includes(id))) && mayLead(id)',
+      'mayLead(id)'
     )
   },
   {
     name: 'elect a restarted replica whatever the other logs have',
     expected: ['complete-leader'],
-    changes: one('replication/controller/elections/log-comparison.js', 'log.details?.wasInSync === true', 'true'),
+    changes: one('replication/controller/elections/log-comparison.ts', 'log.details?.wasInSync === true', 'true'),
     kinds: ['old-snapshot']
   },
   {
@@ -186,11 +186,11 @@ export const PLANTS: readonly Plant[] = [
     expected: ['available', 'progress'],
     changes: [
       {
-        file: 'storage/log/truncation.js',
-        find: 'log.tail.truncateTo(end);\n        log.epochs.truncateFromEnd(end)',
+        file: 'storage/log/truncation.ts',
+        find: 'log.tail.truncateTo(end)\n    log.epochs.truncateFromEnd(end)',
         replace: 'log.tail.truncateTo(end)'
       },
-      { file: 'storage/log/truncation.js', find: 'log.epochs.truncateFromEnd(offset)', replace: '' }
+      { file: 'storage/log/truncation.ts', find: 'log.epochs.truncateFromEnd(offset)', replace: '' }
     ],
     kinds: ['cut', 'isolate', 'slow-link', 'slow-disk', 'pause']
   },
@@ -198,19 +198,19 @@ export const PLANTS: readonly Plant[] = [
     name: 'return truncated batches from memory',
     foundBy: 'test/storage/log/log.test.ts',
     expected: ['reads-committed'],
-    changes: one('storage/log/truncation.js', 'log.tail.truncateTo(end);\n', '')
+    changes: one('storage/log/truncation.ts', 'log.tail.truncateTo(end)', '')
   },
   {
     name: 'reuse an offset within an epoch after a failed write',
     expected: ['kept-prefix', 'one-batch', 'one-image'],
     changes: [
       {
-        file: 'storage/log/write/writer.js',
-        find: 'this.#failure ??= failure;\n        this.#drop();\n        this.#flushTimer?.cancel();\n        this.#settle();\n        if (isNews)',
-        replace: 'this.#drop();\n        this.#settle();\n        if (isNews)'
+        file: 'storage/log/write/writer.ts',
+        find: 'this.#failure ??= failure\n    this.#drop()\n    this.#flushTimer?.cancel()\n    this.#settle()\n    if (isNews)',
+        replace: 'this.#drop()\n    this.#settle()\n    if (isNews)'
       },
       {
-        file: 'storage/log/log.js',
+        file: 'storage/log/log.ts',
         find: 'options.onFailure({ error, operation, durableEndOffset })',
         replace: 'this.truncateTo(durableEndOffset).catch(() => {})'
       }
@@ -220,15 +220,15 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'ignore a failed sync',
     expected: ['complete-leader', 'enough-copies', 'contiguous-log', 'voter-majority'],
-    changes: one('storage/log/write/sync-round.js', 'this.#o.onFailed(error);', ''),
+    changes: one('storage/log/write/sync-round.ts', 'this.#o.onFailed(error)', ''),
     kinds: ['failed-sync', 'power-loss', 'power-loss-all', 'torn-write', 'kill']
   },
   {
     name: "lose a producer's sequence at failover",
     expected: ['sequence-known'],
     changes: one(
-      'storage/log/append.js',
-      'updateProducer(log, batch);\n        log.epochs.assign(epoch, base);',
+      'storage/log/append.ts',
+      'updateProducer(log, batch)\n    log.epochs.assign(epoch, base)',
       'log.epochs.assign(epoch, base);'
     )
   },
@@ -237,7 +237,7 @@ export const PLANTS: readonly Plant[] = [
     kinds: ['slow-link', 'slow-disk', 'reset'],
     expected: ['acked-is-committed'],
     changes: one(
-      'broker/handlers/records/produce-pending.js',
+      'broker/handlers/records/produce-pending.ts',
       'const awaited = new Acks(',
       "if (result.kind === 'duplicate') return response;\n    const awaited = new Acks("
     )
@@ -245,13 +245,13 @@ export const PLANTS: readonly Plant[] = [
   {
     name: 'lead in an epoch of an earlier incarnation',
     expected: ['one-leader'],
-    changes: one('broker/partitions/partitions.js', 'if (!this.#hasEntered && !this.#mayLeadAlone())', 'if (false)')
+    changes: one('broker/partitions/partitions.ts', 'if (!this.#hasEntered && !this.#mayLeadAlone())', 'if (false)')
   },
   {
     name: 'return a group offset before it is committed',
     expected: ['group-offsets'],
     changes: one(
-      'broker/groups/shard.js',
+      'broker/groups/shard.ts',
       'this.#state.committedOffsets(groupId, this.log.highWatermark)',
       'this.#state.offsets.get(groupId)'
     ),
@@ -261,16 +261,20 @@ export const PLANTS: readonly Plant[] = [
     name: 'keep a group offset that was reverted',
     foundBy: 'test/broker/groups/state.test.ts',
     expected: ['group-offsets'],
-    changes: one('broker/groups/state/state.js', 'rollback(upto) {', 'rollback(upto) {\n        return;'),
+    changes: one(
+      'broker/groups/state/state.ts',
+      'rollback(upto: Offset): void {',
+      'rollback(upto: Offset): void { return;'
+    ),
     kinds: ['cut', 'isolate', 'slow-link', 'slow-disk', 'pause']
   },
   {
     name: 'a commit of a removed member undoes a seek',
     expected: ['group-offsets'],
     changes: one(
-      'broker/groups/offsets.js',
-      'if (errorCode !== ErrorCode.NONE)\n            return errorCode;',
-      'if (errorCode !== ErrorCode.NONE)\n            return ErrorCode.NONE;'
+      'broker/groups/offsets.ts',
+      'if (errorCode !== ErrorCode.NONE) return errorCode',
+      'if (errorCode !== ErrorCode.NONE) return ErrorCode.NONE'
     ),
     kinds: ['kill']
   },
@@ -278,7 +282,7 @@ export const PLANTS: readonly Plant[] = [
     name: 'a new voter with an empty disk votes',
     expected: ['complete-leader'],
     changes: one(
-      'replication/quorum/state.js',
+      'replication/quorum/state.ts',
       'isFresh: stored === null && !isFormatted && mayHaveVoted',
       'isFresh: false'
     ),
@@ -288,7 +292,7 @@ export const PLANTS: readonly Plant[] = [
     name: 'acknowledge a batch after the write',
     expected: ['acked-is-committed'],
     changes: one(
-      'broker/handlers/records/produce-pending.js',
+      'broker/handlers/records/produce-pending.ts',
       'partition.whenCommitted(endOffset, awaited)',
       'partition.whenWritten(endOffset, awaited)'
     )
@@ -297,7 +301,7 @@ export const PLANTS: readonly Plant[] = [
     name: 'the metadata snapshot leaves out the settings of topics',
     expected: ['one-image'],
     changes: one(
-      'replication/metadata/image.js',
+      'replication/metadata/image.ts',
       'for (const { resourceType, resourceName, values } of this.#configs.values()) {',
       'for (const { resourceType, resourceName, values } of []) {'
     )
@@ -307,13 +311,13 @@ export const PLANTS: readonly Plant[] = [
     expected: ['healthy-broker'],
     changes: [
       {
-        file: 'broker/quorum/stored/metadata-snapshots.js',
-        find: 'await this.#files.writeFileAtomically(this.#file(id), bytes);\n        this.#ids = await this.#list();',
+        file: 'broker/quorum/stored/metadata-snapshots.ts',
+        find: 'await this.#files.writeFileAtomically(this.#file(id), bytes)\n    this.#ids = await this.#list()',
         replace:
           'void this.#files.writeFileAtomically(this.#file(id), bytes).catch(() => {});\n this.#ids = [id, ...this.#ids];'
       },
       {
-        file: 'broker/quorum/stored/metadata-snapshots.js',
+        file: 'broker/quorum/stored/metadata-snapshots.ts',
         find: 'return this.#ids[1]?.endOffset ?? 0',
         replace: 'return this.#ids[0]?.endOffset ?? 0'
       }
@@ -323,7 +327,7 @@ export const PLANTS: readonly Plant[] = [
     name: 'give producer ids twice',
     expected: ['producer-ids'],
     changes: one(
-      'replication/controller/elections/leaders.js',
+      'replication/controller/elections/leaders.ts',
       'producerIdStart + PRODUCER_ID_BLOCK_SIZE',
       'producerIdStart + 1'
     )
@@ -332,28 +336,28 @@ export const PLANTS: readonly Plant[] = [
     name: 'end a reassignment before its new replicas are in sync',
     expected: ['isr-alive', 'complete-leader'],
     changes: one(
-      'replication/controller/partitions/election.js',
-      'const isr = target.isr.filter(stays);\n    const replicas = target.replicas.filter(stays);',
+      'replication/controller/partitions/election.ts',
+      'const isr = target.isr.filter(stays)\n  const replicas = target.replicas.filter(stays)',
       'const replicas = target.replicas.filter(stays);\n    const isr = replicas;'
     )
   },
   {
     name: 'a restarted broker does not search the log for the older batches of a producer',
     expected: ['sequence-known'],
-    changes: one('storage/log/append.js', 'findOlderBatches(log, lacking);', ''),
+    changes: one('storage/log/append.ts', 'findOlderBatches(log, lacking)', ''),
     foundBy: 'test/storage/log/older-batches.test.ts'
   },
   {
     name: 'a restarted broker ignores the file with the older batches of producers',
     expected: ['sequence-known'],
-    changes: one('storage/log/producers/producer-snapshots.js', 'readOlderBatches(producers, older, snapshot);', ';'),
+    changes: one('storage/log/producers/producer-snapshots.ts', 'readOlderBatches(producers, older, snapshot)', ';'),
     foundBy: 'test/storage/log/older-batches.test.ts'
   },
   {
     name: "trust the largest timestamp in a client's batch header",
     expected: ['timestamps'],
     changes: one(
-      'storage/log/write/validate.js',
+      'storage/log/write/validate.ts',
       "const timestamp = type === 'LogAppendTime' ? nowMs : largest",
       "const timestamp = type === 'LogAppendTime' ? nowMs : maxTimestamp(batch, 0)"
     )
@@ -362,30 +366,30 @@ export const PLANTS: readonly Plant[] = [
     name: 'return batches without records to a consumer of a compacted topic',
     expected: ['compaction'],
     changes: one(
-      'storage/log/state/consumer-read.js',
-      'const checked = (result) => result.records[0] === undefined ||',
-      'const checked = (result) => true ||'
+      'storage/log/state/consumer-read.ts',
+      'result.records[0] === undefined || hasRecordFrom',
+      'true || hasRecordFrom'
     )
   },
   {
     name: 'a busy broker is degraded as slow',
     expected: ['leaders-settle'],
-    changes: one('replication/controller/health/causes.js', 'delaysItsPings(broker, heard) || ', ''),
+    changes: one('replication/controller/health/causes.ts', 'delaysItsPings(broker, heard) || ', ''),
     kinds: ['overload'],
     layout: { features: ['cpu-limits'] }
   },
   {
     name: 'a broker with a full disk stays the leader',
     expected: ['available'],
-    changes: one('replication/controller/health/sick-replicas.js', 'if (fullLogDirs.length === 0)', 'if (true)'),
+    changes: one('replication/controller/health/sick-replicas.ts', 'if (fullLogDirs.length === 0)', 'if (true)'),
     kinds: ['disk-full']
   },
   {
     name: 'a broker that cannot read its log stays the leader',
     expected: ['available'],
     changes: one(
-      'replication/controller/health/sick-replicas.js',
-      'demote(topic, id, partition, { isUnreadable: true, isRefused, leaderEpoch: leaderEpochs[at] ?? -1 });',
+      'replication/controller/health/sick-replicas.ts',
+      'demote(topic, id, partition, { isUnreadable: true, isRefused, leaderEpoch: leaderEpochs[at] ?? -1 })',
       ''
     ),
     kinds: ['unreadable-disk']
@@ -394,7 +398,7 @@ export const PLANTS: readonly Plant[] = [
     name: 'a reassignment waits for a dead replica that stays',
     expected: ['available'],
     changes: one(
-      'replication/controller/partitions/election.js',
+      'replication/controller/partitions/election.ts',
       'isShrinking ? replicas : addingReplicas.filter(stays)',
       'replicas'
     ),
@@ -404,8 +408,8 @@ export const PLANTS: readonly Plant[] = [
     name: 'a stop waits for clients that do not read',
     expected: ['quick-stop'],
     changes: [
-      { file: 'broker/net/listener.js', find: 'const DRAIN_MS = 1500', replace: 'const DRAIN_MS = 60_000' },
-      { file: 'broker/net/connection.js', find: 'const CLOSE_MS = 250', replace: 'const CLOSE_MS = 60_000' }
+      { file: 'broker/net/listener.ts', find: 'const DRAIN_MS = 1500', replace: 'const DRAIN_MS = 60_000' },
+      { file: 'broker/net/connection.ts', find: 'const CLOSE_MS = 250', replace: 'const CLOSE_MS = 60_000' }
     ],
     kinds: ['restart']
   }

@@ -1,12 +1,12 @@
 // Tests that the simulator finds bugs. For each of three bugs from planted.ts, the test makes a copy of the program
-// that contains the bug. The simulator must find the bug within five seeds. `node build/test/simulate/plants/main.js` does
+// that contains the bug. The simulator must find the bug within five seeds. `node test/simulate/plants/main.ts` does
 // this for all bugs in planted.ts.
 import { test } from 'tap'
 import type { Fault } from '../../../clients/simulate/world/fault-kinds.ts'
 import { variant } from '../../form.ts'
-import { directoryInProject } from '../../harness/directories.ts'
+import { directoryInProject, PROJECT } from '../../harness/directories.ts'
 import { PLANTS, type Plant } from './planted.ts'
-import { ALL_PLANTS, BUILD, controlsOf, placeOf, plant, type SearchOptions, search, verdictOf } from './plants.ts'
+import { ALL_PLANTS, controlsOf, placeOf, plant, type SearchOptions, search, verdictOf } from './plants.ts'
 import { runsToTry, storedRuns } from './stored-runs.ts'
 
 const QUICK = [
@@ -30,7 +30,7 @@ for (const [index, name] of QUICK.entries()) {
     const planted = PLANTS.find(each => each.name === name)
     if (planted === undefined) throw new Error(`no plant has the name ${name}`)
     const tree = directoryInProject()
-    plant(planted, tree, BUILD)
+    plant(planted, tree)
     const { seeds, invariant } = await search(planted, tree, SEARCH)
     t.not(seeds, null, 'a checker finds the bug')
     t.ok(
@@ -42,7 +42,7 @@ for (const [index, name] of QUICK.entries()) {
 }
 
 test('the seeds that reveal the planted bugs cause no violation in the unchanged program', async t => {
-  const { seeds, message } = await search(PLANTS[0]!, BUILD, { ...SEARCH, seeds: furthest })
+  const { seeds, message } = await search(PLANTS[0]!, PROJECT, { ...SEARCH, seeds: furthest })
   t.equal(seeds, null, message)
 })
 
@@ -78,7 +78,7 @@ test('the stored run comes first, and the search does not repeat it', async t =>
   t.strictSame(runsToTry(second), [second, first, ...others])
 })
 
-test('the code that each planted bug replaces is present in the compiled program', t => {
+test('the code that each planted bug replaces is present in the sources', t => {
   t.ok(PLANTS.length >= 20)
   for (const { name, changes } of ALL_PLANTS) {
     for (const change of changes) t.doesNotThrow(() => placeOf(name, change))
@@ -90,8 +90,8 @@ test('planting a bug fails if the code to be replaced is missing', t => {
   const gone = {
     name: 'x',
     expected: [],
-    changes: [{ file: 'replication/leader.js', find: 'no such line', replace: '' }]
+    changes: [{ file: 'replication/leader.ts', find: 'no such line', replace: '' }]
   }
-  t.throws(() => plant(gone, directoryInProject(), BUILD), /found 0 times in replication\/leader\.js/)
+  t.throws(() => plant(gone, directoryInProject()), /found 0 times in replication\/leader\.ts/)
   t.end()
 })

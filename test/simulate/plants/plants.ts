@@ -1,9 +1,10 @@
-// Puts a bug into a copy of the compiled program, and runs the simulator on this copy until a checker reports the expected
+// Puts a bug into a copy of the sources, and runs the simulator on this copy until a checker reports the expected
 // violation. The product itself contains no code for this.
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import path from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { pathToFileURL } from 'node:url'
 import type { Fault } from '../../../clients/simulate/world/fault-kinds.ts'
+import { PRODUCT_FOLDERS, PROJECT } from '../../harness/directories.ts'
 import { PLANTS, type Plant } from './planted.ts'
 import { APPLICATION_PLANTS } from './planted-applications.ts'
 import { BACKUP_PLANTS } from './planted-backup.ts'
@@ -53,32 +54,22 @@ export interface SearchOptions {
 
 type Run = Omit<SearchOptions, 'firstSeed' | 'seeds'> & { readonly seed: number; readonly everyMs?: number }
 
-const FOLDERS = ['broker', 'clients', 'protocol', 'replication', 'storage']
-
 /** These assertions would stop a bug before a checker sees it. They are turned off in the copy, because a planted bug is
  *  a test of the checkers. */
 const WITHOUT_ASSERTIONS: Plant['changes'] = [
-  'replication/leader.js',
-  'replication/follower.js',
-  'replication/quorum/invariants.js',
-  'replication/controller/partitions/election.js',
-  'broker/features/mirror/rounds/groups.js'
+  'replication/leader.ts',
+  'replication/follower.ts',
+  'replication/quorum/invariants.ts',
+  'replication/controller/partitions/election.ts',
+  'broker/features/mirror/rounds/groups.ts'
 ].map(file => ({ file, find: "import assert from 'node:assert/strict'", replace: 'const assert = () => {}' }))
 
-/** The folder with the compiled program, which also contains this file. */
-export const BUILD = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../../..')
-
-/** Copies the compiled program and puts the bug into the copy. Throws unless the text to replace occurs exactly once in
+/** Copies the sources and puts the bug into the copy. Throws unless the text to replace occurs exactly once in
  *  the file. */
-export function plant({ name, changes }: Plant, into: string, build = BUILD): void {
+export function plant({ name, changes }: Plant, into: string): void {
   rmSync(into, { recursive: true, force: true })
   mkdirSync(into, { recursive: true })
-  for (const folder of FOLDERS) {
-    cpSync(path.join(build, folder), path.join(into, folder), {
-      recursive: true,
-      filter: from => !/\.(map|d\.ts)$/.test(from)
-    })
-  }
+  for (const folder of PRODUCT_FOLDERS) cpSync(path.join(PROJECT, folder), path.join(into, folder), { recursive: true })
   for (const change of [...WITHOUT_ASSERTIONS, ...changes]) {
     const text = placeOf(name, change, into)
     writeFileSync(
@@ -89,8 +80,8 @@ export function plant({ name, changes }: Plant, into: string, build = BUILD): vo
 }
 
 /** Returns the text of the file to change. Throws unless the text to replace occurs exactly once in the file. */
-export function placeOf(name: string, { file, find }: Plant['changes'][number], build = BUILD): string {
-  const text = readFileSync(path.join(build, file), 'utf8')
+export function placeOf(name: string, { file, find }: Plant['changes'][number], tree = PROJECT): string {
+  const text = readFileSync(path.join(tree, file), 'utf8')
   const count = text.split(find).length - 1
   if (count !== 1) throw new Error(`plant '${name}': found ${count} times in ${file}, not once: ${find}`)
   return text
@@ -119,9 +110,9 @@ export async function searchRuns(plant: Plant, tree: string, runs: readonly Run[
 
 async function runCluster(plant: Plant, tree: string, run: Run) {
   const load = (file: string): Promise<unknown> => import(pathToFileURL(path.join(tree, file)).href)
-  const { simulate } = (await load('clients/simulate/run.js')) as typeof import('../../../clients/simulate/run.ts')
+  const { simulate } = (await load('clients/simulate/run.ts')) as typeof import('../../../clients/simulate/run.ts')
   const { FAULT_KINDS } = (await load(
-    'clients/simulate/world/fault-kinds.js'
+    'clients/simulate/world/fault-kinds.ts'
   )) as typeof import('../../../clients/simulate/world/fault-kinds.ts')
   const { kinds = FAULT_KINDS, clients = ['basic'] } = plant
   return (await simulate({ brokers: 3, everyMs: 8000, ...plant.layout, ...run, kinds, clients })).violation

@@ -3,10 +3,10 @@
 import { test } from 'tap'
 import type { Fault } from '../../../clients/simulate/world/fault-kinds.ts'
 import { longOnly, variant } from '../../form.ts'
-import { directoryInProject } from '../../harness/directories.ts'
+import { directoryInProject, PROJECT } from '../../harness/directories.ts'
 import type { Plant } from './planted.ts'
 import { TRANSACTION_PLANTS } from './planted-transactions.ts'
-import { BUILD, plant, type SearchOptions, search, verdictOf } from './plants.ts'
+import { plant, type SearchOptions, search, verdictOf } from './plants.ts'
 
 const QUICK = ['missing markers', 'aborts a prepared commit']
 /** If `atMs` is odd, the simulator delays the crash until a client gets the response to a commit (at-commit.ts). */
@@ -26,6 +26,6 @@ for (const [index, words] of QUICK.entries()) {
 }
 
 test('the unchanged program completes a commit after all nodes have lost power', longOnly, async t => {
-  const { seeds, message } = await search(TRANSACTION_PLANTS[0]!, BUILD, { ...SEARCH, seeds: 1 })
+  const { seeds, message } = await search(TRANSACTION_PLANTS[0]!, PROJECT, { ...SEARCH, seeds: 1 })
   t.equal(seeds, null, message)
 })

@@ -6,7 +6,7 @@ import * as stories from './clock-stories.ts'
 import { storiesWithBug } from './stories-with-bug.ts'
 
 const withBug = (t: Test, changes: Plant['changes']) => storiesWithBug<typeof stories>(t, 'clock-stories', changes)
-const CLUSTER_CLOCK = 'broker/health/cluster-clock.js'
+const CLUSTER_CLOCK = 'broker/health/cluster-clock.ts'
 const DAYS_MS = 55 * 86_400_000
 const EXPIRED = ['a producer is forgotten', 'a tombstone is gone', 'a transactional id is gone', 'an offset is gone']
 const DELETED = ['records are gone', 'stamped records are gone']
@@ -24,7 +24,7 @@ test('if all clocks are put forward together, the new time counts', longOnly, as
 })
 
 test('the scenes find a broker that believes its own clock', longOnly, async t => {
-  const planted = await withBug(t, one(CLUSTER_CLOCK, 'this.#readings.size === 0)\n', 'true)\n'))
+  const planted = await withBug(t, one(CLUSTER_CLOCK, 'if (this.#readings.size === 0)', 'if (true)'))
   t.strictSame(
     await planted.oneWrongClock(DAYS_MS),
     ALL.filter(each => !/tombstone|writes/.test(each))

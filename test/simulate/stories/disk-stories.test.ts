@@ -7,7 +7,7 @@ import { storiesWithBug } from './stories-with-bug.ts'
 
 const withBug = (t: Test, changes: Plant['changes']) => storiesWithBug<typeof stories>(t, 'disk-stories', changes)
 
-const WITHOUT_RESERVE_FILE = one('storage/files/reserve-file.js', 'Math.min(this.#wantedBytes,', 'Math.min(0,')
+const WITHOUT_RESERVE_FILE = one('storage/files/reserve-file.ts', 'Math.min(this.#wantedBytes,', 'Math.min(0,')
 const AFTER_THE_STOP = ['start: up', 'records: 60', 'write: null', 'write after the deletion: 1']
 
 test('a broker stops on a full disk, starts again, and makes room by deleting a topic', async t => {
@@ -24,7 +24,7 @@ test('the checkpoints of a stop leave the last free space to the next start', as
   t.strictSame(await stories.stopAtReserve(), { stop: 'down', start: 'up', records: 2000 })
   const planted = await withBug(
     t,
-    one('storage/log/close.js', 'log.options.diskSpace.takeRoom?.(CHECKPOINT_SPACE_BYTES)', 'true')
+    one('storage/log/close.ts', 'log.options.diskSpace.takeRoom?.(CHECKPOINT_SPACE_BYTES)', 'true')
   )
   t.strictNotSame(await planted.stopAtReserve(), { stop: 'down', start: 'up', records: 2000 })
 })
@@ -38,14 +38,14 @@ test(
   longOnly,
   async t => {
     t.strictSame(await stories.journalLostInCluster(), { alone: 'offline', copied: 20, isUnclean: true })
-    const planted = await withBug(t, one('storage/catalog/journal-replay.js', 'lack ?? ', ''))
+    const planted = await withBug(t, one('storage/catalog/journal-replay.ts', 'lack ?? ', ''))
     t.match((await planted.journalLostInCluster()).alone, /^\d records$/)
   }
 )
 
 test('metadata that has not caught up does not quarantine the log of a later topic', longOnly, async t => {
   t.equal(await stories.metadataOlderThanLogs(), 3)
-  const planted = await withBug(t, one('broker/partitions/directories/directories.js', '=== topic.topicId)', '!== 0)'))
+  const planted = await withBug(t, one('broker/partitions/directories/directories.ts', '=== topic.topicId)', '!== 0)'))
   t.equal(await planted.metadataOlderThanLogs(), 0)
 })
 
@@ -54,7 +54,7 @@ test(
   longOnly,
   async t => {
     t.strictSame(await stories.pairMeetsFoldedCase(), { before: [1, 0], taken: 1, after: 2 })
-    const planted = await withBug(t, one('storage/catalog/catalog.js', 'found.ignoresCase', 'false'))
+    const planted = await withBug(t, one('storage/catalog/catalog.ts', 'found.ignoresCase', 'false'))
     // Depending on the order of events, the second log takes the directory or ends the broker.
     t.strictNotSame(
       await planted.pairMeetsFoldedCase().then(

@@ -6,8 +6,8 @@ import * as stories from './election-stories.ts'
 import { storiesWithBug } from './stories-with-bug.ts'
 
 const withBug = (t: Test, changes: Plant['changes']) => storiesWithBug<typeof stories>(t, 'election-stories', changes)
-const BEST_LOG = 'replication/controller/elections/best-log.js'
-const FOLLOWER = 'replication/follower.js'
+const BEST_LOG = 'replication/controller/elections/best-log.ts'
+const FOLLOWER = 'replication/follower.ts'
 
 test('an unclean election does not take an empty disk while another replica has records', async t => {
   t.equal(await stories.emptyDiskReturnsFirst(), 3)

@@ -29,16 +29,16 @@ test('one of five nodes is found as well', async t => {
   }
 })
 
-const CAUSES_FILE = 'replication/controller/health/causes.js'
+const CAUSES_FILE = 'replication/controller/health/causes.ts'
 const OTHER: Role = 'a node, towards a third'
 
 const UNDONE: readonly (readonly [what: string, changes: Plant['changes'], name: Name, role: Role])[] = [
-  ['probes of the disk', one('broker/health/health.js', 'void probe.run()', ''), 'its disk hangs', OTHER],
-  ['pings', one('broker/health/pinger.js', 'if (this.#isPending)', 'if (true)'), 'no broker reaches its port', OTHER],
+  ['probes of the disk', one('broker/health/health.ts', 'void probe.run()', '{}'), 'its disk hangs', OTHER],
+  ['pings', one('broker/health/pinger.ts', 'if (this.#isPending)', 'if (true)'), 'no broker reaches its port', OTHER],
   ['the wait for pings', one(CAUSES_FILE, 'link.overdueMs', '0'), 'it reaches no other node', OTHER],
   [
     'the verdict on leaders',
-    one('replication/leader.js', 'leader.degraded = input.degraded', ''),
+    one('replication/leader.ts', 'leader.degraded = input.degraded', ''),
     'its syncs take 200 ms',
     OTHER
   ]
@@ -57,17 +57,17 @@ test('without the comparison of nodes, or contact during slow syncs, leaders mov
     ...one(CAUSES_FILE, 'SLOW_FACTOR = 5', 'SLOW_FACTOR = 0')
   ])
   t.strictNotSame(await uncompared.allSlow('all syncs take 200 ms', { seed: 1 }), [])
-  const silent = await withBug(t, one('broker/quorum/follower.js', 'await this.#keepContact(following, link)', ''))
+  const silent = await withBug(t, one('broker/quorum/follower.ts', 'await this.#keepContact(following, link)', ''))
   t.strictNotSame(await silent.allSlow('all syncs take 4 s', { seed: 1 }), [])
 })
 
 test('without reading ahead, a node with a hung disk keeps naming itself as the leader', async t => {
-  const planted = await withBug(t, one('broker/quorum/metadata-log.js', 'this.#readAhead.start()', 'void 0'))
+  const planted = await withBug(t, one('broker/quorum/metadata-log.ts', 'this.#readAhead.start()', 'void 0'))
   t.strictNotSame(await planted.controllerWithHungDisk({ seed: 1 }), stories.AS_IT_SHOULD)
 })
 
 test('if leaderships end only in order, one that waits for the disk keeps them', async t => {
-  const planted = await withBug(t, one('broker/broker.js', 'partitions.endLostLeaderships()', 'true'))
+  const planted = await withBug(t, one('broker/broker.ts', 'partitions.endLostLeaderships()', 'true'))
   t.equal(await planted.hungDuringCreation({ seed: 1 }), 1)
 })
 
@@ -86,7 +86,7 @@ test('a kafkajs producer leaves an isolated broker before its request times out'
 })
 
 test('if a broker does not notice its isolation, all its clients stay', async t => {
-  const planted = await applicationWithBug(t, one('broker/health/health.js', 'this.#judgeIsolation();', ''))
+  const planted = await applicationWithBug(t, one('broker/health/health.ts', 'this.#judgeIsolation()', ''))
   const seen = await planted.seenByApplication(CUT_OFF)
   t.ok(Math.min(seen.producerMs, seen.kafkajsProducerMs, seen.kafkajsConsumerMs) >= 30_000, JSON.stringify(seen))
 })
@@ -94,7 +94,7 @@ test('if a broker does not notice its isolation, all its clients stay', async t 
 test('if forwarding gives up during an isolation, kafkajs loses a record', async t => {
   const planted = await applicationWithBug(
     t,
-    one('broker/features/kafkajs/forwarding/writes.js', "=== 'short'", '=== null')
+    one('broker/features/kafkajs/forwarding/writes.ts', "=== 'short'", '=== null')
   )
   // Only some seeds lead to the loss, and any change to the broker's timing changes which.
   for (let seed = 6; seed <= 20; seed++) {

@@ -8,10 +8,10 @@ const FORWARDING = 'broker/features/kafkajs/forwarding'
 
 test('without the checks, every scene ends with the old request', async t => {
   const planted = await storiesWithBug<typeof stories>(t, 'late-request-stories', [
-    ...one(`${FORWARDING}/recent-writers.js`, 'stamp ? admissionOf', 'false ? admissionOf'),
-    ...one(`${FORWARDING}/writes.js`, 'client.hasLeft', 'false'),
-    ...one(`${FORWARDING}/coordinators.js`, 'sentMs >= MOVE_MS', 'sentMs < 0'),
-    ...one('broker/transactions/writes/marker-writer.js', 'leaderEpoch < located.partition.leaderEpoch', 'false')
+    ...one(`${FORWARDING}/recent-writers.ts`, 'stamp ? admissionOf', 'false ? admissionOf'),
+    ...one(`${FORWARDING}/writes.ts`, 'client.hasLeft', 'false'),
+    ...one(`${FORWARDING}/coordinators.ts`, 'sentMs >= MOVE_MS', 'sentMs < 0'),
+    ...one('broker/transactions/writes/marker-writer.ts', 'leaderEpoch < located.partition.leaderEpoch', 'false')
   ])
   for (const [name, story] of Object.entries(planted.OVERTAKEN)) {
     t.equal(await planted.Scene.play(story), 'first new old', name)

@@ -43,14 +43,14 @@ test('after a power failure, a partition gets a leader whichever broker stays aw
 test('the scenarios find planted bugs', longOnly, async t => {
   const hasty = await withBug(
     t,
-    one('replication/controller/elections/log-comparison.js', 'missing.length === 0', 'usable.length > 0')
+    one('replication/controller/elections/log-comparison.ts', 'missing.length === 0', 'usable.length > 0')
   )
   t.equal((await hasty.returnOnOldSnapshot({ ...ONLY_COPY_IS_LATE, thirdDelayMs: 6000 })).nextOffset, 2)
-  const certain = await withBug(t, one('replication/controller/elections/leaderless.js', '!choice.isInDoubt && ', ''))
+  const certain = await withBug(t, one('replication/controller/elections/leaderless.ts', '!choice.isInDoubt && ', ''))
   t.strictSame((await certain.returnOnOldSnapshot(ONLY_COPY_IS_LATE)).quarantinedBy, [])
   const inTurn = await withBug(
     t,
-    one('replication/controller/elections/isr-departure.js', '? others : []', '? others : others')
+    one('replication/controller/elections/isr-departure.ts', '? others : []', '? others : others')
   )
   t.equal(await inTurn.powerFailure({ nodes: 3, missing: 3 }), null)
 })

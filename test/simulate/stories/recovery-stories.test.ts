@@ -34,9 +34,9 @@ test('other survivors keep the records that the recovered node has missed', asyn
 
 test('the scenarios find planted bugs', longOnly, async t => {
   const plants = [
-    ['apart', one('broker/quorum/metadata-log.js', 'this.#leaveFormerQuorum()', 'void 0')],
-    ['rival', one('broker/quorum/answers.js', 'isRival &&', 'false &&')],
-    ['ahead', one('broker/quorum/follower.js', 'this.#o.recoveryOffset()', '0')]
+    ['apart', one('broker/quorum/metadata-log.ts', 'this.#leaveFormerQuorum()', 'void 0')],
+    ['rival', one('broker/quorum/answers.ts', 'isRival &&', 'false &&')],
+    ['ahead', one('broker/quorum/follower.ts', 'this.#o.recoveryOffset()', '0')]
   ] as const
   for (const [returns, changes] of plants) {
     const planted = await storiesWithBug<typeof stories>(t, 'recovery-stories', changes)

@@ -7,11 +7,11 @@ import { storiesWithBug } from './stories-with-bug.ts'
 
 const ONE_BROKER = 4
 const BUGS = [
-  [/a stale commit is refused/, 'broker/groups/stale-positions.js', 'classic.members.size > 0', 'false', true],
-  [/reads wait/, 'broker/fetch/read.js', 'partition.areReadsPaused', 'false', false],
-  [/nothing is written/, 'replication/write-rules.js', 'pauseReason !== null &&', 'false &&', false],
-  [/the pause of a killed command ends/, 'broker/features/undelete/pauses.js', 'isExpired ||', 'false ||', false],
-  [/an idempotent producer continues/, 'storage/log/append.js', '< (o.takeoverEpoch ?? -1)', '< -1', false]
+  [/a stale commit is refused/, 'broker/groups/stale-positions.ts', 'classic.members.size > 0', 'false', true],
+  [/reads wait/, 'broker/fetch/read.ts', 'partition.areReadsPaused', 'false', false],
+  [/nothing is written/, 'replication/write-rules.ts', 'pauseReason !== null &&', 'false &&', false],
+  [/the pause of a killed command ends/, 'broker/features/undelete/pauses.ts', 'isExpired ||', 'false ||', false],
+  [/an idempotent producer continues/, 'storage/log/append.ts', '< (o.takeoverEpoch ?? -1)', '< -1', false]
 ] as const
 
 test('a replacement pauses writes and reads, and removes the members', async t => {

@@ -26,7 +26,7 @@ test('a topic is refused exactly if the file system of a broker cannot store it'
     "NUL.x INVALID_TOPIC_EXCEPTION: Topic name is invalid: 'NUL.x' cannot be stored by broker 1, " +
     "because Windows reserves names that begin with 'NUL.' for a device"
   t.strictSame(await stories.topicNames('windows'), { answers: ON_MACOS.with(-1, reserved), damaged: [] })
-  const planted = await withBug(t, one('storage/files/name-rules.js', 'NameRule.IGNORES_CASE', '0'))
+  const planted = await withBug(t, one('storage/files/name-rules.ts', 'NameRule.IGNORES_CASE', '0'))
   t.match((await planted.topicNames('macos')).damaged.join(), /^orders/i)
 })
 
@@ -36,21 +36,21 @@ test('on Windows a topic is deleted while its files are open', longOnly, async t
   t.equal(await stories.deletionUnderLoad('windows', { isKept: true }), 0)
   const planted = await withBug(
     t,
-    one('clients/simulate/world/disk.js', 'new WindowsFiles(files, process.clock)', 'files')
+    one('clients/simulate/world/disk.ts', 'new WindowsFiles(files, process.clock)', 'files')
   )
   t.equal(await planted.deletionUnderLoad('windows').catch(() => 'the broker has failed'), 'the broker has failed')
 })
 
 test('a replaced transaction coordinator does not approve a late write', async t => {
   t.strictSame(await stories.lateWrite(), { error: 'NOT_ENOUGH_REPLICAS', isStable: true })
-  const planted = await withBug(t, one('broker/transactions/writes/verification.js', 'if (markedBy >', 'if (false &&'))
+  const planted = await withBug(t, one('broker/transactions/writes/verification.ts', 'if (markedBy >', 'if (false &&'))
   t.strictSame(await planted.lateWrite(), { error: 'NONE', isStable: false })
 })
 
 test('after a restart or a failover, pending dead letters are written without a fetch', longOnly, async t => {
   t.equal(await stories.deadLetterWithoutWorkers(1), 1)
   t.equal(await stories.deadLetterWithoutWorkers(3), 1)
-  const planted = await withBug(t, one('broker/features/shares/preloader.js', 'void this.#search()', '{}'))
+  const planted = await withBug(t, one('broker/features/shares/preloader.ts', 'void this.#search()', '{}'))
   t.equal(await planted.deadLetterWithoutWorkers(1), 0)
 })
 

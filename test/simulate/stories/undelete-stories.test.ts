@@ -54,20 +54,20 @@ test('records, transactions and positions come back during faults', async t => {
 test('the scenes find planted bugs', longOnly, async t => {
   const hasty = await withBug(
     t,
-    'replication/controller/undelete/undelete.js',
+    'replication/controller/undelete/undelete.ts',
     'risks.length > 0 && !step.acceptsLoss',
     'false'
   )
   t.equal((await hasty.leaderLosesItsCopy())[0], 'done')
-  const unaware = await withBug(t, 'broker/handlers/groups/offsets.js', 'lacksTopic &&', 'false &&')
+  const unaware = await withBug(t, 'broker/handlers/groups/offsets.ts', 'lacksTopic &&', 'false &&')
   t.equal(await unaware.lateCoordinator(), -1)
-  const untidy = await withBug(t, 'broker/partitions/soft-deleted-replicas.js', 'purged.size === 0', 'true')
+  const untidy = await withBug(t, 'broker/partitions/soft-deleted-replicas.ts', 'purged.size === 0', 'true')
   t.match((await untidy.missedPurge()).join(), /-stray/)
-  const forgetful = await withBug(t, 'storage/catalog/directory/catalog-files.js', 'at(offsets.startOffset)', 'at(0)')
+  const forgetful = await withBug(t, 'storage/catalog/directory/catalog-files.ts', 'at(offsets.startOffset)', 'at(0)')
   await t.rejects(forgetful.underFaults(4), /deleted records stay deleted/)
   const contrary = await withBug(
     t,
-    'replication/controller/undelete/steps.js',
+    'replication/controller/undelete/steps.ts',
     'step.commits === true',
     '!step.commits'
   )

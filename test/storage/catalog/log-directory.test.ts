@@ -225,7 +225,7 @@ except OSError:
 }
 
 function imports(): string {
-  const from = (file: string) => JSON.stringify(new URL(`../../../storage/${file}.js`, import.meta.url).href)
+  const from = (file: string) => JSON.stringify(new URL(`../../../storage/${file}.ts`, import.meta.url).href)
   return `import { NodeFiles } from ${from('files/files-node')}
     import { openLogDirectory } from ${from('catalog/directory/log-directory')}
     import { openLevelStore } from ${from('catalog/directory/snapshot-cache')}

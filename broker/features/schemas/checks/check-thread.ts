@@ -1,13 +1,15 @@
 // The thread that runs jobs.ts. It starts on first use, and ends when it is idle, stuck or out of memory. It is not the
 // registry's thread, so that a registration delays no batch.
+
 import { Limiter } from '../../../../storage/files/limiter.ts'
 import type { Clock } from '../../../runtime/clock.ts'
 import { JobThread, NoResult } from '../../../runtime/job-thread.ts'
 import type { Logger } from '../../../runtime/logger.ts'
+import { threadProgram } from '../../../runtime/thread.ts'
 import type { Job, Results } from './jobs.ts'
 import { Undecided } from './verdicts.ts'
 
-const PROGRAM = new URL('./check-worker.js', import.meta.url)
+const PROGRAM = threadProgram('check-worker', import.meta.url)
 const IDLE_MS = 60_000
 const STUCK_MS = 15_000
 /** The thread gets a copy of each job, and cannot drop one. With fewer, it would be idle between small batches. */

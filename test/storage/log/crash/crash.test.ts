@@ -1,5 +1,5 @@
 // Random runs in which a log crashes at any moment (crash-run.ts). No crash may violate the guarantees of the log.
-// `node build/test/storage/log/crash/many-crashes.js --seed N` repeats the run with one seed.
+// `node test/storage/log/crash/many-crashes.ts --seed N` repeats the run with one seed.
 import { test } from 'tap'
 import { byForm } from '../../../form.ts'
 import { crashRun, type Story } from './crash-run.ts'

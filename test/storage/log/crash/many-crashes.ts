@@ -1,6 +1,6 @@
 // Runs random operations on a log whose disk crashes (test/storage/log/crash/crash-run.ts), for many seeds or for one.
 // Each seed also runs several logs with a journal (test/storage/journal/crash-story.ts).
-//   node build/test/storage/log/crash/many-crashes.js --seeds 10000 | --seed 4711
+//   node test/storage/log/crash/many-crashes.ts --seeds 10000 | --seed 4711
 import { parseArgs } from 'node:util'
 import { Story } from '../../journal/crash-story.ts'
 import { crashRun } from './crash-run.ts'
