@@ -3,9 +3,10 @@
 // Segments do not use them, because each append would then be limited to the disk's throughput.
 import assert from 'node:assert/strict'
 import fs from 'node:fs'
-import { FUSE } from './block-size.ts'
 import { type DirectFile, PAGE_BYTES } from './files.ts'
 
+/** The `type` that statfs reports for FUSE, and so for virtiofs. */
+export const FUSE = 0x65735546
 /** 2 MiB in pages of WebAssembly, whose memory is the only aligned one in Node.js. */
 const MEMORY_PAGES = 32
 /** These errors do not come from the drive: it needs a coarser alignment, or the file cannot grow. */

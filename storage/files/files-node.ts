@@ -10,7 +10,6 @@ import { release, tmpdir } from 'node:os'
 import path from 'node:path'
 import { performance } from 'node:perf_hooks'
 import { promisify } from 'node:util'
-import { countedBlockBytes, fragmentBytes } from './block-size.ts'
 import { FEW_DESCRIPTORS } from './descriptors.ts'
 import { openDirect, type PoolCall } from './direct-writes.ts'
 import {
@@ -87,8 +86,6 @@ export class NodeFiles implements Files {
   readonly #directorySyncs: Limiter
   /** Path of each descriptor when it was opened, for error messages. */
   readonly #paths = new Map<number, string>()
-  /** By file system. */
-  readonly #blockBytes = new Map<string, number>()
   readonly descriptorsMax = openFilesLimit()
   readonly #hasSpares = this.descriptorsMax < FEW_DESCRIPTORS
   #relieve: () => boolean = () => false
@@ -425,11 +422,8 @@ export class NodeFiles implements Files {
   async diskUsage(directory: string): Promise<DiskUsage> {
     const stat = await attempt('statfs', directory, fs.promises.statfs(directory))
     const { dev } = await attempt('stat', directory, fs.promises.stat(directory))
-    const ask = (): number | null => (process.platform === 'linux' ? fragmentBytes(directory) : stat.bsize)
-    const key = `${dev} ${stat.type} ${stat.bsize}`
-    const blockBytes = this.#blockBytes.get(key) ?? countedBlockBytes(stat, ask)
-    this.#blockBytes.set(key, blockBytes)
-    return { freeBytes: stat.bavail * blockBytes, totalBytes: stat.blocks * blockBytes, device: String(dev) }
+    // Blocks are counted in fragments. `bsize` is the size of a transfer: on Docker Desktop's mounts, 256 times as much.
+    return { freeBytes: stat.bavail * stat.frsize, totalBytes: stat.blocks * stat.frsize, device: String(dev) }
   }
 
   writeFileAtomically(file: string, bytes: Uint8Array, urgent = false): Promise<void> {

@@ -2,7 +2,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import { test } from 'tap'
-import { FUSE } from '../../../storage/files/block-size.ts'
+import { FUSE } from '../../../storage/files/direct-writes.ts'
 import { PAGE_BYTES } from '../../../storage/files/files.ts'
 import { NodeFiles } from '../../../storage/files/files-node.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
