@@ -4,7 +4,7 @@
 export const DELIVERY_LIMIT = 'share.delivery.count.limit'
 /** Delivery counts are stored and sent as int16. */
 export const DELIVERY_LIMIT_MAX = 32_767
-/** The bounds of Apache Kafka, and of moldau up to 0.7. A broker's setting can raise `max` up to `raisedMax`. */
+/** The bounds of Apache Kafka. A broker's setting can raise `max` up to `raisedMax`. */
 export const KAFKA_DELIVERY_LIMITS = { min: 2, max: 10, raisedMax: 25 } as const
 
 /** Whether such a broker would apply another limit than this one. `givenMax` is from its settings, if they have one. */

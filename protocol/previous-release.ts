@@ -1,6 +1,6 @@
 // The only other release of moldau that can run in a cluster with this one, and the refusal of all earlier ones.
 
-export const PREVIOUS_RELEASE = '0.7.0'
+export const PREVIOUS_RELEASE = '0.8.0'
 
 /** `node` is a text such as "broker 2". */
 export function oldReleaseRefusal(node: string): string {

@@ -268,7 +268,7 @@ export class BrokerConfig {
     return groupRefusal(overrides, key => this.textOf(key))
   }
 
-  /** Undefined for the default, which earlier releases do not share. */
+  /** Undefined for the default, which Apache Kafka does not share. */
   get givenDeliveryLimitMax(): number | undefined {
     const key = 'group.share.max.delivery.count.limit'
     return this.isGiven(key) ? this.get(key) : undefined

@@ -27,7 +27,7 @@ export async function loadRunningSettings(named: Sources, disk: Disk = new NodeF
 }
 
 /** Whether the node stores data in the default directory, because its settings file names none. */
-export function hasUnnamedDirectory(config: BrokerConfig): boolean {
+function hasUnnamedDirectory(config: BrokerConfig): boolean {
   return config.isLeftByFile('log.dirs') && (config.isBroker || !config.get('metadata.log.dir'))
 }
 

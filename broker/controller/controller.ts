@@ -47,8 +47,7 @@ import {
 } from '../../replication/controller/topics/topics.ts'
 import type { Broker, MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { knowsReplicationDefaults } from '../../replication/metadata/min-isr.ts'
-import { isOfOldRelease } from '../../replication/metadata/programs.ts'
+import { isOfOldRelease, runsKafka } from '../../replication/metadata/programs.ts'
 import type { MetadataRecord } from '../../replication/metadata/records.ts'
 import { pause } from '../../storage/files/pause.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -176,10 +175,10 @@ export class Controller implements MachineState<MetadataRecord> {
     return this.#machine !== null
   }
 
-  /** False if the active controller is one of Apache Kafka or of an older release. */
+  /** False if the active controller runs Apache Kafka. */
   get raisesMinIsr(): boolean {
     const active = this.metadata.image.controllers.get(this.activeControllerId)
-    return this.isActive || active === undefined || knowsReplicationDefaults(active)
+    return this.isActive || active === undefined || !runsKafka(active)
   }
 
   /** Calls the listener whenever this node becomes the active controller. Returns a function to unsubscribe. */

@@ -8,8 +8,7 @@ import { type Outcome, refused } from '../../replication/controller/decision.ts'
 import { decideUpdateFeatures } from '../../replication/controller/features/update-features.ts'
 import { REPLICA_STATE } from '../../replication/metadata/feature-state.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
-import { knowsReplicationDefaults } from '../../replication/metadata/min-isr.ts'
-import { kafkaNodes, markedMachineOf, runsKafka } from '../../replication/metadata/programs.ts'
+import { isOfOldRelease, kafkaNodes, markedMachineOf, runsKafka } from '../../replication/metadata/programs.ts'
 import type { Replica } from '../../replication/quorum/state.ts'
 import { KRAFT_VERSION, type Voter, voterOf } from '../../replication/quorum/voters.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -32,10 +31,7 @@ export const growingEntry = REPLICA_STATE.entry<true>('quorum', 'is-growing')
 /** The name of a controller's machine, or its node id if it names none. Null if that is not known. */
 function machineOf(image: MetadataImage, nodeId: BrokerId): string | BrokerId | null {
   const controller = image.controllers.get(nodeId)
-  if (controller && knowsReplicationDefaults(controller)) return markedMachineOf(controller) ?? nodeId
-  // An older release registers only the machine of its broker.
-  const broker = image.brokers.get(nodeId)
-  return broker ? (broker.machine ?? nodeId) : null
+  return controller ? (markedMachineOf(controller) ?? nodeId) : null
 }
 
 /** The nodes to add, or none if they would not make three voters. `fetching` are the observers that are running. */
@@ -48,9 +44,10 @@ export function nextVoters(
   const added: Voter[] = []
   for (const { nodeId, directoryId } of fetching.toSorted((left, right) => left.nodeId - right.nodeId)) {
     const controller = image.controllers.get(nodeId)
-    if (!controller || runsKafka(controller) || controller.endPoints.length === 0 || directoryId === ZERO_UUID) continue
+    if (!controller || runsKafka(controller) || isOfOldRelease(controller)) continue
+    if (controller.endPoints.length === 0 || directoryId === ZERO_UUID) continue
     const machine = machineOf(image, nodeId)
-    if (machine === null || machines.has(machine)) continue
+    if (machines.has(machine)) continue
     machines.add(machine)
     added.push(voterOf(nodeId, directoryId, controller.endPoints))
   }

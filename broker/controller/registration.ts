@@ -24,10 +24,8 @@ import {
   KNOWS_HEALTH,
   KNOWS_KAFKAJS,
   kafkaNodes,
-  MARKS_FOR_PREVIOUS_RELEASE,
   mayDropRegistration,
-  SINCE_PREVIOUS_RELEASE,
-  WIDENS_DELIVERY_LIMITS
+  RELEASE_MARKS
 } from '../../replication/metadata/programs.ts'
 import type { Health } from '../health/health.ts'
 import type { Sickness } from '../partitions/damaged-logs.ts'
@@ -336,15 +334,7 @@ export class Registration {
 
   #self() {
     const { nodeId, clusterId, incarnationId, endpoints, rack, machine, directories, health } = this.#o
-    const marks = [
-      KNOWS_KAFKAJS,
-      CHECKS_STAMPS,
-      FINDS_CONSUMERS,
-      SINCE_PREVIOUS_RELEASE,
-      ...MARKS_FOR_PREVIOUS_RELEASE,
-      WIDENS_DELIVERY_LIMITS,
-      ...(health ? [KNOWS_HEALTH] : [])
-    ]
+    const marks = [KNOWS_KAFKAJS, CHECKS_STAMPS, FINDS_CONSUMERS, ...RELEASE_MARKS, ...(health ? [KNOWS_HEALTH] : [])]
     return {
       brokerId: nodeId,
       clusterId: clusterId() ?? '',

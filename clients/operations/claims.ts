@@ -1,5 +1,5 @@
 // Makes an action take effect once if it is sent twice: a run claims its action at one broker while it executes.
-// Apache Kafka and older releases grant every claim, so only the comparison with the preview protects there.
+// Apache Kafka grants every claim, so only the comparison with the preview protects there.
 import { hash, randomUUID } from 'node:crypto'
 import type { ArgumentOf } from '../../protocol/calls/calls.ts'
 import { CLAIM_MS } from '../../protocol/constants.ts'

@@ -79,7 +79,7 @@ function otherLogins(rules: AccessRules | null, usesScram: boolean): string[] {
   return [...inAcls, ...[...superUsers].filter(each => !isSubject(each))]
 }
 
-/** Apache Kafka and older releases do not tell the principal, so there only a login with a password has a known one. */
+/** Apache Kafka does not tell the principal, so there only a login with a password has a known one. */
 async function callerOf(remote: Remote): Promise<Caller | null> {
   const login = remote.network.user
   return (await readClaim(remote, ACTION)) ?? (login ? { principal: `User:${login.name}`, clientHost: null } : null)

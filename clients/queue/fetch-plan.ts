@@ -4,8 +4,8 @@
 // - A leader with a backlog gets free places that no other leader has, and responds at once.
 // - Any other leader that pipelines gets a long poll. These share the places that are left, because a poll can be
 //   withdrawn if another leader fills its place. With no place left, a poll asks for 0 records, and reports a backlog.
-// - Apache Kafka and moldau 0.7 cannot undo a delivery, so their places are never shared. They may also delay an
-//   acknowledgement until a long poll has ended. If either rules out a long poll, they are polled at intervals.
+// - Apache Kafka cannot undo a delivery, so its places are never shared. It may also delay an acknowledgement until a
+//   long poll has ended. If either rules out a long poll, it is polled at intervals.
 import assert from 'node:assert/strict'
 import { backoffMs } from '../../protocol/backoff.ts'
 

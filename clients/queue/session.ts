@@ -158,7 +158,7 @@ export class Session implements LeaderState {
     return latest !== undefined && latest.maxWaitMs > 0 ? latest.maxRecords : null
   }
 
-  /** ShareFetch of moldau 0.7 lacks the fields of a release, and Kafka's cannot both renew and acquire. */
+  /** A fetch from Kafka takes only accepts along. It cannot both renew and acquire, and other results are awaited. */
   get isBusy(): boolean {
     if (!this.#maySend) return true
     return this.pipelines ? this.#hasManyUnconfirmed : this.#due !== null && !this.#due.onlyAccepts

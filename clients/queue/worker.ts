@@ -150,7 +150,7 @@ export class Worker {
   #receive(delivery: Delivery): void {
     const { lock } = delivery
     this.#turnMs = performance.now()
-    // Each leader isolates only among its own records, and a fetch from moldau 0.7 cannot be withdrawn.
+    // Each leader isolates only among its own records, and the first fetch of a session cannot be withdrawn.
     if (this.#isolated > 0 && lock.source !== this.#isolatedSource && lock.rules.keepsAttempts) {
       lock.giveBack()
       return

@@ -83,10 +83,7 @@ export interface MirrorReport {
   readonly mirror: Mirror
   /** All mirrored topics, according to this broker's metadata. */
   readonly topics: readonly { readonly name: string; readonly partitionCount: number; readonly isPromoted?: boolean }[]
-  /** Absent if a mirror asks its source, and that cluster runs 0.3.0. */
-  readonly promoted?: readonly PromotedTopic[]
-  /** Only the commands of 0.7.0 read this. Without it, they refuse to verify a mirror or to promote single topics. */
-  readonly oldNode: null
+  readonly promoted: readonly PromotedTopic[]
   /** The partitions that this broker leads. */
   readonly partitions: readonly PartitionReport[]
   /** Of topics, settings and ACLs. Only the live broker with the lowest id has it. */

@@ -75,9 +75,7 @@ const sharePartitions = array({
   /** What workers have last reported about up to 250 unfinished records. Empty without Read on the topic. */
   lastErrors: array({ offset: i64, error: text }).tag(1010, 6),
   /** All brokers know `isRewind` of AlterShareGroupOffsets. */
-  canRewind: bool.tag(1020, 6),
-  /** Always true. Without it, the commands of 0.7.0 do not send `delayed` of AlterShareGroupOffsets. */
-  canKeepDelays: bool.tag(1021, 6)
+  canRewind: bool.tag(1020, 6)
 })
 
 /** What a reader of a time range needs to know about one partition. */

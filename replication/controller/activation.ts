@@ -12,15 +12,7 @@ import { REPLICA_STATE } from '../metadata/feature-state.ts'
 import type { MetadataImage } from '../metadata/image.ts'
 import { givenMinIsrOf, MIN_ISR, minIsrMark } from '../metadata/min-isr.ts'
 import { droppedStoreEntries, kafkaJoinRefusal } from '../metadata/own-features.ts'
-import {
-  isOfOldRelease,
-  KNOWS_HEALTH,
-  MARKS_FOR_PREVIOUS_RELEASE,
-  machineMarks,
-  runsKafka,
-  SINCE_PREVIOUS_RELEASE,
-  WIDENS_DELIVERY_LIMITS
-} from '../metadata/programs.ts'
+import { isOfOldRelease, KNOWS_HEALTH, machineMarks, RELEASE_MARKS, runsKafka } from '../metadata/programs.ts'
 import { type MetadataRecord, recordAt } from '../metadata/records.ts'
 import { type Decision, DONE, type Outcome, type Rules, refused } from './decision.ts'
 import { droppedSoftDeletedEntries } from './deletions/soft-deleted-entries.ts'
@@ -180,9 +172,7 @@ export function controllerFeatures(
     ...OWN_FEATURES,
     KNOWS_TIERING,
     KNOWS_HEALTH,
-    SINCE_PREVIOUS_RELEASE,
-    ...MARKS_FOR_PREVIOUS_RELEASE,
-    WIDENS_DELIVERY_LIMITS,
+    ...RELEASE_MARKS,
     ...(isBroker ? [] : [WITHOUT_BROKER]),
     ...machineMarks(machine),
     minIsrMark(givenMinIsr)

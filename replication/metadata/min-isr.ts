@@ -25,14 +25,9 @@ export function minIsrMark(given: number) {
   return { name: MARK, minSupportedVersion: 0, maxSupportedVersion: Math.min(given, INT16_MAX) }
 }
 
-/** The value in a node's own settings, or 0. Null for Apache Kafka and older releases. */
+/** The value in a node's own settings, or 0. Null for Apache Kafka, and for what an old release has registered. */
 export function givenMinIsrOf({ features }: Registration): number | null {
   return features.findLast(each => each.name === MARK)?.maxSupportedVersion ?? null
-}
-
-/** Whether the node runs moldau 0.8.0 or later. Such a node also registers the machine of its controller. */
-export function knowsReplicationDefaults(registration: Registration): boolean {
-  return givenMinIsrOf(registration) !== null
 }
 
 /** Whether the metadata has a cluster-wide value that someone has chosen. */
@@ -50,7 +45,7 @@ export function isMinIsrUnset(image: MetadataImage): boolean {
   if (given.includes(null) || (given.length > 0 && !given.includes(0))) return false
   // A node that has given up the controller role keeps the registration of its last controller.
   for (const [id, controller] of image.controllers) {
-    if (!image.brokers.has(id) && !knowsReplicationDefaults(controller)) return false
+    if (!image.brokers.has(id) && givenMinIsrOf(controller) === null) return false
   }
   return true
 }

@@ -8,7 +8,7 @@ import { DELIVERY_LIMIT, isBeyondKafka, KAFKA_DELIVERY_LIMITS } from '../../prot
 import type { BrokerId } from '../../protocol/types.ts'
 import { MIRROR_STATE, STORE_STATE } from './feature-state.ts'
 import type { MetadataImage } from './image.ts'
-import { firstNode, hasMark, kafkaNodeRefusal, runsKafka, WIDENS_DELIVERY_LIMITS } from './programs.ts'
+import { kafkaNodeRefusal, runsKafka } from './programs.ts'
 import type { MetadataRecord } from './records.ts'
 import { isRestoring } from './store-state.ts'
 
@@ -61,7 +61,7 @@ export function ownSettingRefusal(
   return null
 }
 
-/** A leader that runs Apache Kafka or 0.7.0 would apply another delivery limit. */
+/** A leader that runs Apache Kafka would apply another delivery limit. */
 export function deliveryLimitRefusal(
   image: MetadataImage,
   changes: ReadonlyMap<string, string | null>,
@@ -69,11 +69,8 @@ export function deliveryLimitRefusal(
 ): string | null {
   const limit = changes.get(DELIVERY_LIMIT)
   if (!isBeyondKafka(limit, givenDeliveryLimitMax)) return null
-  const old = firstNode(image, voters, each => !hasMark(each, WIDENS_DELIVERY_LIMITS))
-  if (old === null) return null
-  const reason =
-    kafkaNodeRefusal(image, voters) ?? `${old} runs an older release; upgrade it, or unregister it if it is gone`
-  return `${DELIVERY_LIMIT}=${limit}: ${reason}`
+  const refusal = kafkaNodeRefusal(image, voters)
+  return refusal && `${DELIVERY_LIMIT}=${limit}: ${refusal}`
 }
 
 /** Why this node cannot begin to run Kafka, or null. One that runs it already is never refused: cutting it off would

@@ -80,28 +80,21 @@ export function mayDropRegistration(image: MetadataImage, brokerId: BrokerId, pr
 /** Only for registrations. A mark never gets a level. */
 export const mark = (name: string) => ({ name, minSupportedVersion: 0, maxSupportedVersion: 1 })
 /** Every broker and controller has this from PREVIOUS_RELEASE on. */
-export const SINCE_PREVIOUS_RELEASE = mark('moldau.lists.queue.topics')
+export const SINCE_PREVIOUS_RELEASE = mark('moldau.widens.delivery.limits')
+/** By these, a release accepts a node or refuses it as too old. */
+export const RELEASE_MARKS = [
+  // The previous release requires this one.
+  mark('moldau.lists.queue.topics'),
+  SINCE_PREVIOUS_RELEASE,
+  // The next release will require this one.
+  mark('moldau.since.0.9.0')
+]
 /** The node answers pings and requests for committed metadata, and reports its health in heartbeats. */
 export const KNOWS_HEALTH = mark('moldau.knows.health')
 export const KNOWS_KAFKAJS = mark('moldau.knows.kafkajs')
 /** The broker checks the stamps of forwarded requests. */
 export const CHECKS_STAMPS = mark('moldau.checks.stamps')
 export const FINDS_CONSUMERS = mark('moldau.finds.consumers')
-/** The broker applies delivery limits beyond Kafka's bounds (protocol/delivery-limit.ts). */
-export const WIDENS_DELIVERY_LIMITS = mark('moldau.widens.delivery.limits')
-
-/** Only 0.7.0 reads these. It turns features off beside a node without them, and for example deletes topics permanently. */
-export const MARKS_FOR_PREVIOUS_RELEASE = [
-  mark('moldau.checks.schemas'),
-  mark('moldau.defers.starts'),
-  mark('moldau.keeps.topics'),
-  mark('moldau.knows.cuts'),
-  mark('moldau.knows.mirrors'),
-  mark('moldau.moves.mirrors'),
-  mark('moldau.orders.queues'),
-  mark('moldau.replaces.topics'),
-  mark('moldau.rewinds.queues')
-]
 
 const MACHINE_PREFIX = 'moldau.machine='
 

@@ -74,7 +74,7 @@ export class Mirrors {
       }))
       const work = this.#running.get(mirror.id)?.workFor(isChosen) ?? NO_WORK
       const partitions = [...work.partitions, ...all.filter(isOpened).flatMap(each => this.#promotedPartitions(each))]
-      return { mirror, topics, promoted, oldNode: null, ...work, partitions }
+      return { mirror, topics, promoted, ...work, partitions }
     })
   }
 

@@ -49,7 +49,7 @@ export class RunningMirror implements MirrorContext {
     this.#hurry()
   }
 
-  workFor(isChosen: Matcher): Omit<MirrorReport, 'mirror' | 'topics' | 'promoted' | 'oldNode'> {
+  workFor(isChosen: Matcher): Omit<MirrorReport, 'mirror' | 'topics' | 'promoted'> {
     return {
       partitions: this.#copies.reports.filter(each => isChosen(each.topic)),
       topicRound: this.#followsTopics ? this.#rounds.topics.reportFor(isChosen) : null,

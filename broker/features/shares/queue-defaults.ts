@@ -31,7 +31,7 @@ export interface StoredDefaults extends Outcome {
   readonly isolation: string | null
 }
 
-const OLDER_CONTROLLER = refused(ErrorCode.UNSUPPORTED_VERSION, 'the active controller runs an older release')
+const KAFKA_CONTROLLER = refused(ErrorCode.UNSUPPORTED_VERSION, 'the active controller runs Apache Kafka')
 
 /** Needs no controller if the group has its settings. Resolves when this broker applies them. */
 export async function storeQueueDefaults(request: Request, parts: Parts): Promise<StoredDefaults> {
@@ -67,7 +67,7 @@ async function take(step: QueueDefaultsStep, parts: Parts): Promise<Outcome> {
   try {
     const request = stepRequest({ nodeId: config.nodeId, brokerEpoch }, 'queueDefaultsStep', step)
     const [outcome] = (await channel.alterPartition(request)).queueDefaultsOutcome
-    if (outcome === undefined) return OLDER_CONTROLLER
+    if (outcome === undefined) return KAFKA_CONTROLLER
     await whenShown(parts, outcome.metadataEnd)
     return { errorCode: outcome.errorCode, errorMessage: outcome.errorMessage }
   } catch (error) {

@@ -15,7 +15,7 @@ const TRACKED_WITHOUT_PAGES = 10_000
 const UNIT_MS: Readonly<Record<string, number>> = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 }
 
 export interface ShareSettings extends Rules {
-  /** For workers, which cannot tell the leader's release otherwise. */
+  /** For workers, which also run with leaders of Apache Kafka. */
   readonly keepsAttempts: true
   readonly pipelines: true
   readonly offsetReset: string

@@ -31,7 +31,6 @@ export interface Description extends Partial<ReturnType<typeof describeWindow>> 
   readonly errorCode?: number
   readonly countedSinceMs?: number
   readonly canRewind?: boolean
-  readonly canKeepDelays?: boolean
   readonly stall?: string
   readonly stalledMs?: number
   readonly stallOffset?: number
@@ -110,7 +109,6 @@ export class SharePartitions {
       ...describeWindow(window, readableEnd, time),
       countedSinceMs: createdMs,
       canRewind: !hasKafkaBroker(this.#parts.metadata.image),
-      canKeepDelays: true,
       ...(stall && { stall: stall.reason, stalledMs: stall.forMs, stallOffset: stall.offset }),
       ...(withErrors && { lastErrors: window.lastErrors.list() })
     }))

@@ -16,14 +16,8 @@ export const onRollback: CallHandler<'rollbackTo'> = {
 async function handle(target: string, { services }: Situation): Promise<Part> {
   if (target !== PREVIOUS_RELEASE) return { measures: [measuresOf(services)] }
   const { rollbackFindings } = await import('../../features/rollback/rules.ts')
-  const { metadata, config, groups, controller } = services
-  const { groups: all } = groups.listGroups({ statesFilter: [], typesFilter: [] })
-  const facts = {
-    image: metadata.image,
-    config,
-    kraftVersion: controller.metadataLog.kraftVersion,
-    idleGroups: all.filter(each => groups.idleTopicsOf(each.groupId).size > 0).length
-  }
+  const { metadata, config, controller } = services
+  const facts = { image: metadata.image, config, kraftVersion: controller.metadataLog.kraftVersion }
   return responseWith(rollbackFindings(facts))
 }
 

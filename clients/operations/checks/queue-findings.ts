@@ -22,7 +22,7 @@ const STALLS: Readonly<Record<string, { readonly cause: string; readonly advice:
   'tracked-records': {
     cause: 'too many jobs are delayed, retrying or blocked',
     advice:
-      'fix the jobs that fail, or raise the group setting moldau.share.partition.max.tracked.records; at most 10,000 apply until all brokers are upgraded'
+      'fix the jobs that fail, or raise the group setting moldau.share.partition.max.tracked.records; at most 10,000 apply while a broker runs Apache Kafka'
   },
   memory: {
     cause: 'the leader has reached its memory limit share-partitions',

@@ -91,7 +91,7 @@ export class TargetClients {
 
   /** Those of `topics` that were promoted at the offset at which their source still ends. */
   async reversibleAmong(topics: readonly Topic[]): Promise<Topic[]> {
-    const promoted = (await this.#persist(() => this.#reports())).flatMap(each => each.promoted ?? [])
+    const promoted = (await this.#persist(() => this.#reports())).flatMap(each => each.promoted)
     return topics.filter(topic =>
       promoted.some(({ name, ends }) => name === topic && ends?.[0] === this.#copies.sourceEndOf(topic))
     )

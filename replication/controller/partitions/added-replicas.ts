@@ -223,7 +223,7 @@ class Targets {
     return this.#replicas.get(brokerId) ?? 0
   }
 
-  /** A broker that reports no free space, such as one of an older release, has no room. */
+  /** A broker that has not reported its free space has no room. */
   #roomOn(broker: Broker): number {
     return (this.#reports.get(broker.brokerId)?.spareBytes ?? 0) - (this.#incoming.get(machineOf(broker)) ?? 0)
   }

@@ -5,7 +5,6 @@ import { resolve } from 'node:path'
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere, reserveRange } from '../../../clients/launch/processes/layout.ts'
 import { Watch } from '../../../clients/launch/processes/watch.ts'
-import { replicatedIn } from '../../harness/replicated.ts'
 import { KAFKA_PREREQUISITES } from '../../kafka/launcher.ts'
 import { untilInSync } from '../client/preparation.ts'
 import { failWith } from '../options.ts'
@@ -94,7 +93,7 @@ export function clusterMakerOf(name: string, kafka: string | undefined, settings
 }
 
 async function startMoldau(program: string, directory: string, settings: readonly string[]): Promise<Nodes> {
-  const places = await layOutAnywhere({ directory, brokers: COUNT, set: [...replicatedIn(COUNT), ...settings] })
+  const places = await layOutAnywhere({ directory, brokers: COUNT, set: settings })
   const fencings = new FencingCount()
   const cluster = new LocalCluster({
     nodes: places,

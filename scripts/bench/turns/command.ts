@@ -3,7 +3,6 @@
 import { pause } from '../../../clients/cluster/pause.ts'
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere } from '../../../clients/launch/processes/layout.ts'
-import { replicatedIn } from '../../harness/replicated.ts'
 import { ClusterAdmin } from '../client/preparation.ts'
 import { command, progress } from '../command.ts'
 import { lookAtTurns, turnMs } from '../load/turns.ts'
@@ -31,7 +30,7 @@ const PAUSE_MS = 500
 async function run(values: Values<typeof OPTIONS>): Promise<number> {
   const { brokers, partitions } = values
   const directory = freshDirectory(DEFAULT_DIRECTORY)
-  const set = ['log.cleaner.backoff.ms=500', 'moldau.disk.shared=true', ...replicatedIn(brokers)]
+  const set = ['log.cleaner.backoff.ms=500', 'moldau.disk.shared=true']
   const nodes = await layOutAnywhere({ directory, brokers, set, withConsole: true })
   const cleaned = new Set<number>()
   const cluster = new LocalCluster({

@@ -65,13 +65,12 @@ for (const [kind, features] of Object.entries(OLD_FEATURES)) {
   })
 }
 
-test('a node registers with every mark that 0.7.0 reads', async t => {
+test('a node registers with every mark that 0.8.0 reads', async t => {
   const life = await new Node().start()
   const missing = ({ features }: { features: readonly { name: string }[] }, marks: string) =>
     marks.split(/\s+/).filter(mark => !features.some(each => each.name === `moldau.${mark}`))
-  const ofAll =
-    'keeps.topics knows.mirrors knows.tiering lists.queue.topics moves.mirrors orders.queues replaces.topics'
-  const ofBrokers = 'checks.schemas checks.stamps defers.starts finds.consumers knows.cuts knows.kafkajs rewinds.queues'
+  const ofAll = 'knows.tiering lists.queue.topics min.isr widens.delivery.limits'
+  const ofBrokers = 'checks.stamps finds.consumers knows.kafkajs'
   t.strictSame(missing(life.image.brokers.get(1)!, `${ofAll} ${ofBrokers}`), [])
   t.strictSame(missing(life.image.controllers.get(1)!, `${ofAll} knows.health`), [])
   await life.stop()

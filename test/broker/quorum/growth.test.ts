@@ -4,9 +4,9 @@ import { type Broker, startBroker } from '../../../broker/broker.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
 import { growingEntry, nextVoters } from '../../../broker/controller/quorum-growth.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
-import { controllerFeatures } from '../../../replication/controller/activation.ts'
 import { DONE } from '../../../replication/controller/decision.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
+import { SINCE_PREVIOUS_RELEASE } from '../../../replication/metadata/programs.ts'
 import { temporaryDirectory } from '../../harness/directories.ts'
 import { freePorts } from '../../harness/ports.ts'
 import { until } from '../../harness/waiting.ts'
@@ -65,18 +65,15 @@ test('controllers without a broker count by their machines too', async t => {
     await start(index + 2, DEDICATED, `moldau.machine=${machine}`)
   await until(() => metadataLog.voters.length === 3, 'the quorum has grown')
   t.strictSame(metadataLog.voters, [1, 3, 5])
-  const fetching = [2, 3].map(nodeId => ({ nodeId, directoryId: `directory-${nodeId}` }))
-  const features = controllerFeatures(true).slice(0, -1)
-  const controllers = new Map(Array.from(metadata.image.controllers, ([id, each]) => [id, { ...each, features }]))
-  const next = (machines: string[]) => {
-    const brokers = new Map(machines.map((machine, index) => [index + 1, { machine }]))
-    return nextVoters({ controllers, brokers } as unknown as MetadataImage, [1], fetching).map(each => each.nodeId)
+  const fetching = [3, 5].map(nodeId => ({ nodeId, directoryId: `directory-${nodeId}` }))
+  const next = (lackedMark: string) => {
+    const controllers = new Map(metadata.image.controllers)
+    const third = controllers.get(3)!
+    controllers.set(3, { ...third, features: third.features.filter(each => each.name !== lackedMark) })
+    return nextVoters({ controllers } as unknown as MetadataImage, [1], fetching).map(each => each.nodeId)
   }
-  t.strictSame(
-    [['a'], ['a', 'b', 'b'], ['a', 'b', 'c']].map(next),
-    [[], [], [2, 3]],
-    'an older release needs its broker'
-  )
+  t.strictSame(next(''), [3, 5])
+  t.strictSame(next(SINCE_PREVIOUS_RELEASE.name), [], 'a node of an old release becomes no voter')
 })
 
 test('a growth that was interrupted after the upgrade continues after a restart, and then ends', async t => {

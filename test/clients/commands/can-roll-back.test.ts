@@ -1,5 +1,6 @@
 // moldau cluster can-roll-back on one broker. The suite `upgrade` has queues, stopped nodes and mixed versions.
 import { test } from 'tap'
+import { ADDED_SETTINGS } from '../../../broker/features/rollback/settings.ts'
 import { addAcls } from '../../../clients/operations/requests/acls.ts'
 import { alterSettings, ofGroup } from '../../../clients/operations/requests/configs.ts'
 import { checkRollback } from '../../../clients/operations/rollback-check.ts'
@@ -8,6 +9,8 @@ import { shows } from '../../harness/shows.ts'
 import { brokerWith, run } from './command-process.ts'
 
 const ONE_ATTEMPT = [{ name: 'share.delivery.count.limit', value: '1' }]
+// The brokers run in this process, and so take the setting for one that the previous release lacks.
+ADDED_SETTINGS.add('group share.delivery.count.limit')
 
 test('the printed commands make a rollback safe, and only the previous release is a target', async t => {
   const { broker, remote } = await brokerWith(t, {})
@@ -17,10 +20,10 @@ test('the printed commands make a rollback safe, and only the previous release i
   const { code, out } = await moldau(check)
   t.equal(code, 1)
   const commands = [...(out.toString().match(/(?<=^ +moldau ).*/gm) ?? [])]
-  t.strictSame(commands, ['config set group:mail share.delivery.count.limit=2'])
+  t.strictSame(commands, ['config delete group:mail share.delivery.count.limit'])
   for (const each of commands) t.equal((await moldau(each)).code, 0, each)
   shows(t, JSON.parse((await moldau(`${check} -o json`)).out.toString()), { release: PREVIOUS_RELEASE, isSafe: true })
-  t.match((await moldau('cluster can-roll-back 0.6.0')).err, `Allowed choices are ${PREVIOUS_RELEASE}`)
+  t.match((await moldau('cluster can-roll-back 0.7.0')).err, `Allowed choices are ${PREVIOUS_RELEASE}`)
 })
 
 test('what the user may not see is neither named nor safe', async t => {

@@ -30,7 +30,7 @@ test('a command changes nothing on a broker of an old release, and works with th
   const { broker } = await brokerWith(t, {})
   const create = async (release: string) =>
     run(await disguised(t, broker.bootstrap, release), ['topic', 'create', 'orders'])
-  const { code, err } = await create('0.6.0')
+  const { code, err } = await create('0.7.0')
   t.equal(code, 1)
   t.match(err, /^moldau: broker 1 runs a moldau release before .* release by release, or stop all nodes .*\n$/)
   t.equal((await create(PREVIOUS_RELEASE)).code, 0)

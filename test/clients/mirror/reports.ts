@@ -27,7 +27,7 @@ export function reportOf(nodeId: number, { partition, ...changes }: Changes = {}
   const times = { heardAgoMs: 0, lagMs: 0, openTransactions: 0 }
   return {
     mirror: MIRROR,
-    oldNode: null,
+    promoted: [],
     topics: [{ name: 'orders', partitionCount: 2 }],
     partitions: [{ ...place, ...times, state: 'copying', reason: null, stop: null, ...partition }],
     topicRound: nodeId === 1 ? ROUND : null,

@@ -6,7 +6,6 @@ import { pathToFileURL } from 'node:url'
 import { LocalCluster } from '../../../clients/launch/processes/cluster.ts'
 import { layOutAnywhere } from '../../../clients/launch/processes/layout.ts'
 import type { RollbackReport } from '../../../clients/operations/rollback-check.ts'
-import { replicatedIn } from '../../../scripts/harness/replicated.ts'
 import { run } from '../../../scripts/kafka/process.ts'
 import { checkPartition, groupLag, readPartition } from '../../../scripts/soak/check.ts'
 import type { Notes } from '../../../scripts/soak/load.ts'
@@ -39,7 +38,7 @@ export async function expectRestored(program: string, directory: string, store: 
   const nodes = await layOutAnywhere({
     directory,
     brokers: 3,
-    set: [`moldau.remote.store=${ownStore}`, ...replicatedIn(3)]
+    set: [`moldau.remote.store=${ownStore}`]
   })
   const cluster = new LocalCluster({ nodes, command: [process.execPath, program] })
   try {

@@ -20,7 +20,6 @@ import {
   upToLevel
 } from '../../../replication/controller/features/features.ts'
 import { snapshotBatches } from '../../../replication/metadata/batches.ts'
-import { replicatedIn } from '../../../scripts/harness/replicated.ts'
 import { checkCopies, checkPartition, groupLag, readPartition } from '../../../scripts/soak/check.ts'
 import { Notes, SoakConsumer, SoakProducer, TOPIC } from '../../../scripts/soak/load.ts'
 import { BOOTSTRAP_CHECKPOINT } from '../../../storage/catalog/directory/log-directory.ts'
@@ -87,11 +86,7 @@ interface Stage {
 
 async function setUp(directory: string, level: number, nodeOptions: readonly string[]): Promise<Stage> {
   const store = newStore(join(directory, 'store'))
-  const set = [
-    `moldau.remote.store=${store}`,
-    'moldau.remote.backup.interval.ms=5000',
-    ...replicatedIn(NODE_IDS.length)
-  ]
+  const set = [`moldau.remote.store=${store}`, 'moldau.remote.backup.interval.ms=5000']
   const layout = await layOutAnywhere({ directory, brokers: NODE_IDS.length, set, withConsole: true })
   if (level < HIGHEST_LEVEL) format(layout, level)
   const notes = new Notes(PARTITIONS)

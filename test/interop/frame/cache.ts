@@ -73,7 +73,8 @@ export const RELEASES = {
   '0.4.0': '4fce83bb',
   '0.5.0': '4fd0b696',
   '0.6.0': '2dc37cfb',
-  '0.7.0': '24c588ac'
+  '0.7.0': '24c588ac',
+  '0.8.0': '811184f9'
 } as const
 export type Release = keyof typeof RELEASES
 /** The only release that may run in one cluster with this version. */

@@ -165,7 +165,12 @@ test('undelete and restore with --replace', async t => {
   await observer.json(broker, 'disk list')
 })
 
-test('three nodes: topic verify and rebuild, can-roll-back and quorum recover', async t => {
+test('can-roll-back has a note for a cluster with a backup', async t => {
+  const rollback = await broker.run(`cluster can-roll-back ${PREVIOUS_RELEASE} -o json`)
+  shows(t, observer.record('cluster can-roll-back', JSON.parse(rollback.out)), { release: PREVIOUS_RELEASE })
+})
+
+test('three nodes: topic verify and rebuild, and quorum recover', async t => {
   const nodes = nodesIn(t, temporaryDirectory(), { ...SMALL, 'moldau.disk.shared': true }, await freePorts(6))
   const brokers = await startAll(nodes)
   const [first] = brokers
@@ -175,8 +180,6 @@ test('three nodes: topic verify and rebuild, can-roll-back and quorum recover', 
   const verified = await retry(() => observer.json(first, 'topic verify orders --rate 100MB'))
   shows(t, verified, { records: 2, differences: [], isComplete: true })
   await observer.scrape(first)
-  const rollback = await first.run(`cluster can-roll-back ${PREVIOUS_RELEASE} -o json`)
-  shows(t, observer.record('cluster can-roll-back', JSON.parse(rollback.out)), { release: PREVIOUS_RELEASE })
   await Promise.all(brokers.map(each => each.kill()))
   t.match(await first.ok(`quorum recover --dry-run --lost 2,3 --keep-min-isr ${nodes.flagsOf(1)}`), /\S/)
   await first.ok(`quorum recover --yes ${nodes.flagsOf(1)}`)

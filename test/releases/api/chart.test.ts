@@ -1,4 +1,5 @@
 // The Helm chart still accepts the released values, and keeps the names of the objects that it creates.
+
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Ajv } from 'ajv'
@@ -8,13 +9,7 @@ import { outputOf } from '../../harness/processes.ts'
 import { folderOf } from '../released-files.ts'
 import { needsTool } from '../tools.ts'
 import { checkNames } from './name-lists.ts'
-
-interface Schema {
-  readonly $ref?: string
-  readonly properties?: Readonly<Record<string, Schema>>
-  readonly items?: Schema
-  readonly enum?: readonly unknown[]
-}
+import { type Schema, valueNames } from './schema-names.ts'
 
 const CHART = join(PROJECT, 'chart')
 const SCHEMA: Schema = JSON.parse(readFileSync(join(CHART, 'values.schema.json'), 'utf8'))
@@ -36,29 +31,13 @@ const OBJECTS = [
   'Service shop-moldau-external-bootstrap'
 ]
 
-function resolved(schema: Schema): Schema {
-  if (schema.$ref === undefined) return schema
-  const keys = schema.$ref.split('/').slice(1)
-  return keys.reduce<Schema>((parent, key) => Reflect.get(parent, key), SCHEMA)
-}
-
-function valueNames(schema: Schema, path = ''): string[] {
-  const { properties = {}, items, enum: choices = [] } = resolved(schema)
-  const names = choices.map(choice => `${path}=${choice}`)
-  for (const [key, each] of Object.entries(properties)) {
-    names.push(`${path}.${key}`, ...valueNames(each, `${path}.${key}`))
-  }
-  if (items) names.push(...valueNames(items, `${path}[]`))
-  return names
-}
-
 function identityOf(manifest: string): string {
   const patterns = [/^kind: (\S+)/m, /^ {2}name: (\S+)/m, /volumeClaimTemplates:[\s\S]*?name: (\w+)/]
   return patterns.flatMap(pattern => pattern.exec(manifest)?.[1] ?? []).join(' ')
 }
 
 test('the names of the values', async t => {
-  checkNames(t, 'chart-values', valueNames(SCHEMA), '0.3.0', '0.5.0')
+  checkNames(t, 'chart-values', valueNames(SCHEMA, SCHEMA), '0.3.0', '0.5.0', '0.8.0')
 })
 
 test('the schema accepts the values of 0.3.0', async t => {

@@ -1,4 +1,5 @@
-// All released commands, flags, settings, HTTP routes, exports, alerts and log events still exist.
+// All released commands, flags, settings, HTTP routes and their inputs, exports, alerts and log events still exist.
+
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'tap'
@@ -9,6 +10,12 @@ import { ALL_RELEASES } from '../released-files.ts'
 import { Shell } from '../shell.ts'
 import { commandsAndFlags } from './help.ts'
 import { checkNames } from './name-lists.ts'
+import { type Schema, valueNames } from './schema-names.ts'
+
+interface Operation {
+  readonly parameters?: readonly { readonly name: string; readonly in: string }[]
+  readonly requestBody?: { readonly content: Readonly<Record<string, { readonly schema: Schema }>> }
+}
 
 const WITH_LISTS = ALL_RELEASES.filter(release => release !== '0.1.0')
 const EVENT_IN_FIRST_COLUMN = /(?<=^\| [^|\n]*`)[a-z][\w-]*(?=`)/gm
@@ -24,13 +31,21 @@ test('settings', async t => {
   checkNames(t, 'settings', names, ...WITH_LISTS)
 })
 
-test('routes', async t => {
+test('routes, their query parameters and the fields of their requests', async t => {
   const broker = await brokerIn(t, temporaryDirectory())
-  const { paths } = await broker.http<{ paths: Record<string, object> }>('/api/openapi.json')
-  const routes = Object.entries(paths).flatMap(([path, methods]) =>
-    Object.keys(methods).map(method => `${method} ${path}`)
-  )
+  const document = await broker.http<{ paths: Record<string, Record<string, Operation>> }>('/api/openapi.json')
+  const routes: string[] = []
+  const inputs: string[] = []
+  for (const [path, methods] of Object.entries(document.paths)) {
+    for (const [method, { parameters = [], requestBody }] of Object.entries(methods)) {
+      const route = `${method} ${path}`
+      routes.push(route)
+      inputs.push(...parameters.filter(each => each.in === 'query').map(each => `${route} ?${each.name}`))
+      inputs.push(...valueNames(requestBody?.content['application/json']?.schema ?? {}, document, `${route} `))
+    }
+  }
   checkNames(t, 'routes', routes, ...WITH_LISTS)
+  checkNames(t, 'inputs', inputs, '0.8.0')
 })
 
 test('exports', async t => {
@@ -46,5 +61,5 @@ test('alerts and log events', async t => {
   const namesIn = (file: string, pattern: RegExp) =>
     readFileSync(join(PROJECT, 'docs', file), 'utf8').match(pattern) ?? []
   checkNames(t, 'alerts', namesIn('alerts.yml', /(?<=alert: )\w+/g), '0.5.0', '0.6.0', '0.7.0')
-  checkNames(t, 'log-events', namesIn('reference/log-events.md', EVENT_IN_FIRST_COLUMN), '0.5.0', '0.6.0')
+  checkNames(t, 'log-events', namesIn('reference/log-events.md', EVENT_IN_FIRST_COLUMN), '0.5.0', '0.6.0', '0.8.0')
 })

@@ -142,6 +142,18 @@ export async function use(job: Job) {
   cluster.kafka().producer({ deliveryTimeout: 1 })
   await job.release({ delayMs: 1, reason: 'why' })
 }`,
+  '0.8.0': `
+import { type KafkaWithReplay, startBroker } from 'moldau'
+import type { ExtendedConsumer } from 'moldau/kafkajs'
+import { queue } from 'moldau/queue'
+export async function use() {
+  const jobs = queue('mails', { brokers: () => ['a:1'], ssl: true, sasl: { mechanism: 'plain', username: 'u', password: 'p' } })
+  const position: { topic: string; partition: number; offset: number } = await jobs.add('a')
+  const offsets: number[] = (await jobs.addAll([{ value: 'b' }])).map(each => each.offset)
+  const kafka: KafkaWithReplay = (await startBroker()).kafka()
+  await (kafka.consumer({ groupId: 'g' }) as ExtendedConsumer).run({ deadLetter: { topic: 't' }, eachMessage: async () => {} })
+  return [position, offsets]
+}`,
   [CLIENT_PACKAGE]: clientProgram('kafkajs')
 }
 

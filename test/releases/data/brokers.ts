@@ -10,7 +10,7 @@ import { LONG_HISTORY, type Settings, SMALL, withStore } from '../settings.ts'
 import { range } from './records.ts'
 
 /** Mirrors and profiles store the address of a broker, so these brokers cannot use arbitrary ports. */
-export const STORED_PORTS = { source: 19_753, first: 19_754, second: 19_755 }
+export const STORED_PORTS = { source: 19_753, first: 19_754, second: 19_755, registry: 19_768 }
 
 /** Waits for all the ports, so that a stored mirror does not connect to a broker of another test run. */
 export async function waitForStoredPorts(): Promise<void> {

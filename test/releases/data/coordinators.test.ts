@@ -1,4 +1,5 @@
 // The stored state of transactions, share groups and consumer groups, and users with their ACLs and quotas.
+
 import type { Test } from 'tap'
 import { freePort } from '../../harness/ports.ts'
 import { until } from '../../harness/waiting.ts'
@@ -6,8 +7,10 @@ import { type Broker, brokerIn } from '../broker.ts'
 import { imported } from '../package.ts'
 import { releasedFiles } from '../released-files.ts'
 import { eventuallyEquals } from '../retries.ts'
+import { SMALL } from '../settings.ts'
 import { linesOf } from '../shell.ts'
-import { testEach } from './archives.ts'
+import { factsIn, testEach } from './archives.ts'
+import { type IdAndEpoch, initProducer } from './producer-epochs.ts'
 import { committedOffsets, range } from './records.ts'
 import { consumeVisits } from './visits.ts'
 
@@ -72,3 +75,10 @@ testEach(
     await eventuallyEquals(t, () => received, ['1@3', '1@4'])
   }
 )
+
+testEach(releasedFiles('previous-epoch.tgz', '0.8.0'), 'a repeated request is not fenced', async (t, directory) => {
+  const { before, after } = factsIn<Record<'before' | 'after', IdAndEpoch>>(directory)
+  // The transactional id must not expire during the test.
+  const settings = { ...SMALL, 'transaction.remove.expired.transaction.cleanup.interval.ms': 2_000_000_000 }
+  t.strictSame(await initProducer(await brokerIn(t, directory, { settings }), before), after)
+})

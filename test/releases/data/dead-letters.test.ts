@@ -1,12 +1,14 @@
 // Dead letters are redriven with their headers after the originals are deleted, and none is sent a second time.
+
 import { shows } from '../../harness/shows.ts'
 import { brokerIn } from '../broker.ts'
 import { releasedFiles } from '../released-files.ts'
 import { eventuallyEquals, retry } from '../retries.ts'
 import { PROMPT_RETENTION, SMALL } from '../settings.ts'
 import { linesOf } from '../shell.ts'
-import { testEach } from './archives.ts'
+import { factsIn, testEach } from './archives.ts'
 import { LARGE_JOB } from './contents.ts'
+import { labelled, produceLabelled, valuesIn } from './labelled.ts'
 import { queueOf, work } from './queues.ts'
 import { consume, produce } from './records.ts'
 
@@ -54,3 +56,24 @@ testEach(releasedFiles('dismissed-letters.tgz', '0.7.0'), 'only pending ones are
   const sent = linesOf(await broker.ok('consume orders --from 7 --exit --format %k|%h'))
   shows(t, sent, [/^k5\|n=5.*moldau\.redrive\.group=kitchen/, 'k1|n=1', 'k3|n=3', 'k6|n=6'])
 })
+
+testEach(
+  releasedFiles('default-letters.tgz', '0.8.0'),
+  'queues keep their topics and attempts',
+  async (t, directory) => {
+    const { hashed } = factsIn<{ hashed: string }>(directory)
+    const broker = await brokerIn(t, directory)
+    const mailsOf = (group: string) => queueOf(broker, 'mails', { group })
+    const delayed = { topic: 'mails', partition: 0, offset: 0 }
+    shows(t, await broker.http('POST /api/groups/patient/retry', delayed), { isChanged: true })
+    const attempts = await work(mailsOf('patient'), 2, job => job.deliveryCount === 31 && job.release({ delayMs: 0 }))
+    t.strictSame(attempts, ['0#31', '0#32'])
+
+    await produceLabelled(broker, 'mails', [1])
+    for (const group of ['quiet', 'a b', 'a/b'])
+      t.strictSame(await work(mailsOf(group), 1, job => job.reject('no gas')), ['1#1'], group)
+    for (const topic of ['dlq.a_b', hashed])
+      await eventuallyEquals(t, () => valuesIn(broker, topic), labelled('mails', [0, 1]))
+    t.notMatch(await broker.ok('topic list'), /quiet/)
+  }
+)

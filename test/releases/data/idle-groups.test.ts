@@ -1,11 +1,12 @@
-// Groups without members keep their start in a topic that was created again, and the time at which they became empty.
+// Groups without members keep their start in a topic that was created again, the time at which they became empty, and
+// their old offsets.
 import { brokerIn } from '../broker.ts'
 import { readAsGroup } from '../own-client.ts'
 import { releasedFiles } from '../released-files.ts'
 import { eventuallyEquals } from '../retries.ts'
 import { SMALL } from '../settings.ts'
 import { factsIn, testEach } from './archives.ts'
-import { IDLE_DAYS, readWithStockClient } from './idle-groups.ts'
+import { DEFAULT_EXPIRY, IDLE_DAYS, IDLE_GROUPS, readWithStockClient } from './idle-groups.ts'
 import { committedOffsets, produce, range } from './records.ts'
 
 const MINUTES_PER_DAY = 1440
@@ -29,4 +30,10 @@ testEach(releasedFiles('empty-groups.tgz', '0.7.0'), 'offsets expire after the l
   const broker = await brokerIn(t, directory, { settings })
   await eventuallyEquals(t, () => committedOffsets(broker, 'former', 'events'), [-1])
   t.strictSame(await committedOffsets(broker, 'recent', 'events'), [2])
+})
+
+testEach(releasedFiles('idle-offsets.tgz', '0.8.0'), 'by default, old offsets stay', async (t, directory) => {
+  const broker = await brokerIn(t, directory, { settings: DEFAULT_EXPIRY })
+  for (const { groupId } of IDLE_GROUPS) t.strictSame(await committedOffsets(broker, groupId, 'prices'), [2])
+  for (const group of IDLE_GROUPS) t.strictSame(await readAsGroup(broker, group, { topic: 'prices' }), [2])
 })

@@ -1,5 +1,6 @@
 // Mirrors and profiles, which store the address of a broker. All tests with their ports are in this file, so that they
 // never run concurrently.
+
 import assert from 'node:assert/strict'
 import { dirname, join } from 'node:path'
 import { brokerIn, PASSWORD } from '../broker.ts'
@@ -9,6 +10,7 @@ import { configurationIn, Shell } from '../shell.ts'
 import { extract, testEach } from './archives.ts'
 import { STORED_PORTS, startPeer, startSource, waitForStoredPorts } from './brokers.ts'
 import { PAYMENTS, WITH_MIRROR_SECRET } from './contents.ts'
+import { basketOffsets, decodedItems, produceBasket, register, startWithRegistry } from './mirror-schemas.ts'
 import { committedOffsets, consume, produce, range, recordsAt } from './records.ts'
 
 testEach(releasedFiles('mirror.tgz', '0.3.0'), 'mirrors resume with their stored credentials', async (t, directory) => {
@@ -60,6 +62,22 @@ testEach(releasedFiles('mirror-reversed.tgz', '0.4.0'), 'mirrors resume in both 
   await produce(second, 'payments', [8])
   t.strictSame(await consume(second, 'payments'), recordsAt([...PAYMENTS, 7, 8]))
   t.strictSame(await consume(second, 'events'), recordsAt(range(0, 36)))
+})
+
+testEach(releasedFiles('mirror-schemas.tgz', '0.8.0'), 'only one mirror copies schemas', async (t, directory) => {
+  await waitForStoredPorts()
+  // The source is down at first, so the targets can serve only what is on their own disks.
+  const copy = await startWithRegistry(t, directory, 'copy')
+  const bare = await startWithRegistry(t, directory, 'bare')
+  await eventuallyEquals(t, () => decodedItems(copy), ['tea'])
+  await t.rejects(register(copy, 'early'), { message: /read-only/ })
+
+  await produceBasket(await startWithRegistry(t, directory, 'source'), 'second', 'cake')
+  await eventuallyEquals(t, () => decodedItems(copy), ['tea', 'cake'])
+  await eventuallyEquals(t, () => basketOffsets(bare), '0\n1\n')
+  await copy.ok('mirror promote shop --timeout 40s')
+  t.strictSame(await bare.http('/subjects'), [])
+  for (const target of [copy, bare]) t.ok((await retry(() => register(target, 'own'))) > 2, 'no copied id is reused')
 })
 
 testEach(

@@ -1,9 +1,11 @@
 // Writes the archives for data/coordinators.test.ts.
+
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import type { Transaction } from 'kafkajs'
 import { freePort } from '../../harness/ports.ts'
 import { type Broker, brokerIn, PASSWORD } from '../broker.ts'
+import { initProducer } from '../data/producer-epochs.ts'
 import { committedOffsets, produce, range } from '../data/records.ts'
 import { consumeVisits } from '../data/visits.ts'
 import { imported } from '../package.ts'
@@ -72,4 +74,15 @@ export const writeStartOffsets: Writer = async (t, workspace) => {
   await produce(broker, 'visits', [3, 4], { partition: 1 })
   await broker.stop()
   workspace.pack('start-offsets.tgz', 'data')
+}
+
+/** The coordinator is killed after it has raised a producer's epoch. The producer may have missed the response. */
+export const writePreviousEpoch: Writer = async (t, workspace) => {
+  const broker = await brokerIn(t, workspace.directory)
+  const before = await initProducer(broker)
+  const after = await initProducer(broker, before)
+  t.equal(after.epoch, before.epoch + 1)
+  await broker.kill()
+  workspace.save('facts.json', { before, after })
+  workspace.pack('previous-epoch.tgz', 'data', 'facts.json')
 }

@@ -1,15 +1,23 @@
 // Writes the archives for data/idle-groups.test.ts.
+
 import { join } from 'node:path'
 import { brokerIn } from '../broker.ts'
-import { IDLE_DAYS, readWithStockClient } from '../data/idle-groups.ts'
+import { DEFAULT_EXPIRY, IDLE_DAYS, IDLE_GROUPS, readWithStockClient } from '../data/idle-groups.ts'
+import { produceLabelled } from '../data/labelled.ts'
 import { committedOffsets, produce, range } from '../data/records.ts'
 import { readAsGroup, runConsumer } from '../own-client.ts'
 import { eventuallyEquals, eventuallyMatches, retry } from '../retries.ts'
 import { SMALL } from '../settings.ts'
-import type { Writer } from './workspace.ts'
+import type { Workspace, Writer } from './workspace.ts'
 
 const ALL_EVENTS = { topic: 'events', fromBeginning: true }
 const member = (groupId: string) => ({ groupId, groupProtocol: 'consumer' }) as const
+
+/** Returns the options of Node.js for a broker that runs in the past. */
+function clockSetBack(workspace: Workspace): string[] {
+  workspace.save('past.cjs', `const present = Date.now\nDate.now = () => present() - ${IDLE_DAYS} * 86_400_000\n`)
+  return ['--require', join(workspace.directory, 'past.cjs')]
+}
 
 /** Both groups have read the first of three topics with one name. The third has three records. */
 export const writeDeferredStarts: Writer = async (t, workspace) => {
@@ -30,9 +38,8 @@ export const writeDeferredStarts: Writer = async (t, workspace) => {
 /** Both groups commit while the broker's clock is set back. `former` leaves then, and `recent` in the present. */
 export const writeEmptyGroups: Writer = async (t, workspace) => {
   const { directory } = workspace
-  workspace.save('past.cjs', `const present = Date.now\nDate.now = () => present() - ${IDLE_DAYS} * 86_400_000\n`)
   const settings = { ...SMALL, 'log.message.timestamp.type': 'LogAppendTime' }
-  const past = await brokerIn(t, directory, { settings, nodeOptions: ['--require', join(directory, 'past.cjs')] })
+  const past = await brokerIn(t, directory, { settings, nodeOptions: clockSetBack(workspace) })
   await past.ok('topic create events -p 1')
   await produce(past, 'events', [0, 1])
   await readAsGroup(past, member('former'), ALL_EVENTS)
@@ -48,4 +55,20 @@ export const writeEmptyGroups: Writer = async (t, workspace) => {
   workspace.save('facts.json', { emptySinceMs: Date.now() })
   await broker.kill()
   workspace.pack('empty-groups.tgz', 'data', 'facts.json')
+}
+
+/** Both groups commit while the broker's clock is set back. A broker with the default retention has run since. */
+export const writeIdleOffsets: Writer = async (t, workspace) => {
+  const settings = { ...DEFAULT_EXPIRY, 'log.message.timestamp.type': 'LogAppendTime' }
+  const past = await brokerIn(t, workspace.directory, { settings, nodeOptions: clockSetBack(workspace) })
+  await past.ok('topic create prices -p 1')
+  await produceLabelled(past, 'prices', [0, 1])
+  for (const group of IDLE_GROUPS) await readAsGroup(past, group, { topic: 'prices', fromBeginning: true })
+  await past.stop()
+
+  const broker = await brokerIn(t, workspace.directory, { settings })
+  await produceLabelled(broker, 'prices', [2])
+  for (const { groupId } of IDLE_GROUPS) t.strictSame(await committedOffsets(broker, groupId, 'prices'), [2])
+  await broker.stop()
+  workspace.pack('idle-offsets.tgz', 'data')
 }

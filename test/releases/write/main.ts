@@ -7,20 +7,22 @@ import tap from 'tap'
 import { PROJECT } from '../../harness/directories.ts'
 import { outputOf } from '../../harness/processes.ts'
 import { writeBackupHistory } from './backup-history.ts'
-import { writeCoordinators, writeStartOffsets } from './coordinators.ts'
+import { writeCoordinators, writePreviousEpoch, writeStartOffsets } from './coordinators.ts'
 import { writeDeadLetters, writeDismissedLetters, writeQueueTopics } from './dead-letters.ts'
 import { writeDeletedTopics, writeExpiredSegments } from './deleted-topics.ts'
-import { writeDeferredStarts, writeEmptyGroups } from './idle-groups.ts'
+import { writeGrowth } from './growth.ts'
+import { writeDeferredStarts, writeEmptyGroups, writeIdleOffsets } from './idle-groups.ts'
 import { writeJournal, writeLargeJournal, writeOverlappingJournal } from './journal.ts'
 import { writeMarkedCommits } from './marked-commits.ts'
 import { writeMissingLogs, writeTopicMarks } from './new-logs.ts'
 import { writeRecoveredQuorum, writeSkippedEpochs, writeUncommitted } from './outages.ts'
-import { writePostponedJobs, writeQueues, writeSkippedJobs } from './queues.ts'
+import { writeDefaultLetters, writePostponedJobs, writeQueues, writeSkippedJobs } from './queues.ts'
 import { writeLaterSnapshots, writeReplacedTopics } from './replaced-topics.ts'
 import { writeReplayEpochs, writeReplayPositions } from './replay-positions.ts'
 import { writeSchemas } from './schemas.ts'
+import { writeSecured } from './secured.ts'
 import { writeShutdown } from './shutdown.ts'
-import { writeMirror, writeProfiles, writeReversedMirror } from './stored-addresses.ts'
+import { writeMirror, writeMirrorSchemas, writeProfiles, writeReversedMirror } from './stored-addresses.ts'
 import { writeTiered } from './tiered.ts'
 import { writeTimeBounds } from './time-bounds.ts'
 import { writeCleanBroker, writeCluster, writeKilledBroker } from './topics.ts'
@@ -67,6 +69,12 @@ const STEPS: Readonly<Record<string, Writer>> = {
   'deferred-starts': writeDeferredStarts,
   'empty-groups': writeEmptyGroups,
   'expired-segments': writeExpiredSegments,
+  growth: writeGrowth,
+  'idle-offsets': writeIdleOffsets,
+  secured: writeSecured,
+  'default-letters': writeDefaultLetters,
+  'mirror-schemas': writeMirrorSchemas,
+  'previous-epoch': writePreviousEpoch,
   schemas: writeSchemas,
   tiered: writeTiered,
   'backup-history': writeBackupHistory,

@@ -5,8 +5,10 @@ import type { Job, NewJob } from '../../../clients/queue/index.ts'
 import { shows } from '../../harness/shows.ts'
 import { brokerIn } from '../broker.ts'
 import { startWithStore } from '../data/brokers.ts'
+import { produceLabelled, valuesIn } from '../data/labelled.ts'
 import { isPostponed, MAILS, ORDERS, type QueueTopic, queueOf, work } from '../data/queues.ts'
 import { messageAt, produce, range, timeOf } from '../data/records.ts'
+import { eventuallyEquals } from '../retries.ts'
 import type { Writer } from './workspace.ts'
 
 const FIFTY_YEARS_MS = 50 * 365 * 86_400_000
@@ -78,4 +80,22 @@ export const writeSkippedJobs: Writer = async (t, workspace) => {
   shows(t, seek, { partitions: [{ to: 7, earlierJobs: 'discarded', notDue: 3 }] })
   await broker.kill()
   workspace.pack('skipped-jobs.tgz', 'data')
+}
+
+/** `a/b` and `a b` have rejected job 0, and both prefer the dead-letter topic `dlq.a_b`. `quiet` has discarded it. For
+ *  `patient`, it has failed 30 times and is delayed. */
+export const writeDefaultLetters: Writer = async (t, workspace) => {
+  const broker = await brokerIn(t, workspace.directory)
+  await broker.ok('topic create mails -p 1')
+  await produceLabelled(broker, 'mails', [0])
+  await broker.ok('group configure quiet --no-dead-letters')
+  for (const group of ['a/b', 'a b', 'quiet']) await work(queueOf(broker, 'mails', { group }), 1, job => job.reject())
+  const patient = queueOf(broker, 'mails', { group: 'patient', attempts: 100 })
+  await work(patient, 30, job => job.release({ delayMs: job.deliveryCount < 30 ? 0 : FIFTY_YEARS_MS }))
+  const topics = await (await broker.admin()).listTopics()
+  const hashed = topics.find(name => name.startsWith('dlq.a_b-'))!
+  for (const topic of ['dlq.a_b', hashed]) await eventuallyEquals(t, () => valuesIn(broker, topic), ['mails 0'])
+  await broker.kill()
+  workspace.save('facts.json', { hashed })
+  workspace.pack('default-letters.tgz', 'data', 'facts.json')
 }

@@ -1,8 +1,10 @@
 // Writes the archives for data/stored-addresses.test.ts.
+
 import { join } from 'node:path'
 import { brokerIn, PASSWORD } from '../broker.ts'
 import { STORED_PORTS, startPeer, startSource, waitForStoredPorts } from '../data/brokers.ts'
 import { PAYMENTS, WITH_MIRROR_SECRET } from '../data/contents.ts'
+import { basketOffsets, decodedItems, produceBasket, startWithRegistry } from '../data/mirror-schemas.ts'
 import { committedOffsets, consume, produce, range, recordsAt } from '../data/records.ts'
 import { eventuallyEquals, retry } from '../retries.ts'
 import { configurationIn, Shell } from '../shell.ts'
@@ -63,6 +65,22 @@ export const writeReversedMirror: Writer = async (t, workspace) => {
   await second.stop()
   await first.stop()
   workspace.pack('mirror-reversed.tgz', 'first', 'second')
+}
+
+/** The mirror in `copy` copies the schemas, which is the default. The one in `bare` does not. */
+export const writeMirrorSchemas: Writer = async (t, workspace) => {
+  await waitForStoredPorts()
+  const source = await startWithRegistry(t, workspace.directory, 'source')
+  const copy = await startWithRegistry(t, workspace.directory, 'copy')
+  const bare = await startWithRegistry(t, workspace.directory, 'bare')
+  await source.ok('topic create baskets -p 1')
+  await produceBasket(source, 'first', 'tea')
+  await copy.ok(`mirror create shop --from ${source.bootstrap} --topics baskets`)
+  await bare.ok(`mirror create shop --from ${source.bootstrap} --topics baskets --no-schemas`)
+  await eventuallyEquals(t, () => decodedItems(copy), ['tea'])
+  await eventuallyEquals(t, () => basketOffsets(bare), '0\n')
+  for (const broker of [copy, bare, source]) await broker.stop()
+  workspace.pack('mirror-schemas.tgz', 'source', 'copy', 'bare')
 }
 
 export const writeProfiles: Writer = async (_t, workspace) => {

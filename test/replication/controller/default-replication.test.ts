@@ -254,7 +254,7 @@ test('acks=all needs two of three or more replicas, and otherwise one', async t 
   t.equal(minIsrOf(on), 1, 'a move does not raise it')
 })
 
-test('a 1 that someone has chosen stays, and so does that of a cluster with older nodes', async t => {
+test('a 1 that someone has chosen stays, and so does that of a cluster with nodes of Kafka', async t => {
   const after = (act: (on: ControllerState) => unknown): number[] => {
     const on = clusterOf([1, 2, 3, 4])
     create(on, 'a', placed(1, 2, 3))
@@ -283,7 +283,7 @@ test('a 1 that someone has chosen stays, and so does that of a cluster with olde
     "the topic's own 2 is removed": [on => [set(on, MIN_ISR, '2', ofTopic), set(on, MIN_ISR, null, ofTopic)], [2, 2]],
     "in one broker's file": [on => join(on, 4, { minIsr: 1 }), [2, 2]],
     "in a controller's file": [asController(controllerFeatures(false, 1)), [2, 2]],
-    'an older broker': [on => restartAs(on, 4, controllerFeatures(true).slice(0, -1)), [1, 2]],
+    'a broker of Kafka': [on => restartAs(on, 4, KAFKA_FEATURES), [1, 2]],
     'a broker that was a controller of Kafka': [asController(KAFKA_FEATURES, 4), [2, 2]],
     'a controller of Kafka': [asController(KAFKA_FEATURES), [1, 2]]
   }

@@ -9,7 +9,6 @@ import { decideCreateTopics } from '../../../replication/controller/topics/topic
 import { MIRROR_STATE } from '../../../replication/metadata/feature-state.ts'
 import { OF_MIRRORS } from '../../../replication/metadata/mirror-state.ts'
 import { ownFeaturesInUse } from '../../../replication/metadata/own-features.ts'
-import { WIDENS_DELIVERY_LIMITS } from '../../../replication/metadata/programs.ts'
 import { recordAt } from '../../../replication/metadata/records.ts'
 import { storeEntry } from '../../../replication/metadata/store-state.ts'
 import { type ControllerState, KAFKA_FEATURES, restartAs, run, withTopic } from './cluster.ts'
@@ -57,22 +56,17 @@ test('settings of topics and groups that Kafka would drop are refused until its 
   t.equal(alter(on, GROUP, 'jobs', BACKOFF, '5'), null)
 })
 
-test("a delivery limit beyond Kafka's bounds needs this release on every node", async t => {
+test("a delivery limit beyond Kafka's bounds needs moldau on every node", async t => {
   const on = withTopic([1, 2], [1])
   const features = controllerFeatures(true)
   const limit = (value: string | null) => alter(on, GROUP, 'jobs', 'share.delivery.count.limit', value)
   restartAs(on, 1, features)
   restartAs(on, 2, KAFKA_FEATURES)
-  t.match(limit('1'), /limit=1: only moldau has this, and node 2 runs Apache Kafka/)
-  restartAs(
-    on,
-    2,
-    features.filter(each => each.name !== WIDENS_DELIVERY_LIMITS.name)
-  )
-  for (const value of ['1', '11']) t.match(limit(value), /broker 2 runs an older release/)
+  for (const value of ['1', '11'])
+    t.match(limit(value), /limit=\d+: only moldau has this, and node 2 runs Apache Kafka/)
   for (const value of ['2', '10', null]) t.equal(limit(value), null)
   Object.assign(on.rules, { givenDeliveryLimitMax: 25 })
-  t.equal(limit('25'), null, 'the older broker has this setting too')
+  t.equal(limit('25'), null, 'the broker of Kafka has this setting too')
   restartAs(on, 2, features)
   t.equal(limit('26'), null)
   t.match(ownFeaturesInUse(on.image).map(ownFeatureText).join(), /limit=26, which Kafka does not allow/)

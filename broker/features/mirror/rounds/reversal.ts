@@ -61,7 +61,7 @@ export async function copiesAt(o: MirrorParts, source: Source): Promise<Readonly
 
 export async function originsAt(o: MirrorParts, source: Source): Promise<Origins> {
   const mirrors = await mirrorsAt(source)
-  const promoted = mirrors.flatMap(each => each.promoted ?? []).sort((a, b) => a.promotedMs - b.promotedMs)
+  const promoted = mirrors.flatMap(each => each.promoted).sort((a, b) => a.promotedMs - b.promotedMs)
   const mirrored = mirrors.flatMap(({ mirror, topics }) =>
     copiesFromHere(o, mirror) ? topics.filter(each => !each.isPromoted) : []
   )

@@ -7,10 +7,9 @@ import { ADDED_SETTINGS } from '../../../../broker/features/rollback/settings.ts
 import { ResourceType } from '../../../../protocol/constants.ts'
 import { STORE_STATE } from '../../../../replication/metadata/feature-state.ts'
 import { MetadataImage } from '../../../../replication/metadata/image.ts'
-import { MIN_ISR, minIsrMark } from '../../../../replication/metadata/min-isr.ts'
 import { type MetadataRecord, recordAt } from '../../../../replication/metadata/records.ts'
 
-const ORDINARY = { config: loadConfig({}).config, kraftVersion: 1, idleGroups: 0 }
+const ORDINARY = { config: loadConfig({}).config, kraftVersion: 1 }
 
 const entry = (resourceType: number, resourceName: string, name: string, value: unknown) =>
   recordAt(30, 'ConfigRecord', { resourceType, resourceName, name, value: JSON.stringify(value) })
@@ -42,39 +41,4 @@ test('an added setting is a blocker, in the metadata and at the start of a node'
   t.equal(levelOf(/topic orders sets/, [entry(ResourceType.TOPIC, 'orders', 'retention.ms', 1)]), 'blocker')
   t.equal(levelOf(/topic orders sets/, [entry(ResourceType.TOPIC, 'orders', 'retention.bytes', 1)]), '-')
   t.equal(levelOf(/started with num.partitions/, [], startedWith('num.partitions=2')), 'blocker')
-})
-
-test('a cluster that relies on the default replication is told what to set', async t => {
-  const brokers = (count: number) =>
-    Array.from({ length: count }, (_, brokerId) =>
-      recordAt(30, 'RegisterBrokerRecord', { brokerId, features: [minIsrMark(0)] })
-    )
-  const withFactor = startedWith('default.replication.factor=3')
-  const minIsr = entry(ResourceType.BROKER, '', MIN_ISR, 2)
-  t.equal(levelOf(/one replica/, brokers(1)), '-')
-  t.equal(levelOf(/one replica/, brokers(2)), 'note')
-  t.equal(levelOf(/one replica/, brokers(3), withFactor), 'note')
-  t.equal(levelOf(/one replica/, [...brokers(3), minIsr], withFactor), '-')
-})
-
-test('the previous release does not find the data of a settings file that names no directory', async t => {
-  const levelWith = (text: string): string =>
-    levelOf(/names no directory/, [], { config: loadConfig({ file: { path: 'server.properties', text } }).config })
-  t.equal(levelWith('node.id=1'), 'blocker')
-  t.equal(levelWith('log.dirs=./moldau-data'), '-')
-})
-
-test('the previous release applies no delivery limit beyond the bounds of Kafka', async t => {
-  const levelWith = (limit: number, ...set: string[]): string => {
-    const setting = entry(ResourceType.GROUP, 'mail', 'share.delivery.count.limit', limit)
-    return levelOf(/delivery.count.limit/, [setting], startedWith(...set))
-  }
-  t.equal([1, 2, 10, 11].map(limit => levelWith(limit)).join(' '), 'blocker - - blocker')
-  t.equal(levelWith(25, 'group.share.max.delivery.count.limit=25'), '-')
-  t.equal(levelWith(5, 'group.share.max.delivery.count.limit=26'), 'blocker')
-  t.equal(levelWith(5, 'group.share.min.delivery.count.limit=1'), 'blocker')
-})
-
-test('the previous release deletes idle offsets', async t => {
-  t.equal(levelOf(/seven days/, [], { idleGroups: 1 }), 'note')
 })
