@@ -19,8 +19,11 @@ function report(hasReachedLimit: boolean): void {
   writeSync(3, JSON.stringify({ cpuSeconds: cpuSeconds(), hasReachedLimit } satisfies Report))
 }
 
+/** The limit counts from the first test, because loading the sources can take all of it. */
+let loadedAtSeconds = Number.POSITIVE_INFINITY
+
 function endAtLimit(): void {
-  if (cpuSeconds() < Number(process.env.MUTATION_CPU_SECONDS)) return
+  if (cpuSeconds() - loadedAtSeconds < Number(process.env.MUTATION_CPU_SECONDS)) return
   takeCoverage()
   report(true)
   // At an ordinary exit, tap would count the unfinished tests as failures.
@@ -31,5 +34,8 @@ if (isMainThread) {
   process.on('exit', () => report(false))
   setInterval(endAtLimit, 50).unref()
   // Tests with a simulated clock may never let a timer run.
-  tap.beforeEach(endAtLimit)
+  tap.beforeEach(() => {
+    loadedAtSeconds = Math.min(loadedAtSeconds, cpuSeconds())
+    endAtLimit()
+  })
 }

@@ -16,7 +16,7 @@ import { copyOfProject } from './project-copy.ts'
 
 const HELP = `npm run mutate -- [--seed 1] [--count 140] [AREA...]   plants bugs, and lists those that no test finds
 npm run mutate -- --only ID,ID [--tests REGEX]         plants these bugs again, and runs the matching test files
-  --seconds 4   the CPU time after which a test file is ended
+  --seconds 4   the CPU time, from its first test, after which a test file is ended
   --budget 10   the CPU time after which no further test file is started for a bug`
 
 interface Area {
