@@ -1,12 +1,12 @@
 // Makes kafkajs leave a broker that is degraded because it is slow, where forwarding would keep every request slow.
 // Consumers get Kafka's usual errors. Producers that are idempotent without transactions, or use acks=0, cannot be moved:
 // an error would make them lose records, or store them twice.
-import type { produce } from '../../../protocol/messages/produce.ts'
-import { NO_PRODUCER_ID } from '../../../protocol/records/batch.ts'
-import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
-import { type Client, NEVER } from './clients/client.ts'
-import { isStored, refusalOf } from './clients/produce-responses.ts'
-import { leaderOf, type Surroundings } from './clients/surroundings.ts'
+import type { produce } from '../../../../protocol/messages/produce.ts'
+import { NO_PRODUCER_ID } from '../../../../protocol/records/batch.ts'
+import type { RequestOf, ResponseDraft } from '../../../../protocol/schema.ts'
+import { type Client, NEVER } from '../clients/client.ts'
+import { isStored, refusalOf } from '../clients/produce-responses.ts'
+import { leaderOf, type Surroundings } from '../clients/surroundings.ts'
 
 export class SlowBroker {
   readonly #broker: Surroundings

@@ -6,7 +6,7 @@ import type { BrokerId } from '../../../../protocol/types.ts'
 import { type Client, NEVER } from '../clients/client.ts'
 import { KAFKAJS } from '../clients/defaults.ts'
 import type { Surroundings } from '../clients/surroundings.ts'
-import { NOTICE_VALID_MS } from './timeline.ts'
+import { NOTICE_VALID_MS } from '../stop/timeline.ts'
 
 type Notice = RequestOf<typeof stopNotice>
 
