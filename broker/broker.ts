@@ -160,7 +160,9 @@ export async function startBroker(options: BrokerOptions): Promise<Broker> {
     const { measures, health } = running.services
     measures.connections = listeners.connections
     measures.admission = listeners.admission
-    health.onIsolation(() => sendProducersAway(listeners.connections, health.isolation))
+    health.onIsolation(() => {
+      if (health.isIsolated) sendProducersAway(listeners.connections)
+    })
     const dispatch = new Dispatch(running.services, parts.handlers)
     gates.broker.open((frame, connection) => {
       if (isEnvelope(frame)) return actFor(frame, connection, running.services)

@@ -21,6 +21,7 @@ import { NO_LEADER } from '../../replication/metadata/partition.ts'
 import {
   CHECKS_STAMPS,
   FINDS_CONSUMERS,
+  IS_GATEWAY,
   KNOWS_HEALTH,
   KNOWS_KAFKAJS,
   kafkaNodes,
@@ -98,6 +99,8 @@ export interface RegistrationOptions {
   /** Where the logs end that the controller has asked about. Absent: the controller has to ask with ListOffsets. */
   readonly logEndsOf?: (asked: AskedLogEnds) => LogEnds
   /** Absent: the controller does not compare this broker with the others. */
+  /** Whether the broker forwards the requests of stock kafkajs. */
+  readonly isGateway?: boolean
   readonly health?: Pick<Health, 'report' | 'verdict' | 'heard' | 'clusterClock'>
   /** The offset after the last metadata record that this broker has read. */
   readonly metadataEndOffset: () => Offset
@@ -334,7 +337,14 @@ export class Registration {
 
   #self() {
     const { nodeId, clusterId, incarnationId, endpoints, rack, machine, directories, health } = this.#o
-    const marks = [KNOWS_KAFKAJS, CHECKS_STAMPS, FINDS_CONSUMERS, ...RELEASE_MARKS, ...(health ? [KNOWS_HEALTH] : [])]
+    const marks = [
+      KNOWS_KAFKAJS,
+      CHECKS_STAMPS,
+      FINDS_CONSUMERS,
+      ...RELEASE_MARKS,
+      ...(health ? [KNOWS_HEALTH] : []),
+      ...(this.#o.isGateway ? [IS_GATEWAY] : [])
+    ]
     return {
       brokerId: nodeId,
       clusterId: clusterId() ?? '',

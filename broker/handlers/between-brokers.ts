@@ -33,7 +33,6 @@ const ANSWERS = new Map([
   }),
   entry(messages.stopNotice, (request, { kafkajs }) => {
     kafkajs.stopping.noticed(request)
-    kafkajs.staleProducers.noticed(request)
     return { isStopping: kafkajs.isStopping }
   }),
   entry(messages.forwardStamp, ({ stamps: [stamp] }, { kafkajs, clock }, connection) => {
@@ -42,6 +41,7 @@ const ANSWERS = new Map([
   }),
   entry(messages.findListedOffsets, (request, { kafkajs }) => ({ offsets: kafkajs.startOffsets.listedFor(request) })),
   entry(messages.findConsumers, ({ clientId }, { kafkajs }) => kafkajs.lostMembers.reportOn(clientId)),
+  entry(messages.findClients, (request, { kafkajs }) => kafkajs.lookups.reportOn(request)),
   entry(messages.memberMoved, ({ memberId }, { kafkajs }) => {
     kafkajs.lostMembers.memberMoved(memberId)
     return {}

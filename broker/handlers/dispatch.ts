@@ -83,7 +83,7 @@ export class Dispatch {
       return refusal
     }
     const elements = elementsMax - body.elementsLeft
-    const chosen = health.isolation === 'none' || listener === 'controller' ? found : whileIsolated(found, connection)
+    const chosen = health.isIsolated && listener === 'broker' ? whileIsolated(found, connection) : found
     const answer = this.#answer(chosen, header, request, frame, connection, listener, meteredSinceMs)
     if (elements <= UNCOUNTED_ELEMENTS || listener === 'controller' || connection.isOfNode) return answer
     return whileWaiting(answer, () => waitingRequests.add(connection, elements))
@@ -111,13 +111,12 @@ export class Dispatch {
     // Both are undefined unless the client is kafkajs, whose requests brokers forward to each other. A stamp has
     // the age of a forwarded request.
     if (listener === 'broker') context.kafkajs = kafkajs.recognise(connection, header, request)
-    context.stamp = context.kafkajs?.takeStamp()
+    context.stamp = context.kafkajs?.takeStamp(request)
     let metered: MeteredRequest | null = null
     // A stopping broker has to see all requests of kafkajs at once.
     const isSentOn = context.kafkajs !== undefined && kafkajs.departure !== null
     if (meteredSinceMs !== null && !isSentOn && !isExempt(found.api, request, context, this.#services)) {
       metered = new MeteredRequest(this.#services, found.api, context, connection)
-      metered.shorten = context.kafkajs?.shortenThrottle
       metered.arrived(request, frame.length, meteredSinceMs)
     }
     if (holds) {

@@ -61,7 +61,7 @@ async function holdClassic(request: Request, { groups, health }: Services, hold:
   let errorCode: number = ErrorCode.NONE
   await hold(() => {
     const { errorCode: ofGroup, sessionTimeoutMs } = groups.checkHeartbeat(request)
-    errorCode = health.isolation === 'none' ? ofGroup : ErrorCode.NOT_COORDINATOR
+    errorCode = health.isIsolated ? ErrorCode.NOT_COORDINATOR : ofGroup
     if (errorCode !== ErrorCode.NONE) return 0
     return sessionTimeoutMs === undefined ? UNCHECKED_WAIT_MS : sessionTimeoutMs / HEARTBEATS_PER_SESSION
   })
@@ -75,7 +75,7 @@ async function holdConsumer(
   { groups, health }: Services,
   hold: Hold
 ): Promise<Response> {
-  const isSettled = (): boolean => health.isolation === 'none' && groups.isSettled(request)
+  const isSettled = (): boolean => !health.isIsolated && groups.isSettled(request)
   if (!isSettled()) return response
   await hold(() => (isSettled() ? (response.heartbeatIntervalMs ?? 0) : 0))
   return isSettled() ? response : { ...response, heartbeatIntervalMs: 1 }

@@ -15,7 +15,6 @@ import { streamsGroupHeartbeat } from '../../protocol/messages/streams-group-hea
 import type { Api, RequestOf, ResponseDraft } from '../../protocol/schema.ts'
 import type { Uuid } from '../../protocol/types.ts'
 import type { Answer, Handle } from '../features/kafkajs/clients/surroundings.ts'
-import type { Isolation } from '../health/isolation.ts'
 import type { Connection } from '../net/connection.ts'
 import { CONSUMER } from '../partitions/local-replica.ts'
 import { recordBytesOf } from '../quotas/metered-request.ts'
@@ -24,8 +23,6 @@ import type { Handler } from './base/handler.ts'
 import type { Services } from './base/services.ts'
 import { uncommitted } from './groups/offsets.ts'
 import { replicaOf } from './records/fetch.ts'
-
-const ACKS_ALL = -1
 
 interface Call<A extends Api> {
   readonly connection: Connection
@@ -37,10 +34,9 @@ type Run<A extends Api> = (request: RequestOf<A>, call: Call<A>) => Answer<A>
 
 const rule = <A extends Api>(api: A, run: NoInfer<Run<A>>) => [api.key, run as unknown as Run<Api>] as const
 
-const onProduce = rule(produce, (request, { connection, services, handle }) => {
-  const mayWait = request.acks === ACKS_ALL && keepsProducer(connection, services.health.isolation)
-  return isReplicated(request, services) && !mayWait ? end(connection) : handle(request)
-})
+const onProduce = rule(produce, (request, { connection, services, handle }) =>
+  isReplicated(request, services) ? end(connection) : handle(request)
+)
 
 const onFetch = rule(fetch, (request, { connection, services, handle }) => {
   const named = request.topics.flatMap(({ topic, topicId, partitions }) =>
@@ -86,15 +82,9 @@ export function whileIsolated(usual: Handler, connection: Connection): Handler {
   }
 }
 
-/** Called when the isolation has changed. Requests that already wait for followers would wait for their time limit. */
-export function sendProducersAway(connections: Iterable<Connection>, isolation: Isolation): void {
-  for (const each of connections) if (each.hasReplicatedWrites && !keepsProducer(each, isolation)) each.endResponses()
-}
-
-/** kafkajs can drop a failed part of a send, and resolve (features/kafkajs/README.md). If the isolation ends in time, the part is
- *  forwarded instead. So its producers are sent away only when their requests are about to fail anyway. */
-function keepsProducer({ mayBeKafkajs }: Connection, isolation: Isolation): boolean {
-  return isolation === 'none' || (isolation === 'short' && mayBeKafkajs)
+/** Called when the isolation has begun. Requests that already wait for followers would wait for their time limit. */
+export function sendProducersAway(connections: Iterable<Connection>): void {
+  for (const each of connections) if (each.hasReplicatedWrites) each.endResponses()
 }
 
 /** Returns a response that is never sent. */

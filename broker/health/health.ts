@@ -16,7 +16,7 @@ import type { Stalls } from '../runtime/stalls.ts'
 import type { ClusterClock, Peers } from './cluster-clock.ts'
 import { DiskProbe } from './disk-probe.ts'
 import { readFirstClocks } from './first-clocks.ts'
-import { type Isolation, isIsolated, LONG_ISOLATION_MS, type PeerContact } from './isolation.ts'
+import { isIsolated, type PeerContact } from './isolation.ts'
 import { Pinger, type PingerOptions } from './pinger.ts'
 import { Peak, wholeMs } from './timings.ts'
 import { RecentUtilization } from './utilization.ts'
@@ -68,8 +68,7 @@ export class Health {
   readonly #onLate = new Set<() => void>()
   readonly #onVerdict = new Set<() => void>()
   readonly #onIsolation = new Set<() => void>()
-  #isolation: Isolation = 'none'
-  #isolatedSinceMs = 0
+  #isIsolated = false
   #heardMs = 0
   #verdict: Verdict = { controllerEpoch: 0, degraded: [] }
   #timer: Timer | null = null
@@ -107,7 +106,7 @@ export class Health {
   stop(): void {
     this.#timer?.cancel()
     this.#timer = null
-    this.#isolation = 'none'
+    this.#isIsolated = false
     for (const pinger of this.#pingers.values()) pinger.pause()
   }
 
@@ -121,13 +120,13 @@ export class Health {
     this.#onVerdict.add(listener)
   }
 
-  /** The listener is called when `isolation` has changed. */
+  /** The listener is called when `isIsolated` has changed. */
   onIsolation(listener: () => void): void {
     this.#onIsolation.add(listener)
   }
 
-  get isolation(): Isolation {
-    return this.#isolation
+  get isIsolated(): boolean {
+    return this.#isIsolated
   }
 
   get verdict(): Verdict {
@@ -277,18 +276,14 @@ export class Health {
   }
 
   #judgeIsolation(): void {
-    const { clock, logger } = this.#o
-    const before = this.#isolation
-    if (before === 'none') this.#isolatedSinceMs = clock.monotonicMs()
-    const duration = clock.monotonicMs() - this.#isolatedSinceMs < LONG_ISOLATION_MS ? 'short' : 'long'
-    this.#isolation = this.#isIsolated() ? duration : 'none'
-    if (this.#isolation === before) return
-    if (before === 'none') logger.warn('isolated')
-    else if (this.#isolation === 'none') logger.info('isolation-ended')
+    if (this.#seemsIsolated() === this.#isIsolated) return
+    this.#isIsolated = !this.#isIsolated
+    if (this.#isIsolated) this.#o.logger.warn('isolated')
+    else this.#o.logger.info('isolation-ended')
     for (const listener of this.#onIsolation) listener()
   }
 
-  #isIsolated(): boolean {
+  #seemsIsolated(): boolean {
     const { clock, config, metadata, stalls } = this.#o
     const progressMs = config.get('moldau.progress.timeout.ms')
     if (progressMs === 0) return false

@@ -20,10 +20,6 @@ export interface Contacts {
   readonly pauseMs: number
 }
 
-/** 'long' begins shortly before the requests of kafkajs, which have waited since the cut, reach their 30 s. */
-export type Isolation = 'none' | 'short' | 'long'
-export const LONG_ISOLATION_MS = 25_000
-
 /** A silence counts only if it lasts this many times as long as a recent pause. */
 const PAUSE_FACTOR = 4
 /** The silence of a single broker does not tell which of the two is cut off. */

@@ -98,8 +98,8 @@ export class Connection extends PeerState {
   #draining = false
   #hasEnded = false
   #hasPeerEnded = false
-  /** The number of responses before this side closes. Later requests are still handled, without a response. */
-  #responsesLeft = Number.POSITIVE_INFINITY
+  /** False once this side closes. Later requests are still handled, without a response. */
+  #responds = true
   /** True if the connection closes as soon as everything is sent, without waiting for the peer to close its side. */
   #endsSoon = false
   #failure: Error | null = null
@@ -183,7 +183,7 @@ export class Connection extends PeerState {
 
   /** True once either side has closed. */
   get isClosing(): boolean {
-    return this.#hasPeerEnded || this.#hasEnded || this.#responsesLeft === 0
+    return this.#hasPeerEnded || this.#hasEnded || !this.#responds
   }
 
   /** The monotonic time at which data was received last. */
@@ -282,14 +282,7 @@ export class Connection extends PeerState {
 
   /** Closes this side without answering the requests in progress. */
   endResponses(): void {
-    this.#responsesLeft = 0
-    this.#endIfDrained()
-  }
-
-  /** Closes this side once the requests in progress are answered. Unlike `drain`, handles what the peer sends until it
-   *  has noticed. */
-  endAfterResponses(): void {
-    this.#responsesLeft = Math.min(this.#responsesLeft, this.#slots.length)
+    this.#responds = false
     this.#endIfDrained()
   }
 
@@ -489,8 +482,7 @@ export class Connection extends PeerState {
   }
 
   #queue(buffers: readonly Buffer[] | null): void {
-    if (this.#responsesLeft === 0) return
-    if (--this.#responsesLeft === 0) this.#schedule()
+    if (!this.#responds) return
     if (buffers === null || this.#stream.destroyed) return
     this.#outlet.queue(buffers)
     this.#schedule()
@@ -554,14 +546,14 @@ export class Connection extends PeerState {
   #onEnd(): void {
     this.#hasPeerEnded = true
     this.#isEndPostponed = this.#paused && !this.#draining
-    if (this.#isEndPostponed || (this.staysHalfOpen && this.#responsesLeft > 0)) return
+    if (this.#isEndPostponed) return
     this.#lateFrame = null
     if (this.#slots.length === 0 && this.#outlet.isEmpty) this.#stream.end()
     else this.#stopTaking()
   }
 
   #endIfDrained(): void {
-    if (this.#responsesLeft === 0 && this.#outlet.isEmpty) this.#stream.end()
+    if (!this.#responds && this.#outlet.isEmpty) this.#stream.end()
     if (!this.#draining || this.#slots.length > 0 || !this.#outlet.isEmpty) return
     if (this.#endsSoon) this.#stream.destroySoon()
     else {

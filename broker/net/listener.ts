@@ -361,7 +361,9 @@ export class Listeners {
 
   #endIdle(idleMs: number): void {
     if (idleMs < 0) return
-    for (const each of this.#connections) if (each.isIdle(idleMs)) each.destroy(null)
+    for (const each of this.#connections) {
+      if (each.isIdle(idleMs) && each.companion?.isClosing !== false) each.destroy(null)
+    }
   }
 
   /** Closes the connections whose password or token is no longer valid. */

@@ -16,6 +16,10 @@ export class PeerState {
   proxy: ProxyCallers | null = null
   /** False after a request that kafkajs would not send. */
   mayBeKafkajs = true
+  /** True after a request that only the admin client of kafkajs would send. */
+  hasAdministered = false
+  /** Another connection of the same client. While that is open, this one is not closed for being idle. */
+  companion: { readonly isClosing: boolean } | null = null
   /** True if the client has named itself as `moldau/kafkajs`. */
   isMoldauKafkajs = false
   /** True after a write to a partition that another broker could take over. */
@@ -27,8 +31,6 @@ export class PeerState {
   requestCount = 0
   /** Called before each request is handled. Set by a request that must not delay the next one. */
   onNextRequest: (() => void) | null = null
-  /** If true, this side stays open after the peer has closed its side, until the broker stops. */
-  staysHalfOpen = false
 
   constructor(stream: ByteStream) {
     this.remoteAddress = plainAddress(stream.remoteAddress)

@@ -23,13 +23,13 @@ export interface ProduceChecks {
   forwardingOf(request: ProduceRequest, context: RequestContext, timeoutMs: number): Forwarding | null
 }
 
-/** Sends the batches of one request to a new leader, in place of the client. A response identifies its batch. */
+/** Sends the batches of one request to their leaders, in place of the client. A response identifies its batch. */
 export interface Forwarding {
   readonly holdsBatches: boolean
   /** Whether nobody would send a batch again after an error. */
   readonly isLastAttempt: boolean
-  /** Copies the batch before the log changes it. Returns true if it has to follow batches that are being forwarded. */
-  keep(response: PartitionResponse, topic: string, sent: PartitionRequest): boolean
+  /** Called before the log changes the batch. Returns true if it has to follow batches that are being forwarded. */
+  keep(response: PartitionResponse, topic: string, sent: PartitionRequest, isLeader: boolean): boolean
   /** An append that does not repeat what a former leader has appended, and takes no other records for a duplicate. */
   appendOf(sent: PartitionRequest): AppendValid
   /** Called when the leadership has ended before the commit, while the response still has the offsets of the append. */

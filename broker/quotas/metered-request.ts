@@ -24,8 +24,6 @@ export interface MeteredContext extends RequestContext {
 }
 
 export class MeteredRequest {
-  /** Changes the throttle time that the client is told. The connection stays muted for the whole time. */
-  shorten: ((throttleMs: number) => number) | undefined
   readonly #quotas: Quotas
   readonly #clock: Clock
   readonly #api: Api
@@ -112,7 +110,7 @@ export class MeteredRequest {
     // If the records were withheld, the throttle time must be at least 1 ms: the Java consumer accepts a response
     // without its partitions only if the response is throttled.
     const throttleTimeMs = Math.max(mutes.remainingMs(this.#connection), this.#isWithheld ? 1 : 0)
-    return throttleTimeMs === 0 ? body : { ...body, throttleTimeMs: this.shorten?.(throttleTimeMs) ?? throttleTimeMs }
+    return throttleTimeMs === 0 ? body : { ...body, throttleTimeMs }
   }
 
   #charge(quota: RateQuota, amount: number): number {

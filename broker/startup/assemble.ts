@@ -45,6 +45,7 @@ import type { ClusterClock } from '../health/cluster-clock.ts'
 import { Health } from '../health/health.ts'
 import type { Limits } from '../limits/limits.ts'
 import { WaitingRequests } from '../limits/waiting-requests.ts'
+import type { Connection } from '../net/connection.ts'
 import type { Network } from '../net/network.ts'
 import { countedReplication } from '../partitions/counted-replication.ts'
 import { logEndsOf } from '../partitions/log-ends.ts'
@@ -219,7 +220,8 @@ function withKafkajs(
   const handlers = new Map(HANDLERS.map(each => [each.api, each]))
   const handle: Surroundings['handle'] = (api, request, context) =>
     handlers.get(api)?.handle(request, context, services) as ReturnType<Surroundings['handle']>
-  const kafkajs = new Kafkajs({ ...others, network, syncSpeed, stalls, handle })
+  const connections = () => others.measures.connections as ReadonlySet<Connection>
+  const kafkajs = new Kafkajs({ ...others, network, syncSpeed, stalls, connections, handle })
   const services: Services = Object.assign(others, { kafkajs, produceChecks: produceChecksOf(others, kafkajs) })
   return services
 }
@@ -325,6 +327,7 @@ function registrationOf(
     givenMinIsr: givenMinIsr(config),
     logEndsOf: asked => logEndsOf(partitions, metadata.image, asked),
     health,
+    isGateway: config.get('moldau.kafkajs.workarounds.enable'),
     metadataEndOffset: () => metadata.endOffset,
     previousBrokerEpoch: () => previousBrokerEpoch(files, catalog, isSyncedBeforeAck),
     heartbeatIntervalMs: () => config.get('broker.heartbeat.interval.ms'),

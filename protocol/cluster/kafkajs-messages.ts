@@ -1,5 +1,6 @@
 // The requests that brokers send each other for their kafkajs clients (broker/features/kafkajs/). Apache Kafka has none of them,
 // and ApiVersions does not list them. They go only to brokers whose registration has the mark KNOWS_KAFKAJS.
+import { stamps } from '../messages/produce.ts'
 import { api, array, bool, f64, i32, i64, type RequestOf, text } from '../schema.ts'
 
 const OWN = { versions: [0, 0], flexibleFrom: null, listeners: ['broker'] } as const
@@ -20,19 +21,7 @@ export const forwardStamp = api({
   key: 10_008,
   name: 'ForwardStamp',
   request: {
-    /** At most one element. */
-    stamps: array({
-      /** The forwarder. */
-      brokerId: i32,
-      /** The client has sent the request no earlier than this. */
-      sentMs: f64,
-      /** After this reading of the clock, the forwarder has seen that the client has not left. */
-      checkedMs: f64,
-      /** For how long after `sentMs` the client waits at least. */
-      patienceMs: i32,
-      /** True for a write with acks=1 that a former leader has acknowledged. */
-      isAcknowledged: bool
-    })
+    stamps
   },
   response: { clockMs: f64 }
 })
@@ -45,9 +34,10 @@ export const stopNotice = api({
   name: 'StopNotice',
   request: {
     brokerId: i32,
+    /** Only the previous release sets this, for producers that write to several brokers. */
     holdsResponses: bool,
     isPortClosed: bool,
-    // They may still hold back a part of a send. Plain producers that share a client id count as one.
+    /** Only the previous release fills and reads this. */
     throttledProducers: array({ clientId: text, producerId: i64 })
   },
   response: { isStopping: bool }
@@ -108,4 +98,23 @@ export const memberMoved = api({
   name: 'MemberMoved',
   request: { memberId: text },
   response: {}
+})
+
+/** Asks what the receiver knows about the clients with this address and client id. It goes only to brokers with the mark
+ *  IS_GATEWAY. */
+export const findClients = api({
+  ...OWN,
+  key: 10_011,
+  name: 'FindClients',
+  request: { clientHost: text, clientId: text, groupId: text },
+  response: {
+    /** One of them has written or read in older versions than kafkajs. */
+    isOtherLibrary: bool,
+    /** One of them has lately been told a gateway, and has not shown since whether it is a producer. */
+    hasStartingClient: bool,
+    /** One of them adds offsets of the group to its transactions. */
+    commitsInTransaction: bool,
+    /** The group has members, or a consumer is about to join it. */
+    hasMembers: bool
+  }
 })

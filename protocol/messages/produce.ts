@@ -1,11 +1,25 @@
 // Produce, API key 0. Version 3 is the first one with batches of magic 2. Version 8 adds errors of individual records
 // (KIP-467), version 10 the new leader (KIP-951), version 13 topic ids (KIP-516).
 
-import { api, array, i16, i32, i64, records, struct, text, uuid } from '../schema.ts'
+import { api, array, bool, f64, i16, i32, i64, records, struct, text, uuid } from '../schema.ts'
 
 /** Where leaders have appended a batch that is not known to be committed. Only moldau's brokers send this, to each other,
  *  for a batch of kafkajs (broker/features/kafkajs/forwarding/copies.ts). */
 const copies = array({ leaderEpoch: i32, baseOffset: i64, endOffset: i64, logAppendTimeMs: i64, logStartOffset: i64 })
+
+/** Dates a request that a broker forwards for kafkajs, on the receiver's monotonic clock. At most one element. */
+export const stamps = array({
+  /** The forwarder. */
+  brokerId: i32,
+  /** The client has sent the request no earlier than this. */
+  sentMs: f64,
+  /** After this reading of the clock, the forwarder has seen that the client has not left. */
+  checkedMs: f64,
+  /** For how long after `sentMs` the client waits at least. */
+  patienceMs: i32,
+  /** True for a write with acks=1 that a former leader has acknowledged. */
+  isAcknowledged: bool
+})
 
 /** A producer appends record batches to partitions. */
 export const produce = api({
@@ -26,7 +40,8 @@ export const produce = api({
         records: records,
         copies: copies.tag(1000, 9)
       })
-    })
+    }),
+    stamps: stamps.tag(1000, 9)
   },
   response: {
     responses: array({

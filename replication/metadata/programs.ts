@@ -94,6 +94,8 @@ export const KNOWS_HEALTH = mark('moldau.knows.health')
 export const KNOWS_KAFKAJS = mark('moldau.knows.kafkajs')
 /** The broker checks the stamps of forwarded requests. */
 export const CHECKS_STAMPS = mark('moldau.checks.stamps')
+/** The broker serves all partitions to stock kafkajs, and takes stamps inside a Produce request. */
+export const IS_GATEWAY = mark('moldau.is.gateway')
 export const FINDS_CONSUMERS = mark('moldau.finds.consumers')
 
 const MACHINE_PREFIX = 'moldau.machine='

@@ -96,7 +96,7 @@ export const ownSettings = {
   ),
   'moldau.kafkajs.workarounds.enable': boolean(
     true,
-    'Whether the broker prevents kafkajs from losing or skipping records when leaders change. The broker forwards kafkajs requests to the new leader, and redirects kafkajs clients to other brokers before a graceful shutdown. Use the same value on all brokers.'
+    'Whether the broker prevents kafkajs from losing or skipping records when leaders change. A kafkajs producer writes to one broker, which forwards its records to their leaders. Brokers also redirect kafkajs clients to other brokers before a graceful shutdown. Use the same value on all brokers.'
   ),
   'moldau.sendfile': boolean(
     true,

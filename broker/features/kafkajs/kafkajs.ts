@@ -1,5 +1,6 @@
 // The kafkajs clients of this broker, and the parts that work for them.
 import type { RequestHeader } from '../../../protocol/frame.ts'
+import type { fetch } from '../../../protocol/messages/fetch.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import type { Api, RequestOf } from '../../../protocol/schema.ts'
@@ -9,15 +10,18 @@ import { KAFKAJS } from './clients/defaults.ts'
 import { OtherBrokers } from './clients/other-brokers.ts'
 import { Stamps } from './clients/stamps.ts'
 import type { Surroundings } from './clients/surroundings.ts'
-import { isOfMember, senderOf } from './clients/versions.ts'
+import { isOfAdmin, isOfMember, isOfOlderLibrary, senderOf, useOf } from './clients/versions.ts'
 import { LostMembers } from './failover/lost-members.ts'
+import { StaleProducers } from './failover/stale-producers.ts'
 import { RecentWriters } from './forwarding/recent-writers.ts'
 import { ForwardedWrites } from './forwarding/writes.ts'
-import { GrownTopics } from './grown-topics.ts'
+import { CoordinatorLookups } from './gateway/coordinator-lookups.ts'
+import { Gateways } from './gateway/gateways.ts'
+import { Namesakes } from './gateway/namesakes.ts'
 import { SlowBroker } from './gateway/slow-broker.ts'
+import { GrownTopics } from './grown-topics.ts'
 import { StartOffsets } from './start-offsets.ts'
 import { Departure } from './stop/departure.ts'
-import { StaleProducers } from './failover/stale-producers.ts'
 import { StoppingBrokers } from './stop/stopping-brokers.ts'
 import { HANDOVER_MS } from './stop/timeline.ts'
 
@@ -25,6 +29,8 @@ const NAMED_PRODUCERS_MAX = 10
 
 export class Kafkajs {
   readonly writes = new ForwardedWrites()
+  readonly gateways: Gateways
+  readonly lookups: CoordinatorLookups
   readonly slowBroker: SlowBroker
   readonly stamps: Stamps
   readonly writers: RecentWriters
@@ -37,6 +43,7 @@ export class Kafkajs {
   departure: Departure | null = null
   readonly #broker: Surroundings
   readonly #others: OtherBrokers
+  readonly #namesakes: Namesakes
   readonly #clients = new Map<Connection, Client>()
   readonly #isEnabled: boolean
   #stopBeganMs = NEVER
@@ -45,6 +52,9 @@ export class Kafkajs {
     this.#broker = broker
     this.#isEnabled = broker.config.get('moldau.kafkajs.workarounds.enable')
     this.#others = new OtherBrokers(broker)
+    this.#namesakes = new Namesakes(broker)
+    this.gateways = new Gateways(broker, this.#others, this.#namesakes)
+    this.lookups = new CoordinatorLookups(broker, this.#others, this.#namesakes, this.gateways)
     this.slowBroker = new SlowBroker(broker)
     this.stamps = new Stamps(broker)
     this.writers = new RecentWriters(broker)
@@ -54,6 +64,9 @@ export class Kafkajs {
     this.grownTopics = new GrownTopics(broker)
     this.lostMembers = new LostMembers(broker, this.#others, this.#clients)
     if (this.#isEnabled) this.grownTopics.watch()
+    broker.health.onVerdict(() => {
+      for (const each of this.#clients.values()) each.closeUnreachableLinks()
+    })
   }
 
   get isStopping(): boolean {
@@ -78,11 +91,29 @@ export class Kafkajs {
     if (!connection.mayBeKafkajs) return undefined
     const isForwarded = connection.forwardedFor !== null
     const sender = this.#isEnabled ? senderOf(header, request, isForwarded) : 'other'
-    if (sender === 'other' && !isForwarded) connection.mayBeKafkajs = false
-    if (sender !== 'kafkajs') return undefined
+    if (isForwarded) return sender === 'kafkajs' ? this.clientOf(connection) : undefined
+    if (sender === 'other') {
+      connection.mayBeKafkajs = false
+      const name = { clientHost: connection.remoteAddress, clientId: header.clientId ?? '' }
+      if (isOfOlderLibrary(header)) this.gateways.otherLibraries.add(name)
+      return undefined
+    }
+    if (sender === 'unknown') {
+      if (isOfAdmin(header)) connection.hasAdministered = true
+      return undefined
+    }
     // kafkajs leaves Nagle's algorithm on, so its next request waits for the ACK that would come with the response.
-    if (!isForwarded && this.#waitsForSlowSync(header)) connection.quickAck()
-    return this.clientOf(connection)
+    if (this.#waitsForSlowSync(header)) connection.quickAck()
+    const client = this.clientOf(connection)
+    if (client.use !== 'producer' && useOf(header) !== 'unknown') client.use = useOf(header)
+    return client
+  }
+
+  noteFetch(client: Client, { topics }: RequestOf<typeof fetch>): void {
+    client.fetchedMs = client.connection.receivedMs
+    if (client.firstFetch !== null) return
+    const names = topics.map(each => each.topic).filter(each => this.#broker.metadata.image.topicsByName.has(each))
+    if (names.length > 0) this.#namesakes.noteFirstFetch(client, [...new Set(names)], this.#clients)
   }
 
   #waitsForSlowSync({ apiKey }: RequestHeader): boolean {
@@ -95,8 +126,10 @@ export class Kafkajs {
     const client = new Client(connection, this.#broker, this.stamps)
     if (connection.signal.aborted) return client
     this.#clients.set(connection, client)
+    if (client.needsForwarding) this.#namesakes.add(client)
     connection.signal.addEventListener('abort', () => {
       this.#clients.delete(connection)
+      this.#namesakes.delete(client)
       client.closeUnusedLinks()
       const { groupId, memberId, isForwarded } = client
       if (groupId !== null && !isForwarded) this.#broker.groups.memberDisconnected(groupId, memberId)
@@ -111,19 +144,17 @@ export class Kafkajs {
   /** Called after the controlled shutdown. Resolves when the connections can be closed. */
   async sendClientsOn(refuseConnections: () => void): Promise<void> {
     const clients = (): Client[] => this.#direct()
-    if (clients().length + this.writes.clients.length === 0 || this.#others.live.length === 0) return
+    if ((clients().length === 0 && !this.writes.hasUnawaited) || this.#others.live.length === 0) return
     const beganMs = Math.min(this.#broker.clock.monotonicMs(), this.#stopBeganMs + HANDOVER_MS)
     const parts = { broker: this.#broker, others: this.#others, writes: this.writes, beganMs }
     this.departure = new Departure({ ...parts, clients, refuseConnections })
     await this.departure.run()
-    // Beside other programs, producers have not paused, and their last requests are still to be answered.
-    if (this.#others.allKnowKafkajs) this.close()
   }
 
   close(): void {
     this.#others.close()
     this.stamps.close()
-    for (const each of [...this.#clients.values(), ...this.writes.clients]) each.close()
+    for (const each of [...this.#clients.values(), ...this.writes.unawaitingClients]) each.close()
   }
 
   #direct(): Client[] {

@@ -14,7 +14,7 @@ import type { StoredStart } from '../../groups/start-offsets.ts'
 import type { Client } from './clients/client.ts'
 import type { OtherBrokers } from './clients/other-brokers.ts'
 import { keyOf, leaderOf, type Surroundings } from './clients/surroundings.ts'
-import { offsetAtLeader } from './forwarding/reads.ts'
+import { offsetAtLeader } from './forwarding/offsets.ts'
 
 type Listed = ResponseOf<typeof findListedOffsets>['offsets'][number]
 type Noted = Listed & { readonly atMs: number }

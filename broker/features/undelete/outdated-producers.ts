@@ -27,8 +27,6 @@ interface Change {
   readonly atMs: number
   readonly formerCount: number
   readonly count: number
-  /** Whether an outdated send goes to one broker. */
-  readonly hadOneLeader: boolean
   /** By connection: the time from which its writes are accepted. */
   readonly acceptedFromMs: Map<number, number>
 }
@@ -51,9 +49,8 @@ export class OutdatedProducers {
         [...delta.deletedTopics.values()].find(each => each.name === name)?.partitions.length ??
         softDeletedTopics(image).findLast(each => each.name === name)?.partitionCount
       if (formerCount === undefined || formerCount === partitions.length) continue
-      const hadOneLeader = formerCount === 1 || image.brokers.size === 1
       const atMs = this.#clock.monotonicMs()
-      this.#changes.set(name, { atMs, formerCount, count: partitions.length, hadOneLeader, acceptedFromMs: new Map() })
+      this.#changes.set(name, { atMs, formerCount, count: partitions.length, acceptedFromMs: new Map() })
     }
   }
 
@@ -73,9 +70,8 @@ export class OutdatedProducers {
     if (knowsNewPartition) change.acceptedFromMs.set(connectionId, nowMs)
     const acceptedFromMs = change.acceptedFromMs.get(connectionId) ?? nowMs + REFUSING_MS
     if (nowMs >= acceptedFromMs) return false
-    // kafkajs loses a part of a send that only some brokers refuse, and that it then divides anew (../kafkajs/README.md).
-    const isSafe = () => change.hadOneLeader && partitionData.some(each => hasMisplacedKey(each, change))
-    if (kafkajs !== undefined && !isSafe()) return false
+    // A refusal at a leader makes kafkajs repeat the records that other leaders have stored, so it needs a proof.
+    if (kafkajs !== undefined && !partitionData.some(each => hasMisplacedKey(each, change))) return false
     change.acceptedFromMs.set(connectionId, acceptedFromMs)
     return true
   }

@@ -4,18 +4,17 @@ import { ErrorCode } from '../../../protocol/errors.ts'
 import { consumerGroupHeartbeat } from '../../../protocol/messages/consumer-group-heartbeat.ts'
 import { findCoordinator } from '../../../protocol/messages/find-coordinator.ts'
 import type { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
-import type { Api, RequestOf } from '../../../protocol/schema.ts'
+import type { Api, RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import type { Client } from '../../features/kafkajs/clients/client.ts'
-import { RETRY_MS } from '../../features/kafkajs/clients/surroundings.ts'
+import { isInCluster, RETRY_MS } from '../../features/kafkajs/clients/surroundings.ts'
 import { askCoordinator, ROUTES, type Route } from '../../features/kafkajs/forwarding/coordinators.ts'
 import type { Services } from '../base/services.ts'
-import { type Workaround, workaround } from './workaround.ts'
+import { type Call, type Workaround, workaround } from './workaround.ts'
 
 const TRANSACTION_KEY = 1
 /** kafkajs answers a coordinator that it does not know with a refresh of its metadata, and asks again. */
 const UNKNOWN_NODE = -1
-const STOPPING_BROKER_MS = 500
 const MARKER_MS = 2000
 
 const forwarded = <A extends Api>(route: Route<A>): Workaround =>
@@ -101,25 +100,38 @@ async function untilStable({ groupId, topics }: RequestOf<typeof offsetFetch>, {
   while (groups.hasUnstableOffsets(groupId, topics ?? []) && clock.monotonicMs() < untilMs) await pause(clock, RETRY_MS)
 }
 
-/** A transactional producer asks any broker, several times in each transaction. The stopping broker decides for all, so
- *  that the producer refreshes once, and is waited for. */
-const onFindCoordinator = workaround(findCoordinator, async (request, { client, services: { kafkajs }, handle }) => {
-  const response = await handle(request)
-  if (request.keyType !== TRANSACTION_KEY || response.errorCode !== ErrorCode.NONE) return response
-  client.transactionalId = request.key
-  // During a hold, a part of this send may still reach a broker whose port has closed. A refresh would end its connection.
-  const mayRefresh = !client.isForwarded && !kafkajs.isStopping && !kafkajs.stopping.holdsResponses
-  if (mayRefresh && (kafkajs.staleProducers.mustRefreshOnce(client) || kafkajs.slowBroker.mustRefreshOnce(client)))
-    return { ...response, nodeId: UNKNOWN_NODE }
-  const stopping = kafkajs.stopping.ids.filter(id => client.canForwardTo(id))
-  const asked = stopping.map(id =>
-    client.ask({ leader: id, partitions: [] }, findCoordinator, request, { timeoutMs: STOPPING_BROKER_MS })
-  )
-  const isAskedFor = (await Promise.all(asked)).some(each => !each?.errorCode && each?.nodeId === UNKNOWN_NODE)
-  return kafkajs.departure?.producers.mustRefreshOnce(request.key) || isAskedFor
-    ? { ...response, nodeId: UNKNOWN_NODE }
-    : response
+const onAddOffsetsToTxn = workaround(ROUTES.addOffsetsToTxn.api, (request, { client, handle }) => {
+  client.transactionGroupId = request.groupId
+  return askCoordinator(client, ROUTES.addOffsetsToTxn, request, handle)
 })
+
+const onFindCoordinator = workaround(findCoordinator, (request, call) =>
+  request.keyType === TRANSACTION_KEY ? findForProducer(request, call) : findForGroup(request, call)
+)
+
+async function findForGroup(
+  request: RequestOf<typeof findCoordinator>,
+  { client, services: { kafkajs }, handle }: Call<typeof findCoordinator>
+): Promise<ResponseDraft<typeof findCoordinator>> {
+  const response = await handle(request)
+  if (response.errorCode !== ErrorCode.NONE || client.isForwarded || !isInCluster(client.broker)) return response
+  const action = await kafkajs.lookups.decide(client, request.key)
+  if (action === 'close') client.connection.endResponses()
+  return action === 'refresh-reader' ? { ...response, nodeId: UNKNOWN_NODE } : response
+}
+
+/** A transactional producer asks any listed broker, several times in each transaction. */
+async function findForProducer(
+  request: RequestOf<typeof findCoordinator>,
+  { client, services: { kafkajs }, handle }: Call<typeof findCoordinator>
+): Promise<ResponseDraft<typeof findCoordinator>> {
+  client.use = 'producer'
+  const response = await handle(request)
+  // During a hold, a part of this send may still reach a broker whose port has closed. A refresh would end its connection.
+  if (response.errorCode !== ErrorCode.NONE || client.isForwarded || kafkajs.stopping.holdsResponses) return response
+  const mustRefresh = kafkajs.staleProducers.mustRefreshOnce(client) || kafkajs.slowBroker.mustRefreshOnce(client)
+  return mustRefresh ? { ...response, nodeId: UNKNOWN_NODE } : response
+}
 
 export const FOR_COORDINATORS = [
   onFindCoordinator,
@@ -131,7 +143,7 @@ export const FOR_COORDINATORS = [
   onOffsetCommit,
   onOffsetFetch,
   forwarded(ROUTES.addPartitionsToTxn),
-  forwarded(ROUTES.addOffsetsToTxn),
+  onAddOffsetsToTxn,
   forwarded(ROUTES.txnOffsetCommit),
   forwarded(ROUTES.endTxn)
 ]

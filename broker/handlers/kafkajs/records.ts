@@ -1,33 +1,38 @@
 // What differs for kafkajs in the APIs for records and their leaders. `RequestBatches` forwards the batches.
 import { ErrorCode } from '../../../protocol/errors.ts'
+import { deleteRecords } from '../../../protocol/messages/delete-records.ts'
 import { fetch } from '../../../protocol/messages/fetch.ts'
 import { listOffsets } from '../../../protocol/messages/list-offsets.ts'
 import { metadata } from '../../../protocol/messages/metadata.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
-import { codecNumber, producerId } from '../../../protocol/records/batch.ts'
 import type { RequestOf, ResponseDraft } from '../../../protocol/schema.ts'
 import { pause } from '../../../storage/files/pause.ts'
-import { type Client, NEVER } from '../../features/kafkajs/clients/client.ts'
 import { FETCH_WAIT_MS } from '../../features/kafkajs/clients/defaults.ts'
-import { type Answer, isInCluster } from '../../features/kafkajs/clients/surroundings.ts'
-import { firstBatchOf } from '../../features/kafkajs/clients/versions.ts'
-import { completeFetch, completeListOffsets } from '../../features/kafkajs/forwarding/reads.ts'
+import { type Answer, isGateway, isInCluster } from '../../features/kafkajs/clients/surroundings.ts'
+import { completeDeleteRecords, completeListOffsets } from '../../features/kafkajs/forwarding/offsets.ts'
+import { completeFetch } from '../../features/kafkajs/forwarding/reads.ts'
+import { REFUSAL_OF_EMPTY_REQUEST, withReplacedBroker } from '../../features/kafkajs/gateway/mixed-up-seed.ts'
 import { WITHOUT_ACCOUNT } from '../../net/memory/responses.ts'
 import { CONSUMER } from '../../partitions/local-replica.ts'
 import { andThen } from '../../runtime/later.ts'
 import { registeredEndpoint } from '../base/endpoints.ts'
 import type { Services } from '../base/services.ts'
+import { refuseAll } from '../records/produce-responses.ts'
 import { type Call, workaround } from './workaround.ts'
 
 const FETCH_WAIT_DURING_STOP_MS = 100
 const WITHOUT_SESSION = -1
 
 const onProduce = workaround(produce, (request, { client, services: { kafkajs }, handle }) => {
-  if (client.isForwarded) return handle(request)
-  noteProducer(client, request)
-  if (kafkajs.departure) return kafkajs.departure.producers.produce(client, request, handle)
-  if (kafkajs.stopping.isEmpty && kafkajs.slowBroker.isSlow) {
-    return andThen(handle(request), response => kafkajs.slowBroker.responseFor(client, request, response))
+  if (client.isForwarded || !isInCluster(client.broker)) return handle(request)
+  client.awaitsResponses = request.acks !== 0
+  if (request.topicData.length === 0) {
+    client.hasMixedUpSeed = true
+    return client.awaitsResponses ? REFUSAL_OF_EMPTY_REQUEST : handle(request)
+  }
+  kafkajs.gateways.noteWrite(client)
+  if (kafkajs.slowBroker.isSlow && client.awaitsResponses && kafkajs.gateways.areInUse) {
+    if (kafkajs.slowBroker.mustRefreshOnce(client)) return refuseAll(request, ErrorCode.NOT_LEADER_OR_FOLLOWER)!
   }
   if (kafkajs.stopping.isEmpty) return handle(request)
   return andThen(handle(request), async response => {
@@ -36,27 +41,12 @@ const onProduce = workaround(produce, (request, { client, services: { kafkajs },
   })
 })
 
-function noteProducer(client: Client, request: RequestOf<typeof produce>): void {
-  const { transactionalId, acks, topicData } = request
-  client.wroteMs = client.connection.receivedMs
-  client.transactionalId = transactionalId
-  client.awaitsResponses = acks !== 0
-  const records = firstBatchOf(request)
-  if (records === null) return
-  client.producerId = producerId(records, 0)
-  if (codecNumber(records, 0) === 0) return
-  const bytes = topicData
-    .flatMap(each => each.partitionData)
-    .reduce((sum, each) => sum + (each.records?.length ?? 0), 0)
-  client.compressedBytes = Math.max(client.compressedBytes, bytes)
-}
-
 const onFetch = workaround(fetch, (request, call) => {
   const { client, services, handle } = call
   const { kafkajs } = services
   const isOfConsumer = request.replicaId === CONSUMER && request.sessionEpoch === WITHOUT_SESSION
   if (client.isForwarded || !isOfConsumer || !isInCluster(client.broker)) return handle(request)
-  client.fetchedMs = client.connection.receivedMs
+  kafkajs.noteFetch(client, request)
   if (kafkajs.departure?.endsFetches) {
     client.connection.endResponses()
     return {}
@@ -111,35 +101,37 @@ const onListOffsets = workaround(listOffsets, async (request, { client, services
   return response
 })
 
-const onMetadata = workaround(metadata, (request, call) => {
-  const { stopping, departure, staleProducers } = call.services.kafkajs
-  if (staleProducers.mustFailOnce(call.client)) return andThen(call.handle(request), withFailedTopics)
-  staleProducers.noteRefresh(call.client)
-  if (stopping.isEmpty && departure === null) return call.handle(request)
-  return andThen(call.handle(request), response => withStoppingBrokers(response, call))
+const onDeleteRecords = workaround(deleteRecords, async (request, { client, handle }) => {
+  const response = await handle(request)
+  if (client.needsForwarding) await completeDeleteRecords(client, request, response)
+  return response
 })
 
-/** kafkajs does not retry this error, so the sends that wait for the metadata reject. */
-function withFailedTopics(response: ResponseDraft<typeof metadata>): ResponseDraft<typeof metadata> {
-  const topics = response.topics?.map(each => ({ ...each, errorCode: ErrorCode.BROKER_NOT_AVAILABLE, partitions: [] }))
-  return { ...response, topics: topics ?? [] }
-}
+const onMetadata = workaround(metadata, (request, call) => {
+  const { client, services, handle } = call
+  const { gateways, staleProducers } = services.kafkajs
+  if (!isInCluster(client.broker)) return handle(request)
+  staleProducers.noteRefresh(client)
+  return andThen(handle(request), async truth => {
+    const response = withStoppingBrokers(await gateways.responseFor(client, request, truth), call)
+    if (!client.hasMixedUpSeed) return response
+    client.hasMixedUpSeed = false
+    return withReplacedBroker(response, services.nodeId)
+  })
+})
 
-/** kafkajs disconnects from a broker that is not listed, and loses the parts of sends that were about to go there. So a
- *  producer still sees a stopping broker. A consumer must not: it sleeps for 5 s for a broker without its partitions. Nor
- *  must a transactional producer: it asks any listed broker for its coordinator, and waits longer after each refused
- *  connection. Its parts wait while it refreshes (`DepartingProducers.mustRefreshOnce`), unless they are being compressed. */
+/** kafkajs disconnects from a broker that is not listed. A producer that a broker of the previous release has told the
+ *  true leaders would lose the parts of sends that were about to go there. */
 function withStoppingBrokers(
   response: ResponseDraft<typeof metadata>,
   { client, context, services }: Call<typeof metadata>
 ): ResponseDraft<typeof metadata> {
-  if (client.wroteMs === NEVER || (client.transactionalId !== null && client.compressedBytes === 0)) return response
-  const { stopping, departure } = services.kafkajs
+  if (client.use !== 'producer') return response
   const { brokers = [] } = response
-  const missing = [...stopping.ids, ...(departure ? [services.nodeId] : [])]
-    .filter(id => !brokers.some(each => each.nodeId === id))
+  const missing = services.kafkajs.stopping.ids
+    .filter(id => !isGateway(client.broker, id) && !brokers.some(each => each.nodeId === id))
     .flatMap(id => registeredEndpoint(id, context, services) ?? [])
   return { ...response, brokers: [...brokers, ...missing] }
 }
 
-export const FOR_RECORDS = [onProduce, onFetch, onListOffsets, onMetadata]
+export const FOR_RECORDS = [onProduce, onFetch, onListOffsets, onDeleteRecords, onMetadata]

@@ -74,7 +74,8 @@ function append(topic: TopicRequest, sent: PartitionRequest, pending: Pending): 
   const byId = context.apiVersion >= TOPIC_IDS_SINCE
   const located = services.partitions.locate(byId ? null : topic.name, byId ? topic.topicId : null, index)
   const response = emptyResponse(index)
-  if (pending.forwarding?.keep(response, located.topic, sent)) return fail(response, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  if (pending.forwarding?.keep(response, located.topic, sent, located.partition !== null))
+    return fail(response, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   if (located.errorCode === ErrorCode.NONE || located.errorCode === ErrorCode.KAFKA_STORAGE_ERROR) {
     services.measures.topic(located.topic).produceRequests++
   }

@@ -52,7 +52,6 @@ export interface Situation {
   readonly readers: readonly Reader[]
   readonly resumptions: Resumptions
   readonly keepsOrder: boolean
-  readonly hasOneBroker: boolean
 }
 
 const EXPIRED = 'expired; see --keep-expired'
@@ -138,7 +137,7 @@ function* ofSettings({ recovered: { settings, wasCompacted }, presentSettings }:
     )
 }
 
-function* ofProducers({ recovered, present, hasOneBroker }: Situation): Generator<Effect> {
+function* ofProducers({ recovered, present }: Situation): Generator<Effect> {
   if (present.length === 0 || recovered.isOfPresent) return
   yield effect('repeated', null, 'sends that were stored but not acknowledged at the deletion, and were retried')
   const { length } = recovered.partitions
@@ -146,16 +145,6 @@ function* ofProducers({ recovered, present, hasOneBroker }: Situation): Generato
   const change = `the topic goes from ${present.length} to ${plural(length, 'partition')}`
   const clients = 'for other partitioners, for acks=0, and for the waiting sends of clients other than kafkajs'
   yield effect('reordered', null, `${change}; keys are divided as by kafkajs and Java, and can be misplaced ${clients}`)
-  if (hasOneBroker) return
-  const stock = 'stop the producers that use stock kafkajs'
-  if (present.length > 1)
-    yield effect('reordered', null, `${stock}: they use the former partitions for up to 5 minutes`)
-  else
-    yield effect(
-      'missing',
-      null,
-      `${stock} with another partitioner or with sendBatch(): they can drop a part of a send`
-    )
 }
 
 function* ofGroupAfterDeletion(situation: Situation, reader: Reader): Generator<Effect> {

@@ -32,8 +32,7 @@ export async function forecast(remote: Remote, planned: Planned): Promise<Effect
   const resumptions = await resumptionsOf(remote, name, readers, { starts, sinceMs })
   const mayLackKeys = compacts(recovered.settings) && !compacts(presentSettings)
   const keyless = mayLackKeys ? await rangesWithoutKeys(remote, name, present) : []
-  const hasOneBroker = (await remote.metadata([])).brokers.length === 1
-  return effectsOf({ recovered, present, presentSettings, keyless, readers, resumptions, keepsOrder, hasOneBroker })
+  return effectsOf({ recovered, present, presentSettings, keyless, readers, resumptions, keepsOrder })
 }
 
 export function unfinishedNote(name: string): string {

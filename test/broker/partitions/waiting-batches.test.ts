@@ -45,7 +45,13 @@ test('waiting batches', async t => {
     const context = { apiVersion: 9, connectionId: connectionId++, connection, signal: abort.signal } as RequestContext
     async function send(batches: Buffer | Buffer[], { acks = 1, timeoutMs = TIMEOUT_MS } = {}) {
       const partitionData = [batches].flat().map(records => ({ index: 0, records, copies: [] }))
-      const request = { transactionalId: 'id', acks, timeoutMs, topicData: [{ name, topicId: '', partitionData }] }
+      const request = {
+        transactionalId: 'id',
+        acks,
+        timeoutMs,
+        topicData: [{ name, topicId: '', partitionData }],
+        stamps: []
+      }
       const response = (await onProduce.handle(request, context, services)) as ResponseOf<typeof produce> | null
       return response?.responses[0]?.partitionResponses.at(-1)?.errorCode
     }

@@ -51,7 +51,7 @@ export function servicesOf(parts: Pick<Services, 'config' | 'logger' | 'clock'>)
     audit: new AuditLog(parts.logger, parts.clock),
     measures: new Measures(),
     quotas: { hasClientQuotas: false },
-    health: { isolation: 'none' }
+    health: { isIsolated: false }
   } as {
     -readonly [K in keyof Services]: Services[K]
   }

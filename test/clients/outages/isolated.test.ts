@@ -18,7 +18,7 @@ test('requests for metadata and for a coordinator leave an isolated bootstrap br
     remote.toCoordinator('billing', describeGroups, { groups: ['billing'] }, ({ groups }) => groups[0]!.errorCode)
   await describe(await connect())
   cluster.partition([1], [2, 3])
-  await until(() => broker?.services.health.isolation !== 'none', 'the isolation')
+  await until(() => broker?.services.health.isIsolated, 'the isolation')
 
   const first = await connect()
   const responses = await Promise.all([first.metadata(null), first.metadata([])])

@@ -22,8 +22,8 @@ test('a broker is isolated while the others are silent, but not when their proce
     const after = async (act: 'pause' | 'resume' | 'kill') => {
       for (const each of followers) each[act]()
       await world.run(3000)
-      return controller.services?.health.isolation
+      return controller.services?.health.isIsolated
     }
-    t.strictSame([await after('pause'), await after('resume'), await after('kill')], ['short', 'none', 'none'])
+    t.strictSame([await after('pause'), await after('resume'), await after('kill')], [true, false, false])
   })
 })

@@ -5,7 +5,6 @@ import { forwardFor, forwardStamp, type Stamp } from '../../../../protocol/clust
 import { ignoreFailure, isFailure, MoldauError } from '../../../../protocol/failure.ts'
 import { completed } from '../../../../protocol/frame.ts'
 import { produce } from '../../../../protocol/messages/produce.ts'
-import { NO_PRODUCER_ID } from '../../../../protocol/records/batch.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../../../protocol/schema.ts'
 import type { BrokerId } from '../../../../protocol/types.ts'
 import { addressOfBroker } from '../../../controller/links.ts'
@@ -17,25 +16,26 @@ import { FORWARDER_CLIENT_ID } from '../../../net/roles.ts'
 import { isExpired } from './order-rules.ts'
 import { Rejoins } from './rejoins.ts'
 import type { Stamps } from './stamps.ts'
-import { isInCluster, knowsKafkajs, type Surroundings } from './surroundings.ts'
+import { isGateway, knowsKafkajs, type Surroundings } from './surroundings.ts'
 import { versionOf } from './versions.ts'
 
 export const NEVER = Number.NEGATIVE_INFINITY
 /** Above the time that a coordinator waits for a commit. */
-const RESPONSE_MS = 7000
+export const RESPONSE_MS = 7000
 /** A former leader that is running names its copy of a batch, which prevents a duplicate (../forwarding/copies.ts). */
 const FORMER_LEADER_MS = 500
-const TOLD_THROTTLE_MS = 500
-/** Well below the 30 s after which kafkajs gives up a request. */
-const UNREAD_MS_MAX = 15_000
-/** A slow rate of gzip, in its output. */
-const COMPRESSED_BYTES_PER_MS = 1000
 
 export interface KafkajsContext extends RequestContext {
   /** Set if kafkajs has sent the request. */
   kafkajs?: Client | undefined
   /** Set if another broker has forwarded the request with a stamp. */
   stamp?: Stamp | undefined
+}
+
+/** The producers, consumers and admins of one `Kafka` object share a name, and so may several processes. */
+export interface ClientName {
+  readonly clientHost: string
+  readonly clientId: string
 }
 
 interface AskOptions {
@@ -56,26 +56,27 @@ export class Client {
   readonly rejoins = new Rejoins()
   /** Whether the member takes this broker for its coordinator. */
   isCoordinatedHere = false
-  producerId = NO_PRODUCER_ID
-  /** Set by a write, and also by a look for the coordinator. */
-  transactionalId: string | null = null
-  /** The size of the producer's largest compressed request; 0 if it does not compress. */
-  compressedBytes = 0
-  /** False for a producer with acks=0, which nothing can make pause or refresh. */
+  /** What the connection belongs to. A reader is a consumer or an admin. Only a producer's is final. */
+  use: 'unknown' | 'producer' | 'reader' = 'unknown'
+  /** The latest Metadata response on the connection. */
+  view: { readonly topics: ReadonlySet<string>; readonly hasGateway: boolean } | null = null
+  firstFetch: { readonly topics: readonly string[]; readonly atMs: number } | null = null
+  /** See gateway/choice.ts. */
+  gatewayRank: number | null = null
+  /** The group whose offsets the producer has last added to a transaction. */
+  transactionGroupId: string | null = null
+  /** See gateway/mixed-up-seed.ts. */
+  hasMixedUpSeed = false
+  /** False for a producer with acks=0. */
   awaitsResponses = true
-  /** Monotonic times of the latest use as a producer, for Fetch, and as a member. */
-  wroteMs = NEVER
+  /** Monotonic times of the latest use for Fetch, and as a member. */
   fetchedMs = NEVER
   heardMs = NEVER
   joinedMs = NEVER
   /** The latest time at which a batch had to go to another broker. */
   forwardedMs = NEVER
-  /** True if a graceful shutdown has closed the connection. The sends of its producer are still in progress then. */
-  isEndedByStop = false
   /** On the connection of a forwarder: the stamp for its next request. */
   nextStamp: Stamp | undefined
-  /** Until then, the client keeps its requests to itself. */
-  throttledUntilMs = NEVER
   /** Since when each Fetch has had a partition whose leader could not be reached. */
   unreadSinceMs: number | null = null
   readonly #links = new Map<BrokerId, PeerLink>()
@@ -103,22 +104,23 @@ export class Client {
 
   /** True if nobody waits for the responses any more. */
   get hasLeft(): boolean {
-    return this.connection.isClosing && !this.isEndedByStop
+    return this.connection.isClosing
   }
 
   get clientId(): string {
     return this.connection.clientId ?? ''
   }
 
-  /** How long the producer may take to compress a request. */
-  get compressionMs(): number {
-    return this.compressedBytes / COMPRESSED_BYTES_PER_MS
+  get name(): ClientName {
+    return { clientHost: this.connection.remoteAddress, clientId: this.clientId }
   }
 
   /** Apache Kafka would apply this broker's ACLs instead of the client's. */
   canReach(brokerId: BrokerId): boolean {
-    const { nodeId, authorizer } = this.broker
+    const { nodeId, authorizer, health } = this.broker
     if (this.#isClosed || brokerId < 0) return false
+    // The error makes the client ask for its metadata, which names another gateway.
+    if (health.ownDegradation?.cause === 'unreachable' && health.ownDegradation.peers.includes(brokerId)) return false
     return brokerId === nodeId || knowsKafkajs(this.broker, brokerId) || !authorizer.isEnabled
   }
 
@@ -128,8 +130,9 @@ export class Client {
   }
 
   /** Throws for an expired stamp. That closes the connection, so that no later request on it overtakes this one. */
-  takeStamp(): Stamp | undefined {
-    const stamp = this.nextStamp
+  takeStamp(request: { readonly stamps?: readonly Stamp[] }): Stamp | undefined {
+    if (!this.isForwarded) return undefined
+    const stamp = request.stamps?.[0] ?? this.nextStamp
     this.nextStamp = undefined
     if (stamp === undefined || !isExpired(stamp, this.broker.clock.monotonicMs())) return stamp
     throw new MoldauError('ERR_CLOSED', `a request that broker ${stamp.brokerId} has forwarded arrived too late`)
@@ -148,10 +151,11 @@ export class Client {
     try {
       if (role.leader !== this.broker.nodeId) {
         const link = this.#linkTo(role.leader)
-        if (stamp) link.send(forwardStamp, 0, { stamps: [stamp] }, timeoutMs).catch(ignoreFailure)
-        const sent = link.send(api, version, request, timeoutMs)
+        const isStampInside = stamp !== undefined && api.key === produce.key && isGateway(this.broker, role.leader)
+        if (stamp && !isStampInside) link.send(forwardStamp, 0, { stamps: [stamp] }, timeoutMs).catch(ignoreFailure)
+        const sent = link.send(api, version, isStampInside ? { ...request, stamps: [stamp] } : request, timeoutMs)
         const result = await whileLeader(this.broker, role, sent, FORMER_LEADER_MS)
-        if (result === null) this.closeLink(role.leader)
+        if (result === null && this.#links.get(role.leader) === link) this.closeLink(role.leader)
         return result
       }
       const context = { ...this.#context(api, version), stamp }
@@ -166,15 +170,6 @@ export class Client {
     }
   }
 
-  /** A throttled producer holds back one part of a send while the others leave, and would lose it at a stop. So that
-   *  part waits in the muted connection instead. */
-  readonly shortenThrottle = (throttleMs: number): number => {
-    if (this.wroteMs === NEVER || !isInCluster(this.broker)) return throttleMs
-    const toldMs = Math.max(Math.min(throttleMs, TOLD_THROTTLE_MS), throttleMs - UNREAD_MS_MAX)
-    this.throttledUntilMs = Math.max(this.throttledUntilMs, this.broker.clock.monotonicMs() + toldMs)
-    return toldMs
-  }
-
   /** Begins `work` when the call before it has ended, if that was for the same member. */
   inTurn<T>(memberId: string, work: () => Promise<T>): Promise<T> {
     const last = this.#lastInTurn
@@ -187,6 +182,10 @@ export class Client {
   closeUnusedLinks(): void {
     if (this.#requestCount > 0 || !this.connection.signal.aborted) return
     for (const brokerId of this.#links.keys()) this.closeLink(brokerId)
+  }
+
+  closeUnreachableLinks(): void {
+    for (const brokerId of this.#links.keys()) if (!this.canReach(brokerId)) this.closeLink(brokerId)
   }
 
   closeLink(brokerId: BrokerId): void {

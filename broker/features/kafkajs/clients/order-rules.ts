@@ -17,7 +17,7 @@ export interface Writers {
   readonly formerLeader: FormerLeader | null
   /** The latest write that each broker, including the leader, has received from a client. */
   readonly lastWrites: Map<BrokerId, number>
-  /** When the newest connection was opened on which a client has written directly to the leader. */
+  /** When the newest connection was opened on which a client, or a gateway for it, has written. */
   newestConnectionMs: number
   /** The same among the connections of kafkajs. */
   newestKafkajsMs: number
@@ -62,9 +62,6 @@ export function isExpired({ checkedMs }: Stamp, nowMs: number): boolean {
   return checkedMs > nowMs || nowMs - checkedMs > PATIENCE_MS
 }
 
-/** 'overtaken' is final. After 'check-again', the forwarder sends the batch again if its client still waits. */
-export type Admission = 'append' | 'check-again' | 'overtaken'
-
 export interface Sender {
   /** The client id and the producer id. */
   readonly producer: string
@@ -72,18 +69,17 @@ export interface Sender {
   readonly connectedMs: number
 }
 
-export function admissionOf(writers: Writers, stamp: Stamp, sender: Sender, nowMs: number): Admission {
+export function isOvertaken(writers: Writers, stamp: Stamp, sender: Sender, nowMs: number): boolean {
   const ageMs = nowMs - stamp.sentMs
   // Any other client may have acted on the outcome of such a write.
   const hasOutcome = stamp.isAcknowledged || ageMs >= KAFKAJS.requestTimeoutMs
-  if (hasOutcome && [...writers.lastWrites].some(([id, atMs]) => isLater(id, atMs, stamp))) return 'overtaken'
-  if ((hasOutcome || ageMs >= stamp.patienceMs) && mayHaveMovedOn(writers, stamp, sender)) return 'overtaken'
-  return writers.newestConnectionMs > stamp.checkedMs ? 'check-again' : 'append'
+  if (hasOutcome && [...writers.lastWrites].some(([id, atMs]) => isLater(id, atMs, stamp))) return true
+  return (hasOutcome || ageMs >= stamp.patienceMs) && mayHaveMovedOn(writers, stamp, sender)
 }
 
 /** A restarted application writes on a new connection. A producer that has given up a request keeps its name, and begins
- *  to write through another broker. Other libraries open connections at every election, and a refusal can make a waiting
- *  kafkajs drop records. So they count only against a producer that does not wait.
+ *  to write through another broker. Other libraries open connections at every election, and a refusal makes a waiting
+ *  kafkajs repeat its whole send. So they count only against a producer that does not wait.
  *
  *  After a stall from 100 to 500, a request on a connection that was accepted at 510 may have been sent at 100. Neither
  *  that connection nor an older one is its successor's. */

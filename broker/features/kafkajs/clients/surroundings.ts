@@ -3,12 +3,13 @@
 import type { Api, RequestOf, ResponseDraft } from '../../../../protocol/schema.ts'
 import type { BrokerId, LeaderEpoch, TopicPartition } from '../../../../protocol/types.ts'
 import type { MetadataCache } from '../../../../replication/metadata/metadata-cache.ts'
-import { hasMark, KNOWS_KAFKAJS } from '../../../../replication/metadata/programs.ts'
+import { hasMark, IS_GATEWAY, KNOWS_KAFKAJS } from '../../../../replication/metadata/programs.ts'
 import type { SyncSpeed } from '../../../../storage/files/sync-speed.ts'
 import type { BrokerConfig } from '../../../config/config.ts'
 import type { Controller } from '../../../controller/controller.ts'
 import type { GroupCoordinator } from '../../../groups/coordinator.ts'
 import type { Health } from '../../../health/health.ts'
+import type { Connection } from '../../../net/connection.ts'
 import type { Network } from '../../../net/network.ts'
 import type { RequestContext } from '../../../net/request-context.ts'
 import type { Quotas } from '../../../quotas/quotas.ts'
@@ -28,7 +29,6 @@ export interface Surroundings {
   readonly config: BrokerConfig
   readonly clock: Clock
   readonly logger: Logger
-  readonly hostGateway: string | null
   /** Connects to the inter-broker listeners. */
   readonly network: Network
   readonly syncSpeed: SyncSpeed
@@ -37,8 +37,9 @@ export interface Surroundings {
   readonly quotas: Quotas
   readonly controller: Controller
   readonly groups: GroupCoordinator
-  readonly health: Pick<Health, 'isolation' | 'onIsolation' | 'links' | 'onVerdict' | 'ownDegradation'>
+  readonly health: Pick<Health, 'isIsolated' | 'onIsolation' | 'links' | 'onVerdict' | 'ownDegradation' | 'degraded'>
   readonly stalls: Stalls
+  connections(): Iterable<Connection>
   /** Calls this broker's handler of an API. */
   handle(api: Api, request: RequestOf<Api>, context: RequestContext): Answer<Api>
 }
@@ -66,5 +67,12 @@ export function knowsKafkajs({ metadata }: Surroundings, brokerId: BrokerId): bo
   return broker !== undefined && hasMark(broker, KNOWS_KAFKAJS)
 }
 
+export function isGateway({ metadata }: Surroundings, brokerId: BrokerId): boolean {
+  const broker = metadata.image.brokers.get(brokerId)
+  return broker !== undefined && hasMark(broker, IS_GATEWAY)
+}
+
 /** The pause before a request is tried again, while the brokers learn of a new leader. */
 export const RETRY_MS = 15
+/** For how long a leader that cannot be reached is hidden from a consumer or an admin. */
+export const UNREACHED_MS = 2000

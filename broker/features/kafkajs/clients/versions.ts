@@ -6,6 +6,7 @@ import { addOffsetsToTxn } from '../../../../protocol/messages/add-offsets-to-tx
 import { addPartitionsToTxn } from '../../../../protocol/messages/add-partitions-to-txn.ts'
 import { apiVersions } from '../../../../protocol/messages/api-versions.ts'
 import { consumerGroupHeartbeat } from '../../../../protocol/messages/consumer-group-heartbeat.ts'
+import { deleteRecords } from '../../../../protocol/messages/delete-records.ts'
 import { endTxn } from '../../../../protocol/messages/end-txn.ts'
 import { fetch } from '../../../../protocol/messages/fetch.ts'
 import { findCoordinator } from '../../../../protocol/messages/find-coordinator.ts'
@@ -18,17 +19,18 @@ import { metadata } from '../../../../protocol/messages/metadata.ts'
 import { offsetCommit } from '../../../../protocol/messages/offset-commit.ts'
 import { offsetFetch } from '../../../../protocol/messages/offset-fetch.ts'
 import { produce } from '../../../../protocol/messages/produce.ts'
+import { saslAuthenticate } from '../../../../protocol/messages/sasl-authenticate.ts'
+import { saslHandshake } from '../../../../protocol/messages/sasl-handshake.ts'
 import { syncGroup } from '../../../../protocol/messages/sync-group.ts'
 import { txnOffsetCommit } from '../../../../protocol/messages/txn-offset-commit.ts'
 import { BATCH_HEADER_BYTES, NO_PRODUCER_ID, producerEpoch, producerId } from '../../../../protocol/records/batch.ts'
 import type { Api, RequestOf } from '../../../../protocol/schema.ts'
 
-export const PRODUCE_VERSION = 7
-/** The first version with tagged fields. Brokers forward batches without a producer id in it. */
-export const PRODUCE_WITH_COPIES = 9
+/** The first version with tagged fields, for copies and stamps. */
+export const FORWARDED_PRODUCE_VERSION = 9
 
 const VERSIONS: ReadonlyMap<number, number> = new Map([
-  [produce.key, PRODUCE_VERSION],
+  [produce.key, 7],
   [fetch.key, 11],
   [listOffsets.key, 3],
   [metadata.key, 6],
@@ -40,6 +42,7 @@ const VERSIONS: ReadonlyMap<number, number> = new Map([
   [leaveGroup.key, 3],
   [syncGroup.key, 3],
   [apiVersions.key, 2],
+  [deleteRecords.key, 1],
   [initProducerId.key, 1],
   [addPartitionsToTxn.key, 1],
   [addOffsetsToTxn.key, 1],
@@ -58,6 +61,26 @@ export function isOfMember({ apiKey }: RequestHeader): boolean {
   return OF_MEMBERS.has(apiKey)
 }
 
+const OF_PRODUCERS: ReadonlySet<number> = new Set(
+  [produce, initProducerId, addPartitionsToTxn, addOffsetsToTxn, endTxn, txnOffsetCommit].map(api => api.key)
+)
+
+/** Each producer, consumer and admin of kafkajs has connections of its own. */
+export function useOf({ apiKey }: RequestHeader): 'producer' | 'reader' | 'unknown' {
+  if (OF_PRODUCERS.has(apiKey)) return 'producer'
+  return OF_MEMBERS.has(apiKey) || apiKey === deleteRecords.key ? 'reader' : 'unknown'
+}
+
+export function isOfAdmin({ apiKey }: RequestHeader): boolean {
+  return !VERSIONS.has(apiKey) && apiKey !== saslHandshake.key && apiKey !== saslAuthenticate.key
+}
+
+/** Whether a request that kafkajs would not send needs a leader, and may come from a library that sends its Metadata. */
+export function isOfOlderLibrary({ apiKey, apiVersion }: RequestHeader): boolean {
+  const needsLeader = apiKey === produce.key || apiKey === fetch.key || apiKey === listOffsets.key
+  return needsLeader && apiVersion <= VERSIONS.get(apiKey)!
+}
+
 /** The version that kafkajs sends, or the lowest one of an API that the table lacks. */
 export function versionOf(api: Api): number {
   return VERSIONS.get(api.key) ?? api.versions[0]
@@ -68,7 +91,7 @@ export function senderOf(
   request: RequestOf<Api>,
   isForwarded: boolean
 ): 'kafkajs' | 'other' | 'unknown' {
-  if (isForwarded && apiKey === produce.key && apiVersion === PRODUCE_WITH_COPIES) return 'kafkajs'
+  if (isForwarded && apiKey === produce.key && apiVersion === FORWARDED_PRODUCE_VERSION) return 'kafkajs'
   const version = VERSIONS.get(apiKey)
   if (version === undefined) return 'unknown'
   if (version !== apiVersion) return 'other'
@@ -78,7 +101,7 @@ export function senderOf(
 }
 
 /** Not validated yet, but long enough for its header. */
-export function firstBatchOf({ topicData }: RequestOf<typeof produce>): Buffer | null {
+function firstBatchOf({ topicData }: RequestOf<typeof produce>): Buffer | null {
   const records = topicData[0]?.partitionData[0]?.records
   return records && records.length >= BATCH_HEADER_BYTES ? records : null
 }

@@ -78,7 +78,7 @@ export async function askCoordinator<A extends Api>(
   handle: Handle<A>
 ): Promise<ResponseDraft<A>> {
   const { clock, nodeId } = client.broker
-  const sentMs = client.stamps.sentMs(client.connection.receivedMs)
+  const sentMs = client.stamps.sentMs(client.connection)
   let response = await handle(request)
   const untilMs = clock.monotonicMs() + MOVE_MS
   for (let attempt = 0; errorsOf(response).some(code => MOVING.has(code)); attempt++) {

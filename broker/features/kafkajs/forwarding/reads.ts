@@ -1,23 +1,20 @@
 // Reads from the leader for a kafkajs consumer that asks the wrong broker. NOT_LEADER_OR_FOLLOWER would make it drop
 // the whole response and join its group again. A follower that is in sync serves the consumer by itself
-// (fetch/nearest-replica.ts), so this is needed after a reassignment and around a restart.
+// (fetch/nearest-replica.ts), so this is needed at a gateway without a replica, after a reassignment and around a restart.
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { groupedBy } from '../../../../protocol/grouped.ts'
 import { fetch } from '../../../../protocol/messages/fetch.ts'
-import { listOffsets } from '../../../../protocol/messages/list-offsets.ts'
-import type { RequestOf, ResponseDraft, ResponseOf } from '../../../../protocol/schema.ts'
-import type { TopicPartition } from '../../../../protocol/types.ts'
+import type { RequestOf, ResponseDraft } from '../../../../protocol/schema.ts'
 import { pause } from '../../../../storage/files/pause.ts'
 import { type Role, roleOf } from '../../../coordination/while-leader.ts'
 import type { ResponseMemory } from '../../../net/memory/responses.ts'
 import { CONSUMER } from '../../../partitions/local-replica.ts'
 import { recordBytesOf } from '../../../quotas/metered-request.ts'
 import type { Client } from '../clients/client.ts'
-import { RETRY_MS } from '../clients/surroundings.ts'
+import { UNREACHED_MS } from '../clients/surroundings.ts'
 
 type Fetch = RequestOf<typeof fetch>
 type Fetched = ResponseDraft<typeof fetch>
-type Listed = ResponseOf<typeof listOffsets>['topics'][number]['partitions'][number]
 
 /** A partition of a Fetch that another broker leads. */
 interface Moved extends Role {
@@ -29,10 +26,6 @@ interface Moved extends Role {
 
 /** A fetch cannot wait at several brokers at once. So one without records is answered after this time. */
 const POLL_MS = 50
-/** For how long a leader that cannot be reached is hidden from the consumer. */
-const UNREACHED_MS = 2000
-/** The second code is that of a new leader whose high watermark is still behind (KIP-207). */
-const MOVING: readonly unknown[] = [ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.LEADER_NOT_AVAILABLE]
 
 const hasMoved = ({ errorCode }: Moved['result']): boolean => errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER
 
@@ -104,45 +97,4 @@ async function fetchFromLeader(
     const results = new Map(partitions.map(each => [each.partitionIndex, each]))
     for (const { asked, result } of byTopic.get(topic) ?? []) Object.assign(result, results.get(asked.partition))
   }
-}
-
-/** Fills in the partitions of a ListOffsets whose leader has moved. */
-export async function completeListOffsets(
-  client: Client,
-  request: RequestOf<typeof listOffsets>,
-  response: ResponseDraft<typeof listOffsets>
-): Promise<void> {
-  const lookups = (response.topics ?? []).flatMap(({ name: topic = '', partitions = [] }) => {
-    const moved = partitions.filter(each => MOVING.includes(each.errorCode))
-    const asked = moved.length === 0 ? [] : (request.topics.find(each => each.name === topic)?.partitions ?? [])
-    const timestamps = new Map(asked.map(each => [each.partitionIndex, each.timestamp]))
-    return moved.map(async result => {
-      const partition = result.partitionIndex ?? 0
-      const timestamp = timestamps.get(partition)
-      if (timestamp === undefined) return
-      Object.assign(result, await offsetAtLeader(client, { topic, partition }, timestamp, request.isolationLevel))
-    })
-  })
-  await Promise.all(lookups)
-}
-
-/** Resolves with null if no leader answers in time. */
-export async function offsetAtLeader(
-  client: Client,
-  { topic, partition }: TopicPartition,
-  timestamp: number,
-  isolationLevel: number
-): Promise<Listed | null> {
-  const { clock } = client.broker
-  const untilMs = clock.monotonicMs() + UNREACHED_MS
-  const topics = [{ name: topic, partitions: [{ partitionIndex: partition, timestamp }] }]
-  while (clock.monotonicMs() < untilMs) {
-    const role = roleOf(client.broker, topic, partition)
-    if (!client.canReach(role.leader)) break
-    const response = await client.ask(role, listOffsets, { replicaId: CONSUMER, isolationLevel, topics })
-    const listed = response?.topics[0]?.partitions[0]
-    if (listed && !MOVING.includes(listed.errorCode)) return listed
-    await pause(clock, RETRY_MS)
-  }
-  return null
 }

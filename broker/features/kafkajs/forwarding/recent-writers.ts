@@ -6,8 +6,8 @@ import type { MetadataDelta } from '../../../../replication/metadata/delta.ts'
 import type { Partition } from '../../../partitions/partition/partition.ts'
 import { type KafkajsContext, NEVER } from '../clients/client.ts'
 import {
-  admissionOf,
   type FormerLeader,
+  isOvertaken,
   newWriters,
   noteFirstWrite,
   type Sender,
@@ -48,8 +48,7 @@ export class RecentWriters {
     const { kafkajs: client, stamp, connectedMs = 0 } = context
     const writers = this.#writersOf(entry)
     const atMs = this.#broker.clock.monotonicMs()
-    const admission = stamp ? admissionOf(writers, stamp, this.#senderOf(context, records), atMs) : 'append'
-    if (admission !== 'append') return admission === 'overtaken' ? OVERTAKEN : ErrorCode.NOT_LEADER_OR_FOLLOWER
+    if (stamp && isOvertaken(writers, stamp, this.#senderOf(context, records), atMs)) return OVERTAKEN
     const brokerId = stamp?.brokerId ?? this.#broker.nodeId
     writers.lastWrites.set(brokerId, atMs)
     if (!client?.isForwarded) writers.newestConnectionMs = Math.max(writers.newestConnectionMs, connectedMs)

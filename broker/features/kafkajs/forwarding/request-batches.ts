@@ -1,4 +1,4 @@
-// Holds the batches of one Produce request of kafkajs, and passes those that fail because a leader moves to writes.ts.
+// Holds the batches of one Produce request of kafkajs, and passes those that another broker has to append to writes.ts.
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import type { LeaderEpoch, Offset } from '../../../../protocol/types.ts'
 import { type AppendValid, appendNow } from '../../../partitions/client-appends.ts'
@@ -14,15 +14,19 @@ import type { Client, KafkajsContext } from '../clients/client.ts'
 import { isInCluster } from '../clients/surroundings.ts'
 import { appendIdempotent } from '../failover/reused-sequences.ts'
 import { appendUnlessCopied } from './copies.ts'
-import { type ForwardedWrites, isPlain, type Write } from './writes.ts'
+import { isPlain, type Write } from './write-attempts.ts'
+import type { ForwardedWrites } from './writes.ts'
+
+const ACKS_ALL = -1
 
 export class RequestBatches implements Forwarding {
   readonly #writes: ForwardedWrites
   readonly #request: ProduceRequest
   readonly #context: KafkajsContext
   readonly #client: Client
-  readonly #timeoutMs: number
-  /** Copies of the batches that can still be forwarded. */
+  readonly #sentMs: number
+  readonly #deadlineMs: number
+  /** The batches that can still be forwarded. */
   #kept: Map<PartitionResponse, Write> | null = null
 
   /** Null unless kafkajs has sent the request. */
@@ -40,35 +44,40 @@ export class RequestBatches implements Forwarding {
     this.#request = request
     this.#context = context
     this.#client = context.kafkajs!
-    this.#timeoutMs = timeoutMs
+    this.#sentMs = this.#client.stamps.sentMs(this.#client.connection, context.arrivedMs)
+    this.#deadlineMs = this.#client.broker.clock.monotonicMs() + timeoutMs
   }
 
   get holdsBatches(): boolean {
     return this.#kept !== null && this.#kept.size > 0
   }
 
-  /** The forwarder has received the batch with acks=0, or has acknowledged it. Or a stopping broker has ended the
-   *  connection, and still stores its batches. */
+  /** A former leader has answered the batch, and passes it on. */
   get isLastAttempt(): boolean {
     const { stamp } = this.#context
-    return stamp?.patienceMs === 0 || stamp?.isAcknowledged === true || this.#client.isEndedByStop
+    return stamp?.patienceMs === 0 || stamp?.isAcknowledged === true
   }
 
-  keep(response: PartitionResponse, topic: string, { records, copies }: PartitionRequest): boolean {
+  keep(response: PartitionResponse, topic: string, { records, copies }: PartitionRequest, isLeader: boolean): boolean {
     const client = this.#client
     if (records === null || !isInCluster(client.broker)) return false
-    const write = {
-      topic,
-      partition: response.index,
-      request: this.#request,
-      records: Buffer.from(records),
-      copies,
-      sentMs: client.stamps.sentMs(this.#context.arrivedMs),
-      deadlineMs: client.broker.clock.monotonicMs() + this.#timeoutMs
-    }
+    const partition = response.index
+    const mustFollow = !client.isForwarded && this.#writes.hasEarlier(client, { topic, partition })
+    // The log changes the batch that it appends. With acks=all, a forwarder has the original, and gets every failure.
+    const needsCopy = isLeader && !mustFollow && !(client.isForwarded && this.#request.acks === ACKS_ALL)
     this.#kept ??= new Map()
-    this.#kept.set(response, write)
-    return !client.isForwarded && this.#writes.hasEarlier(client, write)
+    this.#kept.set(response, {
+      topic,
+      partition,
+      request: this.#request,
+      records: needsCopy ? Buffer.from(records) : records,
+      sentMs: this.#sentMs,
+      deadlineMs: this.#deadlineMs,
+      isAnswered: false,
+      isPlain: isPlain(records),
+      copies
+    })
+    return mustFollow
   }
 
   appendOf({ copies, records }: PartitionRequest): AppendValid {
@@ -79,7 +88,7 @@ export class RequestBatches implements Forwarding {
 
   noteUncommitted(response: PartitionResponse, leaderEpoch: LeaderEpoch, endOffset: Offset): void {
     const write = this.#kept?.get(response)
-    if (write === undefined || !isPlain(write.records)) return
+    if (write === undefined || !write.isPlain) return
     const { baseOffset, logAppendTimeMs, logStartOffset } = response
     write.copies = [...write.copies, { leaderEpoch, baseOffset, endOffset, logAppendTimeMs, logStartOffset }]
   }
@@ -95,7 +104,9 @@ export class RequestBatches implements Forwarding {
     const write = response.errorCode === ErrorCode.NONE ? undefined : this.#kept?.get(response)
     if (write === undefined) return null
     this.#kept?.delete(response)
-    if (this.#client.isForwarded) response.copies = [...write.copies]
-    return this.#writes.retry(this.#client, write, response.errorCode)
+    if (!this.#client.isForwarded) return this.#writes.forward(this.#client, write, response.errorCode)
+    // The broker that has sent the batch gets the refusal with the copies, and goes on with them.
+    response.copies = [...write.copies]
+    return null
   }
 }

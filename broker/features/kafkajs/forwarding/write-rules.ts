@@ -1,6 +1,5 @@
-// Which refused batches of kafkajs the broker tries again by itself, and for how long. After any error kafkajs refreshes
-// its metadata, and repeats a send only to the brokers that have not answered it. It drops a part whose partition has
-// moved to a broker that has answered, and doubles a part that has moved the other way.
+// Which refused batches of kafkajs the broker tries again by itself, and for how long. After an error of one partition,
+// kafkajs repeats the whole send, which doubles the records of the others.
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { GAP_MS } from '../failover/sequence-rules.ts'
 

@@ -1,17 +1,13 @@
-// What a stopping broker tells the others, for stopping-brokers.ts and stale-producers.ts. Their responses show whether
+// What a stopping broker tells the others, for stopping-brokers.ts. Their responses show whether
 // enough nodes stay to serve the clients.
 import { stopNotice } from '../../../../protocol/cluster/kafkajs-messages.ts'
 import { pause } from '../../../../storage/files/pause.ts'
-import type { Client } from '../clients/client.ts'
 import type { OtherBrokers } from '../clients/other-brokers.ts'
 import { knowsKafkajs, type Surroundings } from '../clients/surroundings.ts'
 import { NOTICE_INTERVAL_MS } from './timeline.ts'
 import type { Waits } from './waits.ts'
 
 export class Notices {
-  holdsResponses = false
-  isPortClosed = false
-  throttled: readonly Client[] = []
   readonly #broker: Surroundings
   readonly #others: OtherBrokers
   readonly #waits: Waits
@@ -27,12 +23,7 @@ export class Notices {
     const waits = this.#waits
     const sentMs = waits.nowMs
     const asked = this.#others.live
-    const responses = await this.#others.ask(stopNotice, {
-      brokerId: broker.nodeId,
-      holdsResponses: this.holdsResponses,
-      isPortClosed: this.isPortClosed || waits.isOver,
-      throttledProducers: this.throttled
-    })
+    const responses = await this.#others.ask(stopNotice, { brokerId: broker.nodeId, isPortClosed: waits.isOver })
     // A broker that has ended refuses the request at once. One that is only slow still takes clients.
     const isSlow = waits.nowMs - sentMs > NOTICE_INTERVAL_MS
     const staying = asked.filter((id, at) => !knowsKafkajs(broker, id) || !(responses[at]?.isStopping ?? !isSlow))

@@ -1,5 +1,6 @@
 // The other brokers that are sending their clients away (notices.ts). A notice is valid for a short time, so a broker
-// that dies during its stop holds nobody up.
+// that dies during its stop holds nobody up. The producers of a stopping broker of the previous release may write to
+// several brokers. It makes them pause by asking the others to hold back their responses.
 import type { stopNotice } from '../../../../protocol/cluster/kafkajs-messages.ts'
 import type { RequestOf } from '../../../../protocol/schema.ts'
 import type { BrokerId } from '../../../../protocol/types.ts'

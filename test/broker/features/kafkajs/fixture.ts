@@ -1,5 +1,6 @@
 // Three brokers in this process, with leaders that a test moves, for unchanged kafkajs and for requests in its versions.
 
+import assert from 'node:assert/strict'
 import type { Consumer, ConsumerRunConfig } from 'kafkajs'
 import type { Test } from 'tap'
 import type { Services } from '../../../../broker/handlers/base/services.ts'
@@ -67,6 +68,21 @@ export class Brokers {
 
   accepted(nodeId: number): Accepted[] {
     return [...this.services(nodeId).measures.connections] as Accepted[]
+  }
+
+  /** The brokers at which stock producers with this client id have written. */
+  gatewaysOf(clientId: string): number[] {
+    const running = this.cluster.nodes.filter(each => each.state !== 'down').map(each => each.nodeId)
+    return running.flatMap(nodeId => {
+      const direct = this.accepted(nodeId).filter(each => each.forwardedFor === null && each.clientId === clientId)
+      return direct.filter(each => each.hasReplicatedWrites).map(() => nodeId)
+    })
+  }
+
+  gatewayOf(clientId: string): number {
+    const gateways = this.gatewaysOf(clientId)
+    assert.equal(gateways.length, 1, `${clientId} writes to one broker`)
+    return gateways[0]!
   }
 
   get controller(): number {

@@ -7,10 +7,11 @@ import { addPartitionsToTxn } from '../../../../protocol/messages/add-partitions
 import { endTxn } from '../../../../protocol/messages/end-txn.ts'
 import { findCoordinator } from '../../../../protocol/messages/find-coordinator.ts'
 import { initProducerId } from '../../../../protocol/messages/init-producer-id.ts'
+import { metadata } from '../../../../protocol/messages/metadata.ts'
 import { produce } from '../../../../protocol/messages/produce.ts'
 import { buildBatch } from '../../../../protocol/records/builder.ts'
 import { eventually, until } from '../../../harness/waiting.ts'
-import { Brokers, write } from './fixture.ts'
+import { Brokers, SPREAD, write } from './fixture.ts'
 
 const PARTITIONS = [0, 1, 2]
 const BATCH_RECORDS = 2
@@ -119,11 +120,11 @@ class Producer {
 /** Makes a send at the moment at which broker 1 closes its side of the producer's connection. */
 function sendAcrossEnd(brokers: Brokers, producer: Producer): Promise<void> {
   const accepted = brokers.accepted(1).find(each => each.clientId === producer.name)!
-  const end = accepted.endAfterResponses.bind(accepted)
+  const drain = accepted.drain.bind(accepted)
   const { promise, resolve } = Promise.withResolvers<void>()
-  accepted.endAfterResponses = () => {
+  accepted.drain = () => {
     resolve(producer.send())
-    end()
+    return drain()
   }
   return promise
 }
@@ -168,4 +169,18 @@ test('a producer without an id gets the workarounds only if it writes the epoch 
   const refused = await write(await brokers.open(1), 'orders', 'other', { producerEpoch: -1 })
   t.strictSame(refused, [ErrorCode.NOT_LEADER_OR_FOLLOWER, -1])
   t.strictSame(await write(await brokers.open(1), 'orders', 'kafkajs', { producerEpoch: 0 }), [ErrorCode.NONE, 0])
+})
+
+test('a library that shares only the version of Metadata with kafkajs gets the true leaders at its retry', async t => {
+  const brokers = await Brokers.start(t)
+  await brokers.create('orders', SPREAD)
+  const seeds = await Promise.all([1, 2, 3].map(nodeId => brokers.open(nodeId)))
+  const leadersAt = async (seed: Connection) => {
+    const { topics } = await seed.send(metadata, 6, { topics: [{ name: 'orders' }] })
+    return topics[0]!.partitions.map(each => each.leaderId)
+  }
+  const [gateway] = await leadersAt(seeds[0]!)
+  for (const seed of seeds) t.strictSame(await leadersAt(seed), [gateway, gateway, gateway])
+  await write(await brokers.open(gateway!), 'orders', 'a', { version: 6 })
+  for (const seed of seeds) t.strictSame(await leadersAt(seed), [1, 2, 3])
 })

@@ -1,14 +1,17 @@
-// The pure decisions about forwarded writes.
+// The pure decisions about gateways and forwarded writes.
 import { test } from 'tap'
 import {
-  admissionOf,
   isExpired,
+  isOvertaken,
   newWriters,
   noteFirstWrite,
   type Writers
 } from '../../../../broker/features/kafkajs/clients/order-rules.ts'
 import { Outages } from '../../../../broker/features/kafkajs/clients/outages.ts'
+import { WriteQueue } from '../../../../broker/features/kafkajs/forwarding/write-queue.ts'
 import { retryLimitMs } from '../../../../broker/features/kafkajs/forwarding/write-rules.ts'
+import { rankingOf } from '../../../../broker/features/kafkajs/gateway/choice.ts'
+import { type LookupFacts, lookupActionOf } from '../../../../broker/features/kafkajs/gateway/lookup-rules.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 
 const STAMP = { brokerId: 1, sentMs: 100, checkedMs: 300, patienceMs: 2000, isAcknowledged: false }
@@ -18,12 +21,12 @@ const SHOP = { producer: 'shop', connectedMs: Number.NEGATIVE_INFINITY }
 function overtakenBy(others: Partial<Writers>, sender = SHOP): string[] {
   const writers = { ...newWriters(0), ...others }
   const admissions = {
-    recent: admissionOf(writers, STAMP, sender, 400),
-    old: admissionOf(writers, STAMP, sender, 2100),
-    'timed out': admissionOf(writers, STAMP, sender, 30_100),
-    acknowledged: admissionOf(writers, { ...STAMP, isAcknowledged: true }, sender, 400)
+    recent: isOvertaken(writers, STAMP, sender, 400),
+    old: isOvertaken(writers, STAMP, sender, 2100),
+    'timed out': isOvertaken(writers, STAMP, sender, 30_100),
+    acknowledged: isOvertaken(writers, { ...STAMP, isAcknowledged: true }, sender, 400)
   }
-  return Object.entries(admissions).flatMap(([name, admission]) => (admission === 'overtaken' ? name : []))
+  return Object.entries(admissions).flatMap(([name, isRefused]) => (isRefused ? name : []))
 }
 
 test('a forwarded write is refused if a possible successor has written since it was sent', async t => {
@@ -49,8 +52,7 @@ test('a forwarded write is refused if a possible successor has written since it 
   t.strictSame([crowded.firstWrites.length, overtakenBy(crowded)], [256, allButRecent], 'a forgotten producer counts')
 })
 
-test('the forwarder checks its client again after a new writer or a delay', async t => {
-  t.equal(admissionOf({ ...newWriters(0), newestConnectionMs: 350 }, STAMP, SHOP, 400), 'check-again')
+test('a stamp expires after 2 s, and with the process whose clock it has', async t => {
   t.strictSame(
     [299, 300, 2300, 2301].map(nowMs => isExpired(STAMP, nowMs)),
     [true, false, false, true]
@@ -62,8 +64,14 @@ test('a request that arrives soon after an outage may be as old as that', async 
   outages.add(1000, 5000)
   outages.add(6000, 6400)
   t.strictSame(
-    [900, 6500, 9000, 9001].map(arrivedMs => outages.sentMs(arrivedMs)),
+    [900, 6500, 9000, 9001].map(arrivedMs => outages.sentMs({}, arrivedMs, arrivedMs)),
     [900, 1000, 1000, 9001]
+  )
+  const connection = {}
+  t.strictSame(
+    [6500, 6600, 6700].map(arrivedMs => outages.sentMs(connection, arrivedMs, arrivedMs)),
+    [1000, 1000, 6700],
+    'unless its connection has caught up'
   )
 })
 
@@ -78,4 +86,59 @@ test('a write waits for more in-sync replicas only if one is running', async t =
     [true, false].map(hasSpareReplica => retryLimitMs({ ...batch, hasSpareReplica })),
     [2000, 0]
   )
+})
+
+test('several batches are in flight only to a leader that has accepted one', async t => {
+  const queue = new WriteQueue<string>()
+  const take = (epoch: number) => queue.take(epoch, batch => batch === 'alone')
+  for (const batch of ['a', 'b', 'c']) queue.add(batch)
+  t.strictSame([take(7), take(7)], [['a'], []])
+  queue.succeeded('a', 7)
+  t.strictSame(take(7), ['b', 'c'])
+  queue.add('d')
+  t.strictSame(take(8), [], 'a new leader waits for the results of the former one')
+  queue.failed('b', true)
+  t.strictSame(take(7), [], 'a retry waits for the later batches, which may be refused too')
+  queue.failed('c', true)
+  t.strictSame(take(8), ['b'])
+  queue.succeeded('b', 8)
+  for (const batch of ['alone', 'e']) queue.add(batch)
+  t.strictSame(take(8), ['c', 'd'])
+  for (const batch of ['c', 'd']) queue.succeeded(batch, 8)
+  t.strictSame([take(8), take(8)], [['alone'], []])
+})
+
+test('names spread evenly, and only those of an absent or impaired broker move', async t => {
+  const names = Array.from({ length: 3000 }, (_, at) => ({
+    clientHost: `10.0.${at >> 8}.${at & 255}`,
+    clientId: 'shop'
+  }))
+  const gatewaysAmong = (brokerIds: number[], impaired = 0) => {
+    const candidates = brokerIds.map(brokerId => ({ brokerId, isImpaired: brokerId === impaired }))
+    return names.map(name => rankingOf(name, candidates)[0])
+  }
+  const usual = gatewaysAmong([1, 2, 3])
+  const shares = [1, 2, 3].map(id => Math.round((10 * usual.filter(each => each === id).length) / names.length))
+  t.strictSame(shares, [3, 3, 3])
+  const without = gatewaysAmong([3, 1])
+  t.strictSame(new Set(usual.filter((each, at) => each !== without[at])), new Set([2]))
+  t.strictSame(gatewaysAmong([1, 2, 3], 2), without)
+  t.strictSame(new Set(gatewaysAmong([2], 2)), new Set([2]))
+})
+
+test("a look for the coordinator shows a reader only if it cannot be a producer's", async t => {
+  const nothing = { isOtherLibrary: false, hasStartingClient: false, commitsInTransaction: false, hasMembers: false }
+  const starting = { ...nothing, hasStartingClient: true }
+  const seed = { isFresh: false, hasGateway: true, hasRetries: true, here: starting, elsewhere: [nothing] }
+  const fresh = { ...seed, isFresh: true, hasGateway: false, here: nothing, elsewhere: [starting] }
+  const actionOf = (facts: LookupFacts, more: Partial<LookupFacts> = {}) => lookupActionOf({ ...facts, ...more })
+  const withMembers = [{ ...nothing, hasMembers: true }]
+  t.equal(actionOf(seed), 'answer-reader')
+  t.equal(actionOf(seed, { elsewhere: withMembers }), 'refresh-reader')
+  t.equal(actionOf(seed, { elsewhere: withMembers, hasRetries: false }), 'answer-reader')
+  t.equal(actionOf(seed, { elsewhere: [{ ...nothing, commitsInTransaction: true }] }), 'answer')
+  t.equal(actionOf(seed, { elsewhere: [null] }), 'answer')
+  t.equal(actionOf(fresh), 'close')
+  t.equal(actionOf(fresh, { here: starting }), 'answer-reader')
+  t.equal(actionOf(fresh, { elsewhere: [nothing] }), 'answer-reader')
 })

@@ -1,18 +1,12 @@
 // A broker stops while kafkajs produces and consumes.
 
 import net from 'node:net'
+import { setImmediate } from 'node:timers/promises'
 import type { ISocketFactory } from 'kafkajs'
 import { test } from 'tap'
-import { NEVER } from '../../../../broker/features/kafkajs/clients/client.ts'
-import type { Notices } from '../../../../broker/features/kafkajs/stop/notices.ts'
-import { DepartingProducers, type DepartureParts } from '../../../../broker/features/kafkajs/stop/producers.ts'
-import { mayHaveProxy, type Route } from '../../../../broker/features/kafkajs/stop/proxies.ts'
 import { StoppingBrokers } from '../../../../broker/features/kafkajs/stop/stopping-brokers.ts'
-import { PRODUCERS_UNTIL_MS } from '../../../../broker/features/kafkajs/stop/timeline.ts'
-import { Waits } from '../../../../broker/features/kafkajs/stop/waits.ts'
 import { CONSUMER_OFFSETS } from '../../../../protocol/constants.ts'
 import { findCoordinator } from '../../../../protocol/messages/find-coordinator.ts'
-import { metadata } from '../../../../protocol/messages/metadata.ts'
 import { SimulatedClock } from '../../../harness/clock.ts'
 import { stockKafka } from '../../../harness/stock-kafkajs.ts'
 import { until } from '../../../harness/waiting.ts'
@@ -89,19 +83,6 @@ test('a transactional producer does not ask a stopped broker for its coordinator
   t.strictSame((await brokers.values('orders')).sort(), valuesOf(...names).sort())
 })
 
-test('responses are not held back before a transactional producer has had the time to look for its coordinator', async t => {
-  const clock = new SimulatedClock()
-  const silent = { transactionalId: 'shop', wroteMs: NEVER }
-  const parts = { clients: () => [silent], others: { allKnowKafkajs: true } } as unknown as DepartureParts
-  const notices = { holdsResponses: false, send: () => new Promise(() => {}) } as unknown as Notices
-  const producers = new DepartingProducers(parts, new Waits(clock, clock.monotonicMs() + PRODUCERS_UNTIL_MS), notices)
-  void producers.sendOn()
-  await clock.advance(1000)
-  t.equal(notices.holdsResponses, false)
-  await clock.advance(1000)
-  t.equal(notices.holdsResponses, true, 'an idle one is not waited for any longer')
-})
-
 test('a transactional producer that was silent during a stop is made to refresh, once', async t => {
   const brokers = await Brokers.start(t)
   const connection = await brokers.open(2)
@@ -152,26 +133,15 @@ test('producers that have not written to the stopping broker lose nothing of a s
   t.strictSame((await brokers.values('orders')).sort(), ['first', ...names, ...valuesOf(...names)].sort())
 })
 
-test("connections that may be a producer's end before the port closes, although none has written", async t => {
-  const brokers = await Brokers.start(t)
-  const transactional = await brokers.open(1)
-  const unknown = await brokers.open(1)
-  await until(async () => (await transactional.send(findCoordinator, 2, SHOP)).nodeId > 0, 'a coordinator')
-  await unknown.send(metadata, 6, { topics: [] })
-  let haveEnded: boolean[] = []
-  await stopWith(brokers, () => {
-    haveEnded = [transactional, unknown].map(each => Boolean(each.failure))
-  })
-  t.strictSame(haveEnded, [true, true])
-})
-
-test('a broker that holds back responses makes no transactional producer refresh', async t => {
+test('a broker holds back responses for a stopping one of the previous release, and makes no producer refresh', async t => {
   const brokers = await Brokers.start(t)
   await brokers.create('orders', [[2, 3, 1]])
   const connection = await brokers.open(2)
   const writer = await brokers.open(2)
   const find = async () => (await connection.send(findCoordinator, 2, SHOP)).nodeId
   await until(async () => (await find()) > 0, 'a coordinator')
+  await brokers.cluster.node(1).stop()
+  await until(() => brokers.services(2).metadata.image.brokers.get(1)?.fenced, 'the absence')
   const { kafkajs } = brokers.services(2)
   // The test decides when the hold ends.
   const clock = new SimulatedClock()
@@ -179,25 +149,29 @@ test('a broker that holds back responses makes no transactional producer refresh
   const notify = (holdsResponses: boolean) => {
     const notice = { brokerId: 1, holdsResponses, isPortClosed: true, throttledProducers: [] }
     kafkajs.stopping.noticed(notice)
-    kafkajs.staleProducers.noticed(notice)
     return clock.settle()
   }
   await notify(true)
   const written = write(writer, 'orders', 'a', { producerId: 7, producerEpoch: 0, baseSequence: 0 })
-  await until(() => brokers.logEnd(2, 'orders') === 1, 'the write')
-  t.ok((await find()) > 0)
+  let isAnswered = false
+  void written.then(() => (isAnswered = true))
+  await until(() => brokers.logEnd(3, 'orders') === 1, 'the write')
+  t.strictSame([(await find()) > 0, isAnswered], [true, false])
   await Promise.all([notify(false), written])
   t.equal(await find(), -1)
 })
 
-test('the part of a send that a quota holds back is stored', async t => {
+test('a send that a quota holds back is stored', async t => {
   const brokers = await Brokers.start(t)
   await brokers.create('orders', SPREAD)
   await brokers.limit('limited', 1000)
   const producer = stockKafka(t, brokers.cluster, { clientId: 'limited' }).producer()
   await producer.connect()
   await producer.send({ topic: 'orders', messages: [{ partition: 0, key: Buffer.alloc(24_000), value: 'large' }] })
-  await Promise.all([producer.send({ topic: 'orders', messages: toEach('a') }), brokers.cluster.restart(1)])
+  await Promise.all([
+    producer.send({ topic: 'orders', messages: toEach('a') }),
+    brokers.cluster.restart(brokers.gatewayOf('limited'))
+  ])
   t.strictSame((await brokers.values('orders')).sort(), [...valuesOf('a'), 'large'])
 })
 
@@ -211,21 +185,27 @@ test('an equal record with the next sequence number is stored', async t => {
   t.strictSame(await brokers.values('equal'), ['b', 'b'])
 })
 
-test('a proxy is suspected where the client has not connected to the advertised address', async t => {
-  const direct = {
-    protocol: 'PLAINTEXT',
-    hostGateway: null,
-    remoteAddress: '192.0.2.1',
-    localAddress: '192.0.2.7'
+test('every record of a producer with acks=0 is stored, and in order', async t => {
+  const brokers = await Brokers.start(t)
+  await brokers.create('orders', SPREAD)
+  const producer = stockKafka(t, brokers.cluster, { clientId: 'unawaiting' }).producer()
+  await producer.connect()
+  await producer.send({ topic: 'orders', messages: toEach('first') })
+  const gateway = brokers.cluster.node(brokers.gatewayOf('unawaiting'))
+  const sent = ['first']
+  const stop = gateway.stop()
+  while (gateway.state !== 'down') {
+    sent.push(`${sent.length}`)
+    await producer.send({ topic: 'orders', acks: 0, messages: toEach(sent.at(-1)!) })
+    await setImmediate()
   }
-  const at = (host: string, port: number, more: Partial<Route> = {}) =>
-    mayHaveProxy({ ...direct, localPort: 9092, advertised: { host, port }, ...more })
+  await stop
+  await producer.send({ topic: 'orders', messages: toEach('last') })
+  const expected = [...sent, 'last'].map(name => `${name}-0`)
+  await until(async () => (await brokers.values('orders')).length >= 3 * expected.length, 'the records')
+  const stored = await brokers.values('orders')
   t.strictSame(
-    [at('kafka-1', 9092), at('192.0.2.7', 9092), at('localhost', 9092, { localAddress: '::1', remoteAddress: '::1' })],
-    [false, false, false]
+    stored.filter(each => each.endsWith('-0')),
+    expected
   )
-  t.strictSame([at('kafka-1', 19092), at('192.0.2.9', 9092), at('localhost', 9092)], [true, true, true])
-  t.equal(at('kafka-1', 9092, { hostGateway: '192.0.2.1' }), true)
-  t.equal(at('kafka-1', 9092, { remoteAddress: '127.0.0.6' }), true, 'a sidecar')
-  t.equal(at('kafka-1', 19092, { protocol: 'SSL' }), false)
 })

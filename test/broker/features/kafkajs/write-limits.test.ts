@@ -19,22 +19,34 @@ const COPY = { leaderEpoch: 0, endOffset: 5, ...OFFSETS }
 /** The leader refuses each batch after `waitMs`. Its log has COPY, and has committed it. */
 async function forward(waitMs: number, copies: readonly object[], deadlineMs = 30_000) {
   const clock = new SimulatedClock()
-  const topicsByName = new Map([['orders', { partitions: [{ leader: 2, leaderEpoch: 1, isr: [1, 2] }] }]])
+  const topicsByName = new Map([
+    ['orders', { partitions: [{ leader: 2, leaderEpoch: 1, isr: [1, 2], replicas: [1, 2] }] }]
+  ])
   const ask = async (_brokerId: number, api: Api) => {
     if (api === produce) {
       await pause(clock, waitMs)
-      return { responses: [{ partitionResponses: [{ ...REFUSED, copies }] }] }
+      return { responses: [{ name: 'orders', partitionResponses: [{ index: 0, ...REFUSED, copies }] }] }
     }
     const found = api === offsetForLeaderEpoch ? { leaderEpoch: 0, endOffset: 5 } : { offset: 5 }
     return { topics: [{ partitions: [{ errorCode: ErrorCode.NONE, ...found }] }] }
   }
-  const broker = { nodeId: 1, clock, metadata: { image: { topicsByName } }, health: { isolation: 'none' } }
-  const stamps = { stamperFor: async () => (stamp: object) => stamp }
+  const broker = { nodeId: 1, clock, metadata: { image: { topicsByName } } }
+  const stamps = { recentStamperFor: () => null, stamperFor: async () => (stamp: object) => stamp }
   const client = { broker, ask, canReach: () => true, stamps } as unknown as Client
   const records = buildBatch({ records: [{ timestamp: 0, key: null, value: null }] })
   const request = { transactionalId: null, acks: -1, timeoutMs: 30_000 }
-  const write = { topic: 'orders', partition: 0, request, records, copies: [], sentMs: 0, deadlineMs }
-  const result = new ForwardedWrites().retry(client, write, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  const write = {
+    topic: 'orders',
+    partition: 0,
+    request,
+    records,
+    copies: [],
+    sentMs: 0,
+    deadlineMs,
+    isPlain: true,
+    isAnswered: false
+  }
+  const result = new ForwardedWrites().forward(client, write, ErrorCode.NOT_LEADER_OR_FOLLOWER)
   const timed = result?.then(each => ({ ...each, seconds: Math.floor(clock.monotonicMs() / 1000) }))
   await clock.advance(30_000)
   return await timed

@@ -126,7 +126,10 @@ test('writes at a former leader', async t => {
     const written = write(await brokers.open(old), 'copied', 'a')
     await until(() => brokers.logEnd(next, 'copied') === 1, 'the copy')
     await brokers.beginMove('copied', [next, old, slow])
-    await until(() => brokers.services(old).kafkajs.writes.clients.length > 0, 'the end of the leadership')
+    await until(
+      () => !brokers.services(old).partitions.locate('copied', null, 0).partition,
+      'the end of the leadership'
+    )
     cluster.resume(slow)
     t.strictSame(await written, [0, 0])
     t.strictSame(await brokers.values('copied'), ['a'])
@@ -184,7 +187,7 @@ test('writes at a former leader', async t => {
       cluster.heal()
       t.strictSame(await earlier, [0, 0])
       t.strictSame(await written, [0, 1])
-      await until(() => brokers.services(second).kafkajs.writes.clients.length === 0, 'the end of the forwarding')
+      await until(() => !brokers.services(second).kafkajs.writes.hasUnawaited, 'the end of the forwarding')
       t.strictSame(await write(await brokers.open(third), topic, 'b'), [0, 2])
     })
   }

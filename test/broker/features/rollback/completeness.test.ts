@@ -36,7 +36,7 @@ test('no setting of the last release has changed its values, default or effect u
 test('no capability of nodes was added unnoticed', async t => {
   const exported = Object.values(programs).flat()
   const marks = new Set(exported.flatMap(each => (typeof each === 'object' && 'name' in each ? each.name : [])))
-  const ofFeatures = ['checks.stamps', 'finds.consumers', 'knows.health', 'knows.kafkajs']
+  const ofFeatures = ['checks.stamps', 'finds.consumers', 'is.gateway', 'knows.health', 'knows.kafkajs']
   const ofReleases = ['lists.queue.topics', 'widens.delivery.limits', 'since.0.9.0']
   t.strictSame([...marks].sort(), [...ofFeatures, ...ofReleases].map(each => `moldau.${each}`).sort(), REVIEW)
 })

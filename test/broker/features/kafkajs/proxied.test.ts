@@ -1,16 +1,14 @@
-// Producers that could notice a stop in the middle of a send.
+// Producers behind a proxy, which notice a stop only in the middle of a send.
 
 import { join } from 'node:path'
 import kafkajs, { type Kafka } from 'kafkajs'
 import { type Test, test } from 'tap'
 import type { RunningBroker } from '../../../../clients/index.ts'
 import { TcpProxy } from '../../../../scripts/harness/proxy.ts'
-import { longOnly } from '../../../form.ts'
 import { startBroker } from '../../../harness/brokers.ts'
 import { temporaryDirectory } from '../../../harness/directories.ts'
 import { freePorts } from '../../../harness/ports.ts'
-import { stockKafka } from '../../../harness/stock-kafkajs.ts'
-import { Brokers, SPREAD, toEach, valuesOf } from './fixture.ts'
+import { SPREAD, toEach, valuesOf } from './fixture.ts'
 
 const HOST = '127.0.0.1'
 
@@ -102,17 +100,4 @@ test('producers behind a proxy that start after a stop store records without key
   }
   const stored = await brokers[1]!.records('orders')
   t.strictSame(stored.map(each => String(each.value)).sort(), expected.sort())
-})
-
-test('a send whose part a quota holds back beyond the stop is rejected', longOnly, async t => {
-  const brokers = await Brokers.start(t)
-  await brokers.create('orders', SPREAD)
-  await brokers.limit('limited', 1000)
-  const producer = stockKafka(t, brokers.cluster, { clientId: 'limited' }).producer()
-  await producer.connect()
-  await producer.send({ topic: 'orders', messages: [{ partition: 0, key: Buffer.alloc(60_000), value: 'large' }] })
-  await Promise.all([
-    t.rejects(producer.send({ topic: 'orders', messages: toEach('a') }), /The broker is not available/),
-    brokers.cluster.node(1).stop()
-  ])
 })
