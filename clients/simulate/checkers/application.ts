@@ -1,6 +1,6 @@
-// Compares what a kafkajs application was told with the final logs. Through planned changes it must lose and skip
-// nothing. Under faults that holds for moldau/kafkajs. With kafkajs, it holds for sends of one record, and for each batch
-// that a broker has acknowledged.
+// Compares what a kafkajs application was told with the final logs. The records of a resolved send are stored, also under
+// faults. Through planned changes, the group skips nothing, and an idempotent producer doubles records only at a stop.
+// moldau/kafkajs does neither, also under faults.
 import type { Offset } from '../../../protocol/types.ts'
 import { demand } from '../world/violation.ts'
 
@@ -124,10 +124,10 @@ export class ApplicationHistory {
   checkSends(logs: Logs): void {
     const copies = copiesIn(logs)
     for (const { values, isIdempotent, metStop, batches, after } of this.#sends) {
-      // A stopping broker stores the request that it refuses, and kafkajs may repeat it.
+      // The sends that still wait for a stopped gateway disturb the sequence numbers of those that go to the next.
       const mostCopies = metStop && !this.#isMended ? 2 : 1
       const mayRepeat = !isIdempotent || !this.isLossless
-      for (const value of this.isLossless || values.length === 1 ? values : []) {
+      for (const value of values) {
         const count = copies.get(value) ?? 0
         const isRight = count > 0 && (mayRepeat || count <= mostCopies)
         demand(isRight, 'send-whole', () => `${value} was confirmed after ${after}, and is stored ${count} times`)

@@ -31,7 +31,7 @@ test('a resolved send must be stored whole, at its offset, and once if it is ide
     })
   t.strictSame(sent(false, logsOf('a', 'b', 'b')), ['ok', 'ok'])
   t.strictSame(sent(true, logsOf('a', 'b', 'b')), ['send-whole', 'ok'])
-  t.strictSame(sent(false, logsOf('a')), ['send-whole', 'ok'])
+  t.strictSame(sent(false, logsOf('a')), ['send-whole', 'send-whole'])
   t.strictSame(sent(false, logsOf('x', 'a', 'b')), ['acked-is-committed', 'acked-is-committed'])
 })
 

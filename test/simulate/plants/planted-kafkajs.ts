@@ -20,9 +20,10 @@ export const ONLY_LONG_STOPS = [
 
 const BUGS: readonly Plant[] = [
   {
-    name: 'kafkajs: a former leader refuses writes',
+    name: 'kafkajs: a producer gets the true leaders',
     expected: ['send-whole'],
-    changes: one(`${OWN}/forwarding/write-rules.ts`, 'return MOVE_MS', 'return 0')
+    kinds: ['kill'],
+    changes: one(`${OWN}/gateway/gateways.ts`, 'return withLeader(response, gateway)', 'return response')
   },
   {
     // Without the first change, the forwarding of fetches would hide the second.
@@ -36,33 +37,11 @@ const BUGS: readonly Plant[] = [
     changes: WITHOUT_FORWARDED_FETCH
   },
   {
-    name: 'kafkajs: a stopping broker closes the connections of producers at once',
-    expected: ['send-whole'],
-    changes: one(DEPARTURE, 'await this.producers.sendOn()', 'void 0')
-  },
-  {
-    name: 'kafkajs: a stopping broker does not store the write that it refuses',
-    expected: ['send-whole'],
-    changes: one(`${OWN}/stop/producers.ts`, 'await handle(request)', '{}')
-  },
-  {
-    name: 'kafkajs: a stopping broker drops a write that equals the one before it',
-    expected: ['send-whole'],
-    changes: one(
-      `${OWN}/stop/producers.ts`,
-      'const isLast =',
-      `const before = client.content;
-      client.content = request.topicData[0]?.partitionData[0]?.records.toString('hex', 61);
-      if (client.content === before) return {};
-      const isLast =`
-    )
-  },
-  {
     name: 'kafkajs: a leader appends a forwarded write behind its successors',
     expected: ['send-order'],
     kinds: ['cut'],
     foundBy: 'test/simulate/plants/kafkajs.test.ts',
-    changes: one(`${OWN}/forwarding/recent-writers.ts`, 'stamp ? admissionOf', 'false ? admissionOf')
+    changes: one(`${OWN}/forwarding/recent-writers.ts`, 'stamp && isOvertaken', 'false && isOvertaken')
   },
   {
     name: 'kafkajs: other records with the same sequence numbers count as a duplicate',
@@ -73,7 +52,7 @@ const BUGS: readonly Plant[] = [
   {
     name: 'kafkajs: a stopping coordinator leaves its members behind',
     expected: ['members-sent-on'],
-    changes: [...ONLY_LONG_STOPS, ...one(DEPARTURE, 'this.#sendConsumersOn()', 'void 0')]
+    changes: [...ONLY_LONG_STOPS, ...one(DEPARTURE, 'await this.#sendConsumersOn()', 'void 0')]
   },
   {
     name: 'kafkajs: added partitions cause no rebalance',

@@ -66,7 +66,7 @@ export class Scene {
   kafka(clientId: string, killed?: AbortSignal): KafkaJs.Kafka {
     const { room, controller } = this.stage
     const bootstrap = new Map([...room.bootstrap].filter(([nodeId]) => nodeId === controller.id))
-    return simulatedKafka(this.#library, { ...room, bootstrap }, clientId, { killed })
+    return simulatedKafka(this.#library, { ...room, bootstrap }, clientId, killed)
   }
 
   /** Starts an application, and returns when its first record is acknowledged. */

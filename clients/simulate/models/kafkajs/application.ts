@@ -15,6 +15,8 @@ export type Library = (typeof LIBRARIES)[number]
 export const ORDERS = 'kafkajs-orders'
 /** Gets a record so rarely that most of its partitions have no commit. */
 export const QUIET = 'kafkajs-quiet'
+/** The second topic of the services that write to two. */
+export const AUDIT = 'kafkajs-audit'
 export const GROUP = 'kafkajs-group'
 const MEMBERS = ['first', 'second']
 
@@ -28,6 +30,8 @@ interface Service {
   readonly neverWaits?: boolean
   /** Sends the same keys and values again and again. Only the timestamps tell its records apart. */
   readonly recurs?: boolean
+  /** Divides each send between two topics, and knows the third, as the consumers do. */
+  readonly spansTopics?: boolean
   /** Sends one record at a time, always to the same partition, with this `acks`. It is killed in some of its sends. */
   readonly sequenceAcks?: number
 }
@@ -40,6 +44,15 @@ const SERVICES: readonly Service[] = [
   { name: 'sequence', config: {}, atOnce: 1, longestPauseMs: 3000, sequenceAcks: -1 },
   { name: 'sequence-acks-1', config: {}, atOnce: 1, longestPauseMs: 1200, sequenceAcks: 1 },
   { name: 'idempotent-singles', config: { idempotent: true }, atOnce: 8, longestPauseMs: 1200, mostRecords: 1 },
+  // These two have the address, the client id and the topics of a consumer, so that a broker could take them for one.
+  { name: MEMBERS[0]!, config: {}, atOnce: 3, longestPauseMs: 3000, spansTopics: true },
+  {
+    name: MEMBERS[1]!,
+    config: { idempotent: true, allowAutoTopicCreation: false },
+    atOnce: 2,
+    longestPauseMs: 3000,
+    spansTopics: true
+  },
   { name: 'rare', config: {}, atOnce: 1, longestPauseMs: 40_000 },
   { name: 'idempotent', config: { idempotent: true }, atOnce: 2, longestPauseMs: 5000 },
   {
@@ -72,9 +85,6 @@ export class Application extends Stoppable {
   readonly #o: ApplicationOptions
   readonly #library: typeof KafkaJs
   readonly #fetching = new Set<string>()
-  /** When each service last used a connection that kafkajs itself had ended. That happens if a port opens between two
-   *  attempts to connect, and no broker can save the sends that meet it. */
-  readonly #brokenMs = new Map<string, number>()
   #sends = 0
   #hurry = { untilMs: 0, speed: 1 }
 
@@ -122,10 +132,7 @@ export class Application extends Stoppable {
   }
 
   client(clientId: string, killed?: AbortSignal): KafkaJs.Kafka {
-    const onEndedEarly = (): void => {
-      if (this.#o.library === 'kafkajs') this.#brokenMs.set(clientId, this.#o.room.clock.monotonicMs())
-    }
-    return simulatedKafka(this.#library, this.#o.room, clientId, { onEndedEarly, killed })
+    return simulatedKafka(this.#library, this.#o.room, clientId, killed)
   }
 
   async #keepSequence(service: Service, acks: number): Promise<void> {
@@ -151,7 +158,7 @@ export class Application extends Stoppable {
   }
 
   async #keepSending(service: Service): Promise<void> {
-    const { name, config, atOnce, longestPauseMs, neverWaits, recurs, sequenceAcks } = service
+    const { name, config, atOnce, longestPauseMs, neverWaits, recurs, spansTopics, sequenceAcks } = service
     if (sequenceAcks !== undefined) return await this.#keepSequence(service, sequenceAcks)
     const { random } = this.#o.room
     while (!this.isStopping) {
@@ -159,7 +166,9 @@ export class Application extends Stoppable {
       const producer = this.client(name).producer(config)
       const write = async (messages: KafkaJs.Message[]) => {
         const transaction = config.transactionalId === undefined ? null : await producer.transaction()
-        const batches = await (transaction ?? producer).send({ topic: ORDERS, messages })
+        const batches = await (transaction ?? producer).sendBatch({
+          topicMessages: spansTopics ? divided(messages) : [{ topic: ORDERS, messages }]
+        })
         await transaction?.commit()
         return batches
       }
@@ -198,7 +207,6 @@ export class Application extends Stoppable {
     const number = this.#sends++
     const values = Array.from({ length: count }, (_, index) => `${service}:${number}:${index}`)
     const stopsBefore = history.endedStops
-    const beganMs = room.clock.monotonicMs()
     // kafkajs gives a record without a key another partition in each attempt.
     const hasKeys = room.random.below(3) > 0
     const messages = recurs
@@ -209,7 +217,7 @@ export class Application extends Stoppable {
     if (sequenceAcks !== undefined) history.sequenced(service, values[0]!, told !== null)
     // With acks=1, a change of the leader may lose the record.
     if (sequenceAcks === 1) return told !== null
-    if (told === null || (count > 1 && (this.#brokenMs.get(service) ?? -1) >= beganMs)) return false
+    if (told === null) return false
     // Under faults, its metadata may lack the added partition. kafkajs then drops the record without a request.
     if (service === ONCE.name && told.length === 0 && !history.isLossless) return false
     // A broker that has not answered yet leaves a null in the result.
@@ -257,7 +265,7 @@ export class Application extends Stoppable {
       }
     })
     await consumer.connect()
-    await consumer.subscribe({ topics: [ORDERS, QUIET] })
+    await consumer.subscribe({ topics: [ORDERS, AUDIT, QUIET] })
     await consumer.run({
       eachMessage: ({ topic, partition, message }) =>
         checked(() =>
@@ -269,6 +277,15 @@ export class Application extends Stoppable {
         )
     })
   }
+}
+
+function divided(messages: readonly KafkaJs.Message[]): KafkaJs.TopicMessages[] {
+  const half = Math.ceil(messages.length / 2)
+  return [
+    { topic: ORDERS, messages: messages.slice(0, half) },
+    { topic: AUDIT, messages: messages.slice(half) },
+    { topic: QUIET, messages: [] }
+  ]
 }
 
 function succeeds(work: Promise<unknown>): Promise<boolean> {

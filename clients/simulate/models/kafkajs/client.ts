@@ -3,18 +3,12 @@ import type { Socket } from 'node:net'
 import type * as KafkaJs from 'kafkajs'
 import type { Room } from '../../world/courier.ts'
 
-interface Lifetime {
-  /** Called when a connection opens that kafkajs has already ended. */
-  readonly onEndedEarly?: () => void
-  /** Plays the end of the process: its connections close, and it opens no others. */
-  readonly killed?: AbortSignal | undefined
-}
-
+/** `killed` plays the end of the process: its connections close, and it opens no others. */
 export function simulatedKafka(
   library: typeof KafkaJs,
   { bootstrap, network }: Room,
   clientId: string,
-  { onEndedEarly, killed }: Lifetime = {}
+  killed?: AbortSignal
 ): KafkaJs.Kafka {
   const open = new Set<ReturnType<typeof network.connect>>()
   killed?.addEventListener('abort', () => {
@@ -26,19 +20,10 @@ export function simulatedKafka(
     open.add(stream)
     stream.once('close', () => open.delete(stream))
     const write = stream.write.bind(stream)
-    const end = stream.end.bind(stream)
-    let hasEnded = false
-    stream.once('connect', () => {
-      if (hasEnded) onEndedEarly?.()
-      onConnect()
-    })
+    stream.once('connect', onConnect)
     return Object.assign(stream, {
       // kafkajs passes an encoding where a simulated stream takes a callback.
       write: (bytes: Buffer) => write(bytes),
-      end() {
-        hasEnded = true
-        end()
-      },
       unref() {}
     }) as unknown as Socket
   }

@@ -12,7 +12,7 @@ import type { Dice } from '../../world/random.ts'
 import { requestsOf } from '../admin/balancer.ts'
 import { addPartitions, createOwnTopic } from '../delivery.ts'
 import { Stoppable } from '../stoppable.ts'
-import { type Application, ORDERS, QUIET } from './application.ts'
+import { type Application, AUDIT, ORDERS, QUIET } from './application.ts'
 
 export interface ClusterControl {
   /** True if the run has no faults, and the cluster can do without one broker. */
@@ -43,6 +43,7 @@ export class PlannedChanges extends Stoppable {
   /** The number of partitions of each topic. */
   readonly sizes = new Map([
     [ORDERS, 4],
+    [AUDIT, 3],
     [QUIET, 8]
   ])
   readonly sends: Promise<void>[] = []
