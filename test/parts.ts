@@ -92,6 +92,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
       'python',
       'replicas',
       'security',
+      'stock-producers',
       'transactions',
       'voters'
     ],

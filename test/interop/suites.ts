@@ -62,6 +62,7 @@ import { schemas } from './schemas/clients.ts'
 import { protoc } from './schemas/protoc.ts'
 import { securing } from './security/securing.ts'
 import { security } from './security/security.ts'
+import { stockProducers } from './stock-producers/stock-producers.ts'
 import { arm, musl } from './systems/other-linux.ts'
 import { wine } from './systems/wine.ts'
 import { testKit } from './test-kit/test-kit.ts'
@@ -71,6 +72,7 @@ import { transactions } from './transactions/transactions.ts'
 
 export const SUITES: readonly Suite[] = [
   kafkajs,
+  stockProducers,
   commands,
   testKit,
   installedPackage,
@@ -238,6 +240,7 @@ export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {
     mirror: isFast ? [] : ['kafka-2.8', 'kafka-3.6'],
     'fault-table': [NEWEST_RELEASE],
     'fault-table-quick': [NEWEST_RELEASE],
+    'stock-producers': isFast ? [] : [NEWEST_RELEASE],
     chart: [NEWEST_RELEASE],
     'last-release': [EARLIER, LATER].includes(NEWEST_RELEASE) ? [NEWEST_RELEASE] : [],
     upgrade: [NEWEST_RELEASE],

@@ -19,7 +19,7 @@ export interface Monitored {
   readonly bootstrap: string
   /** The HTTP listeners of the nodes. Without them, only `doctor` runs. */
   readonly httpAddresses: readonly string[]
-  readonly network?: Network
+  readonly network?: Network | undefined
 }
 
 const RULES = join(repository, 'docs/alerts.yml')
@@ -64,7 +64,7 @@ async function expectNone(ask: () => Promise<string[]>): Promise<void> {
   await eventually(isSilent, Boolean, SETTLING).catch(error => assert.fail(found.join('\n') || error))
 }
 
-async function withRemote<T>(
+export async function withRemote<T>(
   cluster: Omit<Monitored, 'httpAddresses'>,
   use: (remote: Remote) => Promise<T>
 ): Promise<T> {
