@@ -42,8 +42,8 @@ const NOTES = `  restart                 a graceful shutdown and restart, node a
   silent                  these two in turn
 
 Exits with 1 if an application on moldau is stuck, a record was lost or skipped, an idempotent producer stored one twice
-or out of order, or a consumer crashed after the kill of one node. Stock kafkajs may reorder records, store them twice
-in a restart, kill or hang, and lose a part of a send of several records in a kill or hang.
+or out of order, or a consumer crashed after the kill of one node. Stock kafkajs may reorder records, and store them
+twice in a restart, kill or hang.
 KAFKAJS_LOG_LEVEL=info shows its log.`
 
 const EVENTS_IN_A_ROUND = 6

@@ -91,7 +91,7 @@ test('each harm is wrong in the events in which the client is safe from it', asy
   const cases: [harm: Partial<Result>, stock: string[], others: string[]][] = [
     [{ twice: 1, failedSends: 1, longestDelayMs: 90_000 }, [], []],
     [{ lost: 1, lostSingles: 1 }, all, all],
-    [{ lost: 1 }, ['move', 'restart'], all],
+    [{ lost: 1 }, all, all],
     [{ skipped: 1 }, all, all],
     [{ isStuck: true }, all, all],
     [{ crashes: 1 }, kills, kills],

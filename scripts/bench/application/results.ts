@@ -24,11 +24,9 @@ const EXPLAINED_MS = 1500
 
 /** True if the result breaks what moldau promises for this client. Times are not judged. */
 export function isWrong(result: Result): boolean {
-  const { client, event, lost, lostSingles, skipped, twiceIdempotent, outOfOrder, crashes, isStuck } = result
+  const { client, event, lost, skipped, twiceIdempotent, outOfOrder, crashes, isStuck } = result
   if (isStuck || skipped > 0 || (event.needsFailover && crashes > 0)) return true
-  // When kafkajs retries a send that spans brokers, it omits those that have responded, even the new leader.
-  if (client === STOCK && !event.isPlanned) return lostSingles > 0
-  const duplicates = client === STOCK && event.name === 'restart' ? 0 : twiceIdempotent
+  const duplicates = client === STOCK && (event.name === 'restart' || !event.isPlanned) ? 0 : twiceIdempotent
   return lost + duplicates > 0 || (client !== STOCK && outOfOrder > 0)
 }
 
