@@ -247,10 +247,10 @@ function telling(of: Message): number[] {
 
 test('the compiled codec and the interpreter agree on generated values', async t => {
   for (const one of APIS as readonly Api[]) {
-    for (const of of [one.request, one.response]) {
-      for (const version of telling(of)) {
-        const fast = compile(of, version)
-        const slow = interpret(of, version)
+    for (const part of [one.request, one.response]) {
+      for (const version of telling(part)) {
+        const fast = compile(part, version)
+        const slow = interpret(part, version)
         const agree = (draft: Record<string, unknown>): boolean => {
           const encoded = encodeBody(fast, draft)
           if (!encoded.equals(encodeBody(slow, draft))) return false
@@ -259,8 +259,8 @@ test('the compiled codec and the interpreter agree on generated values', async t
           return deepEqual(read, expected) && encodeBody(fast, read).equals(encoded)
         }
         await t.resolves(
-          fc.assert(fc.property(draftsOf(of, version), agree), { numRuns: byForm({ short: 4, long: 20 }) }),
-          `${of.name} ${version}`
+          fc.assert(fc.property(draftsOf(part, version), agree), { numRuns: byForm({ short: 4, long: 20 }) }),
+          `${part.name} ${version}`
         )
       }
     }
