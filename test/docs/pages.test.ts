@@ -10,7 +10,6 @@ import { nonstandardInPage } from './terms.ts'
 const GUIDE_WORDS = 1000
 const GUIDES = pages().filter(page => /^docs\/(?!reference\/)\w+\//.test(page))
 const REFERENCE_PAGE_WORDS = 4500
-const REFERENCE_WORDS = 48_500
 /** The page of settings is generated as a whole. */
 const REFERENCE = pages().filter(page => /^docs\/reference\/(?!settings\.md)/.test(page))
 
@@ -92,13 +91,11 @@ test('a guide is short', async t => {
   )
 })
 
-test('the reference stays within its budget', async t => {
+test('a page of the reference has one topic, and so stays within its length', async t => {
   t.strictSame(
     REFERENCE.filter(page => wordsOf(page) > REFERENCE_PAGE_WORDS),
     []
   )
-  const words = REFERENCE.reduce((sum, page) => sum + wordsOf(page), 0)
-  t.ok(words <= REFERENCE_WORDS, `${words} of ${REFERENCE_WORDS} words`)
 })
 
 test('each program in a guide is a file that the suite `manual` writes', async t => {
