@@ -98,9 +98,9 @@ export interface RegistrationOptions {
   readonly givenMinIsr?: number
   /** Where the logs end that the controller has asked about. Absent: the controller has to ask with ListOffsets. */
   readonly logEndsOf?: (asked: AskedLogEnds) => LogEnds
-  /** Absent: the controller does not compare this broker with the others. */
   /** Whether the broker forwards the requests of stock kafkajs. */
   readonly isGateway?: boolean
+  /** Absent: the controller does not compare this broker with the others. */
   readonly health?: Pick<Health, 'report' | 'verdict' | 'heard' | 'clusterClock'>
   /** The offset after the last metadata record that this broker has read. */
   readonly metadataEndOffset: () => Offset

@@ -112,6 +112,8 @@ export const findClients = api({
     isOtherLibrary: bool,
     /** One of them has lately been told a gateway, and has not shown since whether it is a producer. */
     hasStartingClient: bool,
+    /** One of them forbids the creation of topics, as every admin does. */
+    mayHaveAdmin: bool,
     /** One of them adds offsets of the group to its transactions. */
     commitsInTransaction: bool,
     /** The group has members, or a consumer is about to join it. */

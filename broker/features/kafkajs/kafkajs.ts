@@ -1,5 +1,6 @@
 // The kafkajs clients of this broker, and the parts that work for them.
 import type { RequestHeader } from '../../../protocol/frame.ts'
+import { apiVersions } from '../../../protocol/messages/api-versions.ts'
 import type { fetch } from '../../../protocol/messages/fetch.ts'
 import { offsetCommit } from '../../../protocol/messages/offset-commit.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
@@ -105,6 +106,7 @@ export class Kafkajs {
     // kafkajs leaves Nagle's algorithm on, so its next request waits for the ACK that would come with the response.
     if (this.#waitsForSlowSync(header)) connection.quickAck()
     const client = this.clientOf(connection)
+    client.isSeed ||= header.apiKey === apiVersions.key
     if (client.use !== 'producer' && useOf(header) !== 'unknown') client.use = useOf(header)
     return client
   }

@@ -117,6 +117,7 @@ async function findForGroup(
   if (response.errorCode !== ErrorCode.NONE || client.isForwarded || !isInCluster(client.broker)) return response
   const action = await kafkajs.lookups.decide(client, request.key)
   if (action === 'close') client.connection.endResponses()
+  if (action === 'refuse') return { errorCode: ErrorCode.NOT_COORDINATOR, nodeId: UNKNOWN_NODE }
   return action === 'refresh-reader' ? { ...response, nodeId: UNKNOWN_NODE } : response
 }
 

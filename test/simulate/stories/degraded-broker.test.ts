@@ -27,10 +27,11 @@ test('a graceful shutdown waits for a replica that has recovered, but not withou
   t.equal(await onStage({ seed: 1 }, stage => smallestIsr(stage, false)), 1)
 })
 
-test('consumers and plain producers leave a slow broker, which names the idempotent producers', async t => {
+test('consumers and producers leave a slow broker, which names the producers with acks=0', async t => {
   await Scene.play(async scene => {
     const { former, stage } = scene
     const producers = [await scene.start('plain'), await scene.start('idempotent', { idempotent: true })]
+    producers.push(await scene.start('unawaiting', { acks: 0 }))
     const consumer = scene.kafka('consumer').consumer({ groupId: 'group' })
     await scene.finish(consumer.describeGroup().catch(() => null))
     await scene.lead(former, CONSUMER_OFFSETS)
@@ -46,7 +47,7 @@ test('consumers and plain producers leave a slow broker, which names the idempot
       for (const [index, { send }] of producers.entries()) await scene.finish(send(value + index))
     await scene.run(4000)
     t.strictSame([brokers.size > 0, brokers.has(former.host)], [true, false])
-    t.strictSame(former.services?.kafkajs.forwardedProducers, ['idempotent'])
-    t.equal(await scene.stored(), 'plain idempotent a0 a0 a1 b0 b1')
+    t.strictSame(former.services?.kafkajs.forwardedProducers, ['unawaiting'])
+    t.equal((await scene.stored()).split(' ').sort().join(' '), 'a0 a1 a2 b0 b1 b2 idempotent plain unawaiting')
   })
 })

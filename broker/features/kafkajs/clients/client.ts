@@ -38,6 +38,14 @@ export interface ClientName {
   readonly clientId: string
 }
 
+export interface View {
+  readonly topics: ReadonlySet<string>
+  /** Whether the topics that the request has named have got a gateway. */
+  readonly hasGateway: boolean
+  /** False for every admin. */
+  readonly allowsCreation: boolean
+}
+
 interface AskOptions {
   readonly version?: number
   readonly timeoutMs?: number
@@ -59,7 +67,9 @@ export class Client {
   /** What the connection belongs to. A reader is a consumer or an admin. Only a producer's is final. */
   use: 'unknown' | 'producer' | 'reader' = 'unknown'
   /** The latest Metadata response on the connection. */
-  view: { readonly topics: ReadonlySet<string>; readonly hasGateway: boolean } | null = null
+  view: View | null = null
+  /** kafkajs asks only its seed for the API versions. */
+  isSeed = false
   firstFetch: { readonly topics: readonly string[]; readonly atMs: number } | null = null
   /** See gateway/choice.ts. */
   gatewayRank: number | null = null
@@ -77,6 +87,8 @@ export class Client {
   forwardedMs = NEVER
   /** On the connection of a forwarder: the stamp for its next request. */
   nextStamp: Stamp | undefined
+  /** On the connection of a forwarder: when it was last asked to check its client again. */
+  checkRequestedMs = NEVER
   /** Since when each Fetch has had a partition whose leader could not be reached. */
   unreadSinceMs: number | null = null
   readonly #links = new Map<BrokerId, PeerLink>()

@@ -7,6 +7,8 @@ import { KAFKAJS } from './defaults.ts'
 
 /** A client whose connection is open is assumed to wait at least this long for a response. */
 export const PATIENCE_MS = 2000
+/** No application is restarted within this time. */
+const RESTART_MS = 100
 const NEVER = Number.NEGATIVE_INFINITY
 const PRODUCERS_MAX = 256
 
@@ -17,7 +19,7 @@ export interface Writers {
   readonly formerLeader: FormerLeader | null
   /** The latest write that each broker, including the leader, has received from a client. */
   readonly lastWrites: Map<BrokerId, number>
-  /** When the newest connection was opened on which a client, or a gateway for it, has written. */
+  /** When the newest connection was opened on which a client has written directly to the leader. */
   newestConnectionMs: number
   /** The same among the connections of kafkajs. */
   newestKafkajsMs: number
@@ -75,6 +77,16 @@ export function isOvertaken(writers: Writers, stamp: Stamp, sender: Sender, nowM
   const hasOutcome = stamp.isAcknowledged || ageMs >= KAFKAJS.requestTimeoutMs
   if (hasOutcome && [...writers.lastWrites].some(([id, atMs]) => isLater(id, atMs, stamp))) return true
   return (hasOutcome || ageMs >= stamp.patienceMs) && mayHaveMovedOn(writers, stamp, sender)
+}
+
+/** True if the request has been so long on its way that a new writer may be its client's successor. The forwarder sends the
+ *  batch again if its client still waits. */
+export function needsNewCheck(
+  { newestConnectionMs, firstWrites }: Writers,
+  { checkedMs }: Stamp,
+  nowMs: number
+): boolean {
+  return nowMs - checkedMs > RESTART_MS && Math.max(newestConnectionMs, firstWrites.at(-1)?.atMs ?? NEVER) > checkedMs
 }
 
 /** A restarted application writes on a new connection. A producer that has given up a request keeps its name, and begins

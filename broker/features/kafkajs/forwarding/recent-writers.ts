@@ -8,6 +8,7 @@ import { type KafkajsContext, NEVER } from '../clients/client.ts'
 import {
   type FormerLeader,
   isOvertaken,
+  needsNewCheck,
   newWriters,
   noteFirstWrite,
   type Sender,
@@ -49,6 +50,14 @@ export class RecentWriters {
     const writers = this.#writersOf(entry)
     const atMs = this.#broker.clock.monotonicMs()
     if (stamp && isOvertaken(writers, stamp, this.#senderOf(context, records), atMs)) return OVERTAKEN
+    if (stamp && client) {
+      // The batches behind a refused one were checked before the refusal too, and must not overtake it.
+      if (stamp.checkedMs < client.checkRequestedMs) return ErrorCode.NOT_LEADER_OR_FOLLOWER
+      if (needsNewCheck(writers, stamp, atMs)) {
+        client.checkRequestedMs = atMs
+        return ErrorCode.NOT_LEADER_OR_FOLLOWER
+      }
+    }
     const brokerId = stamp?.brokerId ?? this.#broker.nodeId
     writers.lastWrites.set(brokerId, atMs)
     if (!client?.isForwarded) writers.newestConnectionMs = Math.max(writers.newestConnectionMs, connectedMs)

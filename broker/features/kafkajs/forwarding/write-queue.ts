@@ -40,7 +40,7 @@ export class WriteQueue<Batch> {
     return taken
   }
 
-  /** Gives out no further batch before one of those in flight has succeeded, or all have ended. */
+  /** Gives out no further batch before all of those in flight have ended. */
   holdBack(): void {
     this.#acceptedEpoch = null
   }
@@ -49,7 +49,8 @@ export class WriteQueue<Batch> {
   succeeded(batch: Batch, leaderEpoch: LeaderEpoch): void {
     this.#landed(batch)
     this.#batches.delete(batch)
-    this.#acceptedEpoch = leaderEpoch
+    // A batch that is held back may not have left yet, and the next one would overtake it.
+    if (this.#inFlightCount === 0) this.#acceptedEpoch = leaderEpoch
   }
 
   /** A batch that `isRetried` keeps its place. */

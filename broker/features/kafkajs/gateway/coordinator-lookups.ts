@@ -3,7 +3,6 @@
 // delay every rebalance. Its look for the coordinator is the first sign of a consumer; lookup-rules.ts has the steps.
 import { findClients } from '../../../../protocol/cluster/kafkajs-messages.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/schema.ts'
-import { pause } from '../../../../storage/files/pause.ts'
 import type { Client } from '../clients/client.ts'
 import { KAFKAJS } from '../clients/defaults.ts'
 import type { OtherBrokers } from '../clients/other-brokers.ts'
@@ -19,10 +18,6 @@ const STARTING_MS = 60_000
 const JOINING_MS = KAFKAJS.maxWaitMs
 /** A consumer that has no retry left closes its connections at once. */
 const CRASH_MS = KAFKAJS.initialRetryMs / 2
-/** An admin may make several calls at once. The others fail if their connection closes, so they get time to arrive. */
-const QUIET_MS = 25
-
-const isFresh = ({ view, connection }: Client): boolean => view === null && !connection.hasAdministered
 
 export class CoordinatorLookups {
   readonly #broker: Surroundings
@@ -47,13 +42,12 @@ export class CoordinatorLookups {
     const question = { ...client.name, groupId }
     const here = this.reportOn(question)
     const hasGateway = client.view?.hasGateway === true
-    if (hasGateway) this.#noteJoining(groupId)
+    if (hasGateway || here.hasStartingClient) this.#noteJoining(groupId)
     const elsewhere = await this.#others.ask(findClients, question)
-    if (isFresh(client) && elsewhere.some(each => each?.hasStartingClient)) await pause(this.#broker.clock, QUIET_MS)
     if (client.use !== 'unknown') return 'answer'
     const hasRetries = !this.#withoutRetries.has(client.name)
-    const action = lookupActionOf({ isFresh: isFresh(client), hasGateway, hasRetries, here, elsewhere })
-    if (action === 'answer-reader' || action === 'refresh-reader') client.use = 'reader'
+    const action = lookupActionOf({ hasGateway, hasRetries, here, elsewhere })
+    if (action !== 'answer') client.use = 'reader'
     if (action === 'refresh-reader') this.#watchForCrash(client)
     return action
   }
@@ -67,6 +61,7 @@ export class CoordinatorLookups {
       hasStartingClient: clients.some(
         each => each.use === 'unknown' && each.view?.hasGateway && each.sinceMs > sinceMs
       ),
+      mayHaveAdmin: clients.some(each => each.use !== 'producer' && each.view?.allowsCreation === false),
       commitsInTransaction: clients.some(each => each.transactionGroupId === groupId),
       hasMembers: this.#joining.has(groupId) || groups.sizeOf(groupId) > 0
     }

@@ -45,9 +45,10 @@ export class Gateways {
     const former = client.view
     const topics = new Set(response.topics?.map(each => each.name ?? ''))
     const gateway = this.#needsGateway(client, request, response, topics) ? this.#gatewayOf(client) : null
-    client.view = { topics, hasGateway: gateway !== null }
+    const hasGateway = gateway !== null && request.topics !== null
+    client.view = { topics, hasGateway, allowsCreation: request.allowAutoTopicCreation }
     if (gateway === null) return response
-    const mayBeOtherLibrary = former?.hasGateway && client.use === 'unknown'
+    const mayBeOtherLibrary = former !== null && client.use === 'unknown'
     if (!mayBeOtherLibrary || !(await this.#isOtherLibrary(gateway, client.name))) return withLeader(response, gateway)
     client.connection.mayBeKafkajs = false
     return response
@@ -57,9 +58,10 @@ export class Gateways {
     if (client.view === null) this.#namesakes.noteFirstRequest(client, topics)
     if (client.use === 'reader' || !hasSeveralLeaders(response) || !this.areInUse) return false
     if (client.use === 'producer') return true
-    // A producer with `allowAutoTopicCreation: false` asks as an admin does, but names the topics of a send before it sends.
-    const isOfAdmin = client.connection.hasAdministered || (request.topics === null && !request.allowAutoTopicCreation)
-    return !isOfAdmin
+    if (client.connection.hasAdministered) return false
+    // An idempotent producer asks for all topics when it connects, and uses the response if its next refresh fails.
+    const mayBeConnecting = client.isSeed && client.view === null
+    return request.topics !== null || request.allowAutoTopicCreation || mayBeConnecting
   }
 
   #gatewayOf(client: Client): BrokerId | null {

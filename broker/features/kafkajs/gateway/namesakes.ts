@@ -1,15 +1,16 @@
 // Finds the connections with the same address and client id, and among them a consumer's idle one.
 //
 // kafkajs has two connections to each broker. It opens the first, and then a second for Fetch. The first may stay silent
-// for minutes until it carries a Metadata request, which must not be taken for a producer's.
+// for minutes until it carries a Metadata request, which must not be taken for a producer's. Nor may it be closed for being
+// idle, because the consumer would replace it by one that looks like a producer's.
 import type { Connection } from '../../../net/connection.ts'
 import { type Client, type ClientName, NEVER } from '../clients/client.ts'
 import type { Surroundings } from '../clients/surroundings.ts'
 
-/** A producer sends its first request as soon as it has connected. This allows for the order in which sockets are read. */
+/** A producer that connects for a refresh sends it at once. This allows for the order in which sockets are read. */
 const SILENT_MS = 100
-/** The second connection opens after the login on the first, for which kafkajs allows this long. */
-const LOGIN_MS = 10_000
+/** The second connection opens right after the login on the first. */
+const LOGIN_MS = 2000
 
 export class Namesakes {
   readonly #broker: Surroundings
@@ -33,32 +34,29 @@ export class Namesakes {
     return [...(this.#byHost.get(clientHost) ?? [])].filter(each => each.clientId === clientId)
   }
 
-  /** Called for the first Fetch of a connection. If only one connection can be its companion, that is a consumer's. */
+  /** Called for the first Fetch of a connection. `open` has the connections on which kafkajs has sent a request. */
   noteFirstFetch(fetcher: Client, topics: readonly string[], open: ReadonlyMap<Connection, Client>): void {
     const { connection } = fetcher
+    const namesakes = this.of(fetcher.name).filter(each => each.connection.id < connection.id)
+    const spoken = namesakes.filter(each => each.use !== 'producer' && each.fetchedMs === NEVER)
+    const silent = [...this.#broker.connections()].filter(each => !open.has(each) && mayPrecede(each, connection))
+    const [only, ...further] = spoken
+    if (only !== undefined && further.length + silent.length === 0 && hasAll(only.view?.topics, topics))
+      only.use = 'reader'
+    const readers = spoken.filter(each => each.use === 'reader')
+    for (const each of readers) each.connection.companion = connection
+    // A producer is silent too, from `connect()` until its first send. So a reader without a Fetch connection comes first.
+    const hasSpareReader = readers.length > this.of(fetcher.name).filter(each => each.firstFetch !== null).length
+    const newest = silent.findLast(each => each.companion === null && isShortlyBefore(each, connection))
+    if (newest !== undefined && !hasSpareReader) newest.companion = connection
     fetcher.firstFetch = { topics, atMs: connection.receivedMs }
-    const candidates = [...this.#broker.connections()].filter(each => {
-      const client = open.get(each)
-      if (each.id >= connection.id || each.remoteAddress !== connection.remoteAddress || !each.mayBeKafkajs)
-        return false
-      if (client === undefined) return !each.hasAdministered
-      const isPossible = client.use !== 'producer' && client.fetchedMs === NEVER && !client.isForwarded
-      return isPossible && client.clientId === fetcher.clientId
-    })
-    for (const each of candidates) {
-      const client = open.get(each)
-      if (client?.use === 'unknown' && candidates.length === 1 && hasAll(client.view?.topics, topics))
-        client.use = 'reader'
-      // A consumer would replace a closed connection by one that looks like a producer's.
-      if (client === undefined ? isShortlyBefore(each, connection) : client.use === 'reader')
-        each.companion = connection
-    }
   }
 
   /** Called for the first request of a connection, with the topics that it names. */
   noteFirstRequest(client: Client, topics: ReadonlySet<string> | null): void {
-    if (client.use !== 'unknown') return
+    if (client.use !== 'unknown' || client.connection.companion === null) return
     const sentMs = client.stamps.sentMs(client.connection)
+    // Consumers that start together may have been paired with each other's connections.
     const isCompanion = ({ connection, firstFetch }: Client): boolean =>
       firstFetch !== null &&
       isShortlyBefore(client.connection, connection) &&
@@ -66,6 +64,11 @@ export class Namesakes {
       (topics === null || hasAll(topics, firstFetch.topics))
     if (this.of(client.name).some(isCompanion)) client.use = 'reader'
   }
+}
+
+function mayPrecede(first: Connection, second: Connection): boolean {
+  const mayBeOfConsumer = first.mayBeKafkajs && !first.hasAdministered && !first.isOfNode
+  return mayBeOfConsumer && first.id < second.id && first.remoteAddress === second.remoteAddress
 }
 
 function isShortlyBefore(first: Connection, second: Connection): boolean {

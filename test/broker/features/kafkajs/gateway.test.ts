@@ -132,13 +132,13 @@ test('consumers', async t => {
   await brokers.create(topic, [...SPREAD, ...SPREAD, ...SPREAD])
 
   /** Counts the Fetch requests of a member by broker, and the connections that it opens. */
-  async function member(groupId: string, config: object = {}, retry = {}) {
+  async function member(groupId: string, config: object = {}, ofKafka: object = {}) {
     const seen = { fetches: new Map<string, number>(), heartbeats: 0, crashes: 0, connections: 0 }
     const socketFactory: ISocketFactory = ({ host, port, onConnect }) => {
       seen.connections++
       return net.connect(port, host, onConnect)
     }
-    const kafka = stockKafka(t, brokers.cluster, { clientId: groupId, socketFactory, retry })
+    const kafka = stockKafka(t, brokers.cluster, { clientId: groupId, socketFactory, ...ofKafka })
     const consumer = kafka.consumer({ groupId, heartbeatInterval: 100, maxWaitTimeInMs: 50, ...config })
     consumer.on(consumer.events.REQUEST, ({ payload }) => {
       if (payload.apiName === 'Fetch') seen.fetches.set(payload.broker, (seen.fetches.get(payload.broker) ?? 0) + 1)
@@ -179,6 +179,25 @@ test('consumers', async t => {
     }
   )
 
+  await t.test('a producer that has connected before its namesake keeps its gateway', async t => {
+    const kafka = stockKafka(t, brokers.cluster, { clientId: 'early' })
+    const first = kafka.producer()
+    const again = await sendOnce(kafka, 'a')
+    await again.disconnect()
+    // The second one asks for no API versions this time, so its connection stays silent.
+    await Promise.all([first.connect(), again.connect()])
+    const early = await member('early')
+    t.equal(await brokerCount(early), 3)
+    for (const each of [first, again]) await each.send({ topic, messages: toEach('b') })
+    t.equal(brokers.gatewaysOf('early').length, 2)
+  })
+
+  await t.test('members whose seed has another name than the advertised one fetch from the true leaders', async t => {
+    const seeds = { brokers: [`localhost:${brokers.cluster.node(1).port}`] }
+    const members = [await member('alias', {}, seeds), await member('alias', {}, seeds)]
+    for (const each of members) t.equal(await brokerCount(each), 3)
+  })
+
   await t.test('a member keeps the true leaders through refreshes on connections that have been idle', async t => {
     const offsets = Array.from({ length: 9 }, (_, partition) => ({ partition, offset: '0' }))
     await brokers.cluster.kafka().admin().setOffsets({ groupId: 'idle', topic, partitions: offsets })
@@ -190,7 +209,10 @@ test('consumers', async t => {
   })
 
   await t.test('a further member without retries restarts once', async t => {
-    const members = [await member('impatient', {}, { retries: 0 }), await member('impatient', {}, { retries: 0 })]
+    const members = [
+      await member('impatient', {}, { retry: { retries: 0 } }),
+      await member('impatient', {}, { retry: { retries: 0 } })
+    ]
     t.strictSame(
       members.map(each => each.seen.crashes),
       [0, 1]

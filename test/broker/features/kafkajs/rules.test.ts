@@ -3,6 +3,7 @@ import { test } from 'tap'
 import {
   isExpired,
   isOvertaken,
+  needsNewCheck,
   newWriters,
   noteFirstWrite,
   type Writers
@@ -50,6 +51,14 @@ test('a forwarded write is refused if a possible successor has written since it 
   const crowded = newWriters(0)
   for (let count = 0; count < 1000; count++) noteFirstWrite(crowded, { ...first, producer: `${count}` })
   t.strictSame([crowded.firstWrites.length, overtakenBy(crowded)], [256, allButRecent], 'a forgotten producer counts')
+})
+
+test('the forwarder checks its client again if a new writer has come during a delay', async t => {
+  const direct = { ...newWriters(0), newestConnectionMs: 350 }
+  const forwarded = { ...newWriters(0), firstWrites: [{ producer: 'shop', brokerId: 1, atMs: 350 }] }
+  const checksAt = (nowMs: number) => [direct, forwarded, newWriters(0)].map(each => needsNewCheck(each, STAMP, nowMs))
+  t.strictSame(checksAt(400), [false, false, false])
+  t.strictSame(checksAt(401), [true, true, false])
 })
 
 test('a stamp expires after 2 s, and with the process whose clock it has', async t => {
@@ -108,6 +117,20 @@ test('several batches are in flight only to a leader that has accepted one', asy
   t.strictSame([take(8), take(8)], [['alone'], []])
 })
 
+test('no batch overtakes one that is held back, although an earlier one succeeds', async t => {
+  const queue = new WriteQueue<string>()
+  const take = (batch: string) => {
+    queue.add(batch)
+    return queue.take(7, () => false)
+  }
+  take('first')
+  queue.succeeded('first', 7)
+  t.strictSame([take('a'), take('b')], [['a'], ['b']])
+  queue.holdBack()
+  queue.succeeded('a', 7)
+  t.strictSame(take('c'), [])
+})
+
 test('names spread evenly, and only those of an absent or impaired broker move', async t => {
   const names = Array.from({ length: 3000 }, (_, at) => ({
     clientHost: `10.0.${at >> 8}.${at & 255}`,
@@ -127,10 +150,16 @@ test('names spread evenly, and only those of an absent or impaired broker move',
 })
 
 test("a look for the coordinator shows a reader only if it cannot be a producer's", async t => {
-  const nothing = { isOtherLibrary: false, hasStartingClient: false, commitsInTransaction: false, hasMembers: false }
+  const nothing = {
+    isOtherLibrary: false,
+    mayHaveAdmin: false,
+    hasStartingClient: false,
+    commitsInTransaction: false,
+    hasMembers: false
+  }
   const starting = { ...nothing, hasStartingClient: true }
-  const seed = { isFresh: false, hasGateway: true, hasRetries: true, here: starting, elsewhere: [nothing] }
-  const fresh = { ...seed, isFresh: true, hasGateway: false, here: nothing, elsewhere: [starting] }
+  const seed = { hasGateway: true, hasRetries: true, here: starting, elsewhere: [nothing] }
+  const fresh = { ...seed, hasGateway: false, here: nothing, elsewhere: [starting] }
   const actionOf = (facts: LookupFacts, more: Partial<LookupFacts> = {}) => lookupActionOf({ ...facts, ...more })
   const withMembers = [{ ...nothing, hasMembers: true }]
   t.equal(actionOf(seed), 'answer-reader')
@@ -139,6 +168,8 @@ test("a look for the coordinator shows a reader only if it cannot be a producer'
   t.equal(actionOf(seed, { elsewhere: [{ ...nothing, commitsInTransaction: true }] }), 'answer')
   t.equal(actionOf(seed, { elsewhere: [null] }), 'answer')
   t.equal(actionOf(fresh), 'close')
+  t.equal(actionOf(fresh, { elsewhere: [{ ...starting, mayHaveAdmin: true }] }), 'refuse')
   t.equal(actionOf(fresh, { here: starting }), 'answer-reader')
+  t.equal(actionOf(fresh, { here: starting, elsewhere: withMembers }), 'refresh-reader')
   t.equal(actionOf(fresh, { elsewhere: [nothing] }), 'answer-reader')
 })
