@@ -14,7 +14,6 @@ import type { Copy } from './copies.ts'
 import { OVERTAKEN } from './recent-writers.ts'
 
 export interface Write extends TopicPartition {
-  /** Writes with the same object also agree in their times, and in `isAnswered`. */
   readonly request: Pick<RequestOf<typeof produce>, 'transactionalId' | 'acks' | 'timeoutMs'>
   /** The batch as the client has sent it. It may be pooled memory. */
   readonly records: Buffer
@@ -48,7 +47,8 @@ export function isAwaited({ isAnswered, request }: Write): boolean {
   return !isAnswered && request.acks !== 0
 }
 
-/** Sends writes of one request in one request, which leaves before this function returns. The results are in their order. */
+/** Sends the writes in one request, which leaves before this function returns. It has the options and the times of the
+ *  first, which is the oldest. The results are in the order of the writes. */
 export async function attempt(
   client: Client,
   leader: BrokerId,

@@ -1,5 +1,5 @@
-// Sends the batches of one connection of kafkajs to their leaders, and tries again while a leader moves. The batches of
-// one request for one leader go in one request, and later requests do not wait for its response.
+// Sends the batches of one connection of kafkajs to their leaders, and tries again while a leader moves. The batches for
+// one leader that have arrived together go in one request, and later requests do not wait for its response.
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import { memoryPool } from '../../../../protocol/memory-pool.ts'
 import type { BrokerId, TopicPartition } from '../../../../protocol/types.ts'
@@ -7,7 +7,7 @@ import { isActive } from '../../../../replication/controller/decision.ts'
 import type { WriteResult } from '../../../partitions/produce-checks.ts'
 import type { Client } from '../clients/client.ts'
 import type { Stamper } from '../clients/stamps.ts'
-import { keyOf, type Leader, leaderOf, RETRY_MS } from '../clients/surroundings.ts'
+import { isGateway, keyOf, type Leader, leaderOf, RETRY_MS } from '../clients/surroundings.ts'
 import { findCopy } from './copies.ts'
 import { OVERTAKEN } from './recent-writers.ts'
 import { attempt, isAbandoned, isAwaited, NOT_LEADER, resultOf, TRAVEL_MS, type Write } from './write-attempts.ts'
@@ -40,6 +40,8 @@ interface Queued {
 
 type Request = [Queued, ...Queued[]]
 
+const SHARED_BATCHES_MAX = 64
+const SHARED_BYTES_MAX = 64 * 1024
 const NO_LEADER: Leader = { leader: -1, leaderEpoch: -1, isr: [], replicas: [] }
 
 const goesAlone = ({ write, predecessor }: Queued): boolean => write.copies.length > 0 || predecessor !== undefined
@@ -111,7 +113,7 @@ export class WriteForwarder {
       }
     }
     this.#changed = new Set()
-    for (const [leader, requests] of requestsByLeader(taken.filter(each => !goesAlone(each)))) {
+    for (const [leader, requests] of this.#requestsByLeader(taken.filter(each => !goesAlone(each)))) {
       const batches = requests.flat()
       const isFresh = batches.every(each => !each.isRetry)
       const stamper = isFresh ? this.#client.stamps.recentStamperFor(leader, batches[0]!.write.sentMs) : null
@@ -119,6 +121,32 @@ export class WriteForwarder {
       this.#send(leader, requests, stamper)
     }
     for (const each of taken.filter(goesAlone)) this.#settle([each], this.#sendAlone(each))
+  }
+
+  /** Each leader gets its batches in the order in which this broker has taken them over. */
+  #requestsByLeader(batches: Queued[]): Map<BrokerId, Request[]> {
+    const byLeader = new Map<BrokerId, Request[]>()
+    for (const batch of batches.sort((one, other) => one.number - other.number)) {
+      const requests = byLeader.getOrInsertComputed(batch.leader.leader, () => [])
+      const last = requests.at(-1)
+      if (last !== undefined && this.#belongTogether(last, batch)) last.push(batch)
+      else requests.push([batch])
+    }
+    return byLeader
+  }
+
+  /** Small requests of the client share one. Apache Kafka would keep only one batch for each partition of it. */
+  #belongTogether(request: Request, { write, leader }: Queued): boolean {
+    const first = request[0].write
+    if (request.at(-1)!.write.request === write.request) return true
+    if (request.length >= SHARED_BATCHES_MAX || first.isAnswered || write.isAnswered) return false
+    return (
+      first.request.acks === write.request.acks &&
+      first.request.timeoutMs === write.request.timeoutMs &&
+      first.request.transactionalId === write.request.transactionalId &&
+      request.reduce((sum, each) => sum + each.write.records.length, write.records.length) <= SHARED_BYTES_MAX &&
+      isGateway(this.#client.broker, leader.leader)
+    )
   }
 
   #send(leader: BrokerId, requests: readonly Request[], recent: Stamper | null): void {
@@ -221,16 +249,4 @@ export class WriteForwarder {
     const { brokers } = this.#client.broker.metadata.image
     return replicas.some(id => !isr.includes(id) && isActive(brokers.get(id)))
   }
-}
-
-/** Each leader gets its batches in the order in which this broker has taken them over. */
-function requestsByLeader(batches: readonly Queued[]): Map<BrokerId, Request[]> {
-  const byLeader = new Map<BrokerId, Request[]>()
-  for (const batch of batches.toSorted((one, other) => one.number - other.number)) {
-    const requests = byLeader.getOrInsert(batch.leader.leader, [])
-    const last = requests.at(-1)
-    if (last?.[0].write.request === batch.write.request) last.push(batch)
-    else requests.push([batch])
-  }
-  return byLeader
 }
