@@ -44,8 +44,12 @@ export function expectNoWarning(cluster: Monitored): Promise<void> {
 /** For groups that a check puts into trouble on purpose. The rest of the cluster is still checked. */
 export async function excuseGroups(target: Pick<Target, 'kind' | 'bootstrap'>, ...groups: string[]): Promise<void> {
   if (target.kind !== 'moldau') return
+  await withRemote(target, remote => excuseGroupsAt(remote, groups))
+}
+
+export async function excuseGroupsAt(remote: Remote, groups: readonly string[]): Promise<void> {
   const excuse = [{ name: 'moldau.alerts.enable', value: 'false' }]
-  await withRemote(target, remote => Promise.all(groups.map(each => alterSettings(remote, ofGroup(each), excuse, []))))
+  await Promise.all(groups.map(each => alterSettings(remote, ofGroup(each), excuse, [])))
 }
 
 /** For tests of other projects, which choose random names for such groups. */

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { within } from '../../../clients/cluster/waiting.ts'
 import { missingTool } from '../../missing-tools.ts'
 import { NEWEST_RELEASE, programOf, RELEASES } from '../frame/cache.ts'
-import { expectNoWarning, withRemote } from '../frame/health.ts'
+import { excuseGroupsAt, expectNoWarning, withRemote } from '../frame/health.ts'
 import type { Checks, Suite } from '../frame/suite.ts'
 import { type ClusterOptions, type Started, withCluster } from './cluster.ts'
 import {
@@ -19,7 +19,7 @@ import {
   LONG_HANG,
   UPGRADE
 } from './events.ts'
-import { StockGroup } from './group.ts'
+import { GROUP, StockGroup } from './group.ts'
 import { addApplicationUser, expectReaderRefused } from './logins.ts'
 import { ALL_KINDS, PLAIN_KINDS, StockProducers } from './producers.ts'
 import { misreadIn, readStored, reorderedIn, tallyOf } from './stored.ts'
@@ -112,6 +112,8 @@ async function runVariant(variant: Variant, started: Started, checks: Checks): P
     await run.producers.stop()
     await checkStored(run, upgradedMs)
     if (variant.isSecured) await run.check('a user who may only read cannot send', () => expectReaderRefused(run))
+    // A crash every few seconds uses up the retries of kafkajs's consumer, and doctor reports its restarts.
+    await withRemote(run.operator, remote => excuseGroupsAt(remote, [GROUP]))
     await run.check('doctor has no warning', () => expectNoWarning(run.operator))
   } finally {
     await within(STOP_MS, Promise.allSettled([run.producers.stop(), run.group.stop()]))
