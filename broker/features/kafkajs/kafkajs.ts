@@ -53,7 +53,7 @@ export class Kafkajs {
     this.#broker = broker
     this.#isEnabled = broker.config.get('moldau.kafkajs.workarounds.enable')
     this.#others = new OtherBrokers(broker)
-    this.#namesakes = new Namesakes(broker)
+    this.#namesakes = new Namesakes(broker, this.#clients)
     this.gateways = new Gateways(broker, this.#others, this.#namesakes)
     this.lookups = new CoordinatorLookups(broker, this.#others, this.#namesakes, this.gateways)
     this.slowBroker = new SlowBroker(broker)
@@ -115,7 +115,7 @@ export class Kafkajs {
     client.fetchedMs = client.connection.receivedMs
     if (client.firstFetch !== null) return
     const names = topics.map(each => each.topic).filter(each => this.#broker.metadata.image.topicsByName.has(each))
-    if (names.length > 0) this.#namesakes.noteFirstFetch(client, [...new Set(names)], this.#clients)
+    if (names.length > 0) this.#namesakes.noteFirstFetch(client, [...new Set(names)])
   }
 
   #waitsForSlowSync({ apiKey }: RequestHeader): boolean {

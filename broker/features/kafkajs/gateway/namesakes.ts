@@ -14,9 +14,12 @@ const LOGIN_MS = 2000
 
 export class Namesakes {
   readonly #broker: Surroundings
+  /** The connections on which kafkajs has sent a request. */
+  readonly #clients: ReadonlyMap<Connection, Client>
   readonly #byHost = new Map<string, Set<Client>>()
 
-  constructor(broker: Surroundings) {
+  constructor(broker: Surroundings, clients: ReadonlyMap<Connection, Client>) {
+    this.#clients = clients
     this.#broker = broker
   }
 
@@ -34,12 +37,12 @@ export class Namesakes {
     return [...(this.#byHost.get(clientHost) ?? [])].filter(each => each.clientId === clientId)
   }
 
-  /** Called for the first Fetch of a connection. `open` has the connections on which kafkajs has sent a request. */
-  noteFirstFetch(fetcher: Client, topics: readonly string[], open: ReadonlyMap<Connection, Client>): void {
+  /** Called for the first Fetch of a connection. */
+  noteFirstFetch(fetcher: Client, topics: readonly string[]): void {
     const { connection } = fetcher
     const namesakes = this.of(fetcher.name).filter(each => each.connection.id < connection.id)
     const spoken = namesakes.filter(each => each.use !== 'producer' && each.fetchedMs === NEVER)
-    const silent = [...this.#broker.connections()].filter(each => !open.has(each) && mayPrecede(each, connection))
+    const silent = this.#silentBefore(connection)
     const [only, ...further] = spoken
     if (only !== undefined && further.length + silent.length === 0 && hasAll(only.view?.topics, topics))
       only.use = 'reader'
@@ -60,9 +63,20 @@ export class Namesakes {
     const isCompanion = ({ connection, firstFetch }: Client): boolean =>
       firstFetch !== null &&
       isShortlyBefore(client.connection, connection) &&
-      sentMs - firstFetch.atMs >= SILENT_MS &&
+      (sentMs - firstFetch.atMs >= SILENT_MS || !this.#hasRival(client, connection)) &&
       (topics === null || hasAll(topics, firstFetch.topics))
     if (this.of(client.name).some(isCompanion)) client.use = 'reader'
+  }
+
+  /** Whether another connection than the client's could be the companion of this one for Fetch. */
+  #hasRival(client: Client, forFetch: Connection): boolean {
+    const isUnpaired = (each: Connection): boolean => each.companion === null && isShortlyBefore(each, forFetch)
+    const isUnknown = (each: Client): boolean => each !== client && each.use === 'unknown' && each.view !== null
+    return this.#silentBefore(forFetch).some(isUnpaired) || this.of(client.name).some(isUnknown)
+  }
+
+  #silentBefore(connection: Connection): Connection[] {
+    return [...this.#broker.connections()].filter(each => !this.#clients.has(each) && mayPrecede(each, connection))
   }
 }
 
