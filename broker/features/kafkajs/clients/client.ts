@@ -39,7 +39,8 @@ export interface ClientName {
 }
 
 export interface View {
-  readonly topics: ReadonlySet<string>
+  /** Those that exist. Null for all. */
+  readonly topics: ReadonlySet<string> | null
   /** Whether the topics that the request has named have got a gateway. */
   readonly hasGateway: boolean
   /** False for every admin. */

@@ -24,8 +24,8 @@ export class RequestBatches implements Forwarding {
   readonly #request: ProduceRequest
   readonly #context: KafkajsContext
   readonly #client: Client
-  readonly #sentMs: number
-  readonly #deadlineMs: number
+  readonly #timeoutMs: number
+  #times: Pick<Write, 'sentMs' | 'deadlineMs'> | null = null
   /** The batches that can still be forwarded. */
   #kept: Map<PartitionResponse, Write> | null = null
 
@@ -44,8 +44,7 @@ export class RequestBatches implements Forwarding {
     this.#request = request
     this.#context = context
     this.#client = context.kafkajs!
-    this.#sentMs = this.#client.stamps.sentMs(this.#client.connection, context.arrivedMs)
-    this.#deadlineMs = this.#client.broker.clock.monotonicMs() + timeoutMs
+    this.#timeoutMs = timeoutMs
   }
 
   get holdsBatches(): boolean {
@@ -65,14 +64,18 @@ export class RequestBatches implements Forwarding {
     const mustFollow = !client.isForwarded && this.#writes.hasEarlier(client, { topic, partition })
     // The log changes the batch that it appends. With acks=all, a forwarder has the original, and gets every failure.
     const needsCopy = isLeader && !mustFollow && !(client.isForwarded && this.#request.acks === ACKS_ALL)
+    this.#times ??= {
+      sentMs: client.stamps.sentMs(client.connection, this.#context.arrivedMs),
+      deadlineMs: client.broker.clock.monotonicMs() + this.#timeoutMs
+    }
     this.#kept ??= new Map()
     this.#kept.set(response, {
       topic,
       partition,
       request: this.#request,
       records: needsCopy ? Buffer.from(records) : records,
-      sentMs: this.#sentMs,
-      deadlineMs: this.#deadlineMs,
+      sentMs: this.#times.sentMs,
+      deadlineMs: this.#times.deadlineMs,
       isAnswered: false,
       isPlain: isPlain(records),
       copies

@@ -6,7 +6,7 @@ import type { metadata } from '../../../../protocol/messages/metadata.ts'
 import type { RequestOf, ResponseDraft } from '../../../../protocol/schema.ts'
 import type { BrokerId } from '../../../../protocol/types.ts'
 import { isActive } from '../../../../replication/controller/decision.ts'
-import type { Client, ClientName } from '../clients/client.ts'
+import type { Client, ClientName, View } from '../clients/client.ts'
 import type { OtherBrokers } from '../clients/other-brokers.ts'
 import { isGateway, type Surroundings } from '../clients/surroundings.ts'
 import { lowestFreeRank, rankingOf } from './choice.ts'
@@ -43,7 +43,8 @@ export class Gateways {
 
   async responseFor(client: Client, request: Request, response: Response): Promise<Response> {
     const former = client.view
-    const topics = new Set(response.topics?.map(each => each.name ?? ''))
+    const found = response.topics?.filter(each => !each.errorCode)
+    const topics = request.topics === null ? null : new Set(found?.map(each => each.name ?? ''))
     const gateway = this.#needsGateway(client, request, response, topics) ? this.#gatewayOf(client) : null
     const hasGateway = gateway !== null && request.topics !== null
     client.view = { topics, hasGateway, allowsCreation: request.allowAutoTopicCreation }
@@ -54,7 +55,7 @@ export class Gateways {
     return response
   }
 
-  #needsGateway(client: Client, request: Request, response: Response, topics: ReadonlySet<string>): boolean {
+  #needsGateway(client: Client, request: Request, response: Response, topics: View['topics']): boolean {
     if (client.view === null) this.#namesakes.noteFirstRequest(client, topics)
     if (client.use === 'reader' || !hasSeveralLeaders(response) || !this.areInUse) return false
     if (client.use === 'producer') return true

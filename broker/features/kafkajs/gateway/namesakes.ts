@@ -44,8 +44,7 @@ export class Namesakes {
     const spoken = namesakes.filter(each => each.use !== 'producer' && each.fetchedMs === NEVER)
     const silent = this.#silentBefore(connection)
     const [only, ...further] = spoken
-    if (only !== undefined && further.length + silent.length === 0 && hasAll(only.view?.topics, topics))
-      only.use = 'reader'
+    if (only?.view && further.length + silent.length === 0 && hasAll(only.view.topics, topics)) only.use = 'reader'
     const readers = spoken.filter(each => each.use === 'reader')
     for (const each of readers) each.connection.companion = connection
     // A producer is silent too, from `connect()` until its first send. So a reader without a Fetch connection comes first.
@@ -55,7 +54,7 @@ export class Namesakes {
     fetcher.firstFetch = { topics, atMs: connection.receivedMs }
   }
 
-  /** Called for the first request of a connection, with the topics that it names. */
+  /** Called for the first request of a connection, with the topics that it names, if any. */
   noteFirstRequest(client: Client, topics: ReadonlySet<string> | null): void {
     if (client.use !== 'unknown' || client.connection.companion === null) return
     const sentMs = client.stamps.sentMs(client.connection)
@@ -64,7 +63,7 @@ export class Namesakes {
       firstFetch !== null &&
       isShortlyBefore(client.connection, connection) &&
       (sentMs - firstFetch.atMs >= SILENT_MS || !this.#hasRival(client, connection)) &&
-      (topics === null || hasAll(topics, firstFetch.topics))
+      hasAll(topics, firstFetch.topics)
     if (this.of(client.name).some(isCompanion)) client.use = 'reader'
   }
 
@@ -89,6 +88,7 @@ function isShortlyBefore(first: Connection, second: Connection): boolean {
   return first.id < second.id && second.connectedMs - first.connectedMs <= LOGIN_MS
 }
 
-function hasAll(known: ReadonlySet<string> | undefined, topics: readonly string[]): boolean {
-  return known !== undefined && topics.every(each => known.has(each))
+/** Null stands for all topics. */
+function hasAll(known: ReadonlySet<string> | null, topics: readonly string[]): boolean {
+  return known === null || topics.every(each => known.has(each))
 }
