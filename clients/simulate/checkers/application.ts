@@ -19,6 +19,8 @@ export interface ResolvedSend {
   readonly number: number
   readonly values: readonly string[]
   readonly isIdempotent: boolean
+  /** Whether its service sends on while any number of sends are open. */
+  readonly neverWaits?: boolean | undefined
   /** How many graceful shutdowns had ended when it began. */
   readonly stopsBefore?: number
   /** Where the brokers said that its batches begin. */
@@ -28,6 +30,8 @@ export interface ResolvedSend {
 /** For this long after its reason, a rebalance may go on: a member notices it after a fetch of 5 s and a heartbeat
  *  interval of 3 s, and then waits for its other fetches. */
 export const REBALANCE_MS = 15_000
+
+const KAFKAJS_ATTEMPTS = 6
 
 /** The value of records that differ only in their timestamps. */
 export const RECURRING = 'recurring'
@@ -123,9 +127,11 @@ export class ApplicationHistory {
 
   checkSends(logs: Logs): void {
     const copies = copiesIn(logs)
-    for (const { values, isIdempotent, metStop, batches, after } of this.#sends) {
+    for (const { values, isIdempotent, neverWaits, metStop, batches, after } of this.#sends) {
       // The sends that still wait for a stopped gateway disturb the sequence numbers of those that go to the next.
-      const mostCopies = metStop && !this.#isMended ? 2 : 1
+      // In a long queue, that can fail each attempt of a send.
+      const copiesAtStop = neverWaits ? KAFKAJS_ATTEMPTS : 2
+      const mostCopies = metStop && !this.#isMended ? copiesAtStop : 1
       const mayRepeat = !isIdempotent || !this.isLossless
       for (const value of values) {
         const count = copies.get(value) ?? 0

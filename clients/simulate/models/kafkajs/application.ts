@@ -199,7 +199,7 @@ export class Application extends Stoppable {
   }
 
   async #send(
-    { name: service, config, recurs, sequenceAcks }: Service,
+    { name: service, config, neverWaits, recurs, sequenceAcks }: Service,
     count: number,
     write: (messages: KafkaJs.Message[]) => Promise<KafkaJs.RecordMetadata[]>
   ): Promise<boolean> {
@@ -224,7 +224,15 @@ export class Application extends Stoppable {
     const batches = told
       .filter(Boolean)
       .map(each => ({ partition: `${each.topicName}-${each.partition}`, offset: Number(each.baseOffset) }))
-    history.resolved({ service, number, values, isIdempotent: config.idempotent === true, stopsBefore, batches })
+    history.resolved({
+      service,
+      number,
+      values,
+      isIdempotent: config.idempotent === true,
+      neverWaits,
+      stopsBefore,
+      batches
+    })
     return true
   }
 
