@@ -72,6 +72,7 @@ export class Client {
   /** kafkajs asks only its seed for the API versions. */
   isSeed = false
   firstFetch: { readonly topics: readonly string[]; readonly atMs: number } | null = null
+  hasWritten = false
   /** See gateway/choice.ts. */
   gatewayRank: number | null = null
   /** The group whose offsets the producer has last added to a transaction. */

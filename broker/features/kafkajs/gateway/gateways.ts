@@ -38,6 +38,10 @@ export class Gateways {
 
   /** A producer that another broker has sent here gets the rank that leads here. */
   noteWrite(client: Client): void {
+    if (client.hasWritten) return
+    client.hasWritten = true
+    // The application may have been ported to kafkajs. If the other library still runs, its next error shows that.
+    this.otherLibraries.delete(client.name)
     client.gatewayRank ??= Math.max(0, this.#rankingOf(client).indexOf(this.#broker.nodeId))
   }
 

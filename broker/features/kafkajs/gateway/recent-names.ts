@@ -17,6 +17,10 @@ export class RecentNames {
     if (this.#keys.size > NAMES_MAX) this.#keys.delete(this.#keys.values().next().value!)
   }
 
+  delete(name: ClientName): void {
+    this.#keys.delete(keyOf(name))
+  }
+
   has(name: ClientName): boolean {
     return this.#keys.has(keyOf(name))
   }

@@ -183,4 +183,10 @@ test('a library that shares only the version of Metadata with kafkajs gets the t
   for (const seed of seeds) t.strictSame(await leadersAt(seed), [gateway, gateway, gateway])
   await write(await brokers.open(gateway!), 'orders', 'a', { version: 6 })
   for (const seed of seeds) t.strictSame(await leadersAt(seed), [1, 2, 3])
+
+  await t.test('and a producer of kafkajs that replaces it keeps its gateway', async t => {
+    await write(await brokers.open(gateway!), 'orders', 'b', { producerEpoch: 0 })
+    const seed = await brokers.open(1)
+    for (let refresh = 0; refresh < 2; refresh++) t.equal(new Set(await leadersAt(seed)).size, 1)
+  })
 })
