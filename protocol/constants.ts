@@ -5,6 +5,9 @@ import type { Uuid } from './types.ts'
 export const READ_COMMITTED = 1
 export const READ_UNCOMMITTED = 0
 
+/** A producer's `acks` that waits for all in-sync replicas. */
+export const ACKS_ALL = -1
+
 /** Timestamps in ListOffsets that ask for the log end offset, the log start offset, and the record with the largest
  *  timestamp. */
 export const LATEST = -1

@@ -1,5 +1,6 @@
 // A Produce request between its appends and its response. The response is sent when all partitions are acknowledged, or
 // when the request times out.
+import { ACKS_ALL } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
@@ -38,8 +39,6 @@ export type Needs = Pick<
   | 'verification'
   | 'produceChecks'
 >
-
-export const ACKS_ALL = -1
 
 export class Pending extends ProduceSender implements Releasable {
   readonly services: Needs

@@ -2,6 +2,7 @@
 // watermark includes the batch. With the default flush policy, every in-sync replica has then synced the batch. With
 // acks=1, the response waits for the leader's write. With acks=0, there is no response. Version 8 names invalid records
 // (KIP-467), version 10 the new leader (KIP-951), and version 13 uses topic ids.
+import { ACKS_ALL } from '../../../protocol/constants.ts'
 import { ErrorCode } from '../../../protocol/errors.ts'
 import { isFailure } from '../../../protocol/failure.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
@@ -18,7 +19,7 @@ import { appendInTransaction } from '../../transactions/writes/transactional-app
 import type { Answer } from '../base/answer.ts'
 import { type Check, divide, on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
-import { ACKS_ALL, type Needs, Pending } from './produce-pending.ts'
+import { type Needs, Pending } from './produce-pending.ts'
 import { emptyResponse, fail, refuseAll, refusedTopic, type TopicRequest, unacknowledged } from './produce-responses.ts'
 import { needsSlices, type Position, visitInSlices } from './produce-slices.ts'
 

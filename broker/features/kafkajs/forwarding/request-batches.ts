@@ -1,4 +1,5 @@
 // Holds the batches of one Produce request of kafkajs, and passes those that another broker has to append to writes.ts.
+import { ACKS_ALL } from '../../../../protocol/constants.ts'
 import { ErrorCode } from '../../../../protocol/errors.ts'
 import type { LeaderEpoch, Offset } from '../../../../protocol/types.ts'
 import { type AppendValid, appendNow } from '../../../partitions/client-appends.ts'
@@ -16,8 +17,6 @@ import { appendIdempotent } from '../failover/reused-sequences.ts'
 import { appendUnlessCopied } from './copies.ts'
 import { isPlain, type Write } from './write-attempts.ts'
 import type { ForwardedWrites } from './writes.ts'
-
-const ACKS_ALL = -1
 
 export class RequestBatches implements Forwarding {
   readonly #writes: ForwardedWrites

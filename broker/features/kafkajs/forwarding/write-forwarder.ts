@@ -70,7 +70,12 @@ export class WriteForwarder {
     if (this.#limitMs(write, errorCode, hadSpareReplica) <= 0) return null
     const sinceMs = broker.clock.monotonicMs()
     if (leader.leader !== broker.nodeId) this.#client.forwardedMs = sinceMs
-    const owner = this.#partitions.get(keyOf(write)) ?? this.#addPartition(write)
+    const owner = this.#partitions.getOrInsertComputed(keyOf(write), () => ({
+      topic,
+      partition,
+      queue: new WriteQueue(),
+      isPaused: false
+    }))
     const result = Promise.withResolvers<WriteResult>()
     const number = this.#count++
     const copyCount = write.copies.length
@@ -89,12 +94,6 @@ export class WriteForwarder {
     })
     this.#sendSoon(owner)
     return result.promise
-  }
-
-  #addPartition({ topic, partition }: TopicPartition): PartitionWrites {
-    const added = { topic, partition, queue: new WriteQueue<Queued>(), isPaused: false }
-    this.#partitions.set(keyOf(added), added)
-    return added
   }
 
   /** The caller finishes first. It may have more batches, or be in the middle of a change of the partition's role. */

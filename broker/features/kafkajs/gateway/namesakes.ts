@@ -40,15 +40,16 @@ export class Namesakes {
   /** Called for the first Fetch of a connection. */
   noteFirstFetch(fetcher: Client, topics: readonly string[]): void {
     const { connection } = fetcher
-    const namesakes = this.of(fetcher.name).filter(each => each.connection.id < connection.id)
-    const spoken = namesakes.filter(each => each.use !== 'producer' && each.fetchedMs === NEVER)
+    const namesakes = this.of(fetcher.name)
+    const earlier = namesakes.filter(each => each.connection.id < connection.id)
+    const spoken = earlier.filter(each => each.use !== 'producer' && each.fetchedMs === NEVER)
     const silent = this.#silentBefore(connection)
     const [only, ...further] = spoken
     if (only?.view && further.length + silent.length === 0 && hasAll(only.view.topics, topics)) only.use = 'reader'
     const readers = spoken.filter(each => each.use === 'reader')
     for (const each of readers) each.connection.companion = connection
     // A producer is silent too, from `connect()` until its first send. So a reader without a Fetch connection comes first.
-    const hasSpareReader = readers.length > this.of(fetcher.name).filter(each => each.firstFetch !== null).length
+    const hasSpareReader = readers.length > namesakes.filter(each => each.firstFetch !== null).length
     const newest = silent.findLast(each => each.companion === null && isShortlyBefore(each, connection))
     if (newest !== undefined && !hasSpareReader) newest.companion = connection
     fetcher.firstFetch = { topics, atMs: connection.receivedMs }
