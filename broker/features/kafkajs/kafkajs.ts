@@ -23,6 +23,7 @@ import { SlowBroker } from './gateway/slow-broker.ts'
 import { GrownTopics } from './grown-topics.ts'
 import { StartOffsets } from './start-offsets.ts'
 import { Departure } from './stop/departure.ts'
+import { ReturnedBrokers } from './stop/returned-brokers.ts'
 import { StoppingBrokers } from './stop/stopping-brokers.ts'
 import { HANDOVER_MS } from './stop/timeline.ts'
 
@@ -39,6 +40,7 @@ export class Kafkajs {
   readonly grownTopics: GrownTopics
   readonly lostMembers: LostMembers
   readonly stopping: StoppingBrokers
+  readonly returned: ReturnedBrokers
   readonly staleProducers: StaleProducers
   /** Set once this broker sends its clients away. */
   departure: Departure | null = null
@@ -60,6 +62,7 @@ export class Kafkajs {
     this.stamps = new Stamps(broker)
     this.writers = new RecentWriters(broker)
     this.stopping = new StoppingBrokers(broker.clock)
+    this.returned = new ReturnedBrokers(broker, this.#others)
     this.staleProducers = new StaleProducers(broker)
     this.startOffsets = new StartOffsets(broker, this.#others)
     this.grownTopics = new GrownTopics(broker)
@@ -107,7 +110,8 @@ export class Kafkajs {
     if (this.#waitsForSlowSync(header)) connection.quickAck()
     const client = this.clientOf(connection)
     client.isSeed ||= header.apiKey === apiVersions.key
-    if (client.use !== 'producer' && useOf(header) !== 'unknown') client.use = useOf(header)
+    const use = client.use === 'producer' ? 'producer' : useOf(header)
+    if (use !== 'unknown') client.use = use
     return client
   }
 

@@ -114,6 +114,8 @@ const onMetadata = workaround(metadata, (request, call) => {
   staleProducers.noteRefresh(client)
   return andThen(handle(request), async truth => {
     const response = withStoppingBrokers(await gateways.responseFor(client, request, truth), call)
+    const isOfConsumer = client.use === 'reader' && request.topics !== null && request.allowAutoTopicCreation
+    if (isOfConsumer) return services.kafkajs.returned.hiddenIn(response)
     if (!client.hasMixedUpSeed) return response
     client.hasMixedUpSeed = false
     return withReplacedBroker(response, services.nodeId)

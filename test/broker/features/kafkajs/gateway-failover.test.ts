@@ -1,6 +1,7 @@
 // Producers and consumers of kafkajs keep their kinds of metadata through a series of kills. All times are simulated.
 import { test } from 'tap'
 import type { Connection } from '../../../../broker/net/connection.ts'
+import { CONSUMER_OFFSETS } from '../../../../protocol/constants.ts'
 import { SPREAD } from './fixture.ts'
 import { Scene } from './simulated.ts'
 
@@ -36,4 +37,26 @@ test('members keep the true leaders, and read every record of a resolved send', 
     await scene.finish()
     t.strictSame({ mostWithGateway, rejections: scene.rejections }, { mostWithGateway: 0, rejections: [] })
     t.ok(scene.longestDelayMs(...readers) < Number.POSITIVE_INFINITY)
+  }))
+
+test('a returned broker is hidden from consumers for one sleep of kafkajs, unless they need it', t =>
+  Scene.play(1, SPREAD, async ({ world }) => {
+    const listed = (leaderId: number) => {
+      const brokers = [1, 2, 3].map(nodeId => ({ nodeId }))
+      const response = { brokers, topics: [{ partitions: [{ leaderId }] }] }
+      return world
+        .node(1)
+        .services!.kafkajs.returned.hiddenIn(response)
+        .brokers!.map(each => each.nodeId)
+    }
+    const { metadata } = world.node(1).services!
+    const coordinates = () =>
+      metadata.image.topicsByName.get(CONSUMER_OFFSETS)!.partitions.some(each => each.leader === 2)
+    t.strictSame(listed(1), [1, 2, 3], 'a broker that has never left')
+    await world.until(world.node(2).stop(), 30_000)
+    await world.until(world.node(2).start(), 30_000)
+    await world.run(100)
+    t.strictSame([coordinates(), listed(1), listed(2)], [false, [1, 3], [1, 2, 3]])
+    await world.run(5000)
+    t.strictSame(listed(1), [1, 2, 3])
   }))
