@@ -220,6 +220,7 @@ program
   .option('--defaults', 'set no replication factor or min.insync.replicas; with voters, odd seeds grow from one node')
   .option('--mirror', 'simulate two clusters: the second mirrors the first and is then promoted')
   .option('--backup', 'simulate a cluster with a backup, including restores, takeovers, outdated disks and clones')
+  .option('--lifecycle', 'simulate a cluster that grows from one node, while machines leave and disks are lost')
   .option('--faults <LIST>', 'a comma-separated list of kinds of faults, or all, or none', 'all')
   .option(
     '--clients <LIST>',

@@ -25,6 +25,7 @@ const OPTIONS = {
     defaults: { type: 'boolean' },
     mirror: { type: 'boolean' },
     backup: { type: 'boolean' },
+    lifecycle: { type: 'boolean' },
     machines: { type: 'string' },
     every: { type: 'string', default: '20' },
     rest: { type: 'string', default: '1' },
@@ -42,7 +43,7 @@ const { values } = readOptions(() => parseArgs(OPTIONS))
 
 if (values.help) {
   console.log(`npm run soak -- [--sim] [--seed N] [--runs N] [--hours H] [--brokers N] [--faults KIND,KIND] [--every SECONDS] [--rest N]
-                [--clients KIND,KIND] [--with FEATURE,FEATURE] [--machines N] [--defaults | --mirror | --backup]
+                [--clients KIND,KIND] [--with FEATURE,FEATURE] [--machines N] [--defaults | --mirror | --backup | --lifecycle]
                 [--shrink TRIES] [--jobs N] [--save FILE]     simulated clusters, seed after seed; Ctrl-C prints the totals.
                 Without --seed it resumes after the last seed in FILE. The totals count a run once, and only if it violated no
                 invariant, had these options, and worked under load

@@ -225,7 +225,8 @@ const SIMULATOR_MODES = [
   '--defaults',
   '--defaults --with voters',
   '--mirror',
-  '--backup'
+  '--backup',
+  '--lifecycle'
 ]
 
 const SEARCH_PARTS: readonly Part[] = [

@@ -8,11 +8,11 @@ import { RunProgress } from './progress.ts'
 import { type RunOptions, type RunResult, simulate } from './run.ts'
 import { CLIENT_KINDS, type ClientKind } from './workloads/run-settings.ts'
 import {
-  BACKUP_KINDS,
+  changesMachines,
   FAULT_KINDS,
   type FaultKind,
   featureOf,
-  kindsWith,
+  kindsOfRun,
   LEAST_FOR_LOSS,
   NEEDS_COPIES,
   parseKinds
@@ -74,6 +74,10 @@ export async function simulateSeeds(
 
 /** The largest accepted number of hours. A larger number is probably mistyped. */
 const HOURS_MOST = 10_000
+/** The default of --brokers. */
+const USUAL_BROKERS = 3
+/** The options that select a run with its own clusters and clients. */
+const SPECIAL_RUNS = ['mirror', 'backup', 'lifecycle'] as const
 
 /** Parses the options. Throws an error with a message of one line. */
 export function optionsFrom(texts: {
@@ -91,13 +95,16 @@ export function optionsFrom(texts: {
   readonly only?: string | undefined
   readonly backup?: boolean | undefined
   readonly mirror?: boolean | undefined
+  readonly lifecycle?: boolean | undefined
   readonly defaults?: boolean | undefined
 }): SimOptions {
   const { clients = 'all' } = texts
   const brokers = wholeFrom('brokers', texts.brokers, 1)
   const features = texts.with === undefined ? [] : namesFrom('with', texts.with, FEATURES)
-  if (texts.mirror && texts.backup) throw refused('--mirror and --backup are different runs; choose one')
-  const special = texts.mirror ? '--mirror' : texts.backup ? '--backup' : null
+  const [special = null, second] = SPECIAL_RUNS.filter(name => texts[name]).map(name => `--${name}`)
+  if (second !== undefined) throw refused(`${special} and ${second} are different runs; choose one`)
+  if (texts.lifecycle && brokers !== USUAL_BROKERS)
+    throw refused('--lifecycle begins with one node and adds machines itself, so it takes no --brokers')
   if (special !== null && (features.length > 0 || texts.machines !== undefined || clients !== 'all'))
     throw refused(`${special} has its own clusters and clients, so it takes no --with, --machines or --clients`)
   if (special !== null && texts.defaults) throw refused(`${special} has its own settings, so it takes no --defaults`)
@@ -106,17 +113,21 @@ export function optionsFrom(texts: {
   if (hours > HOURS_MOST) throw refused(`--hours must be at most ${HOURS_MOST}, not ${texts.hours}`)
   const only = texts.only?.split(',').map(each => wholeFrom('only', each, 0))
   if (only && runs > 1) throw refused('--only selects faults of a single seed, so it needs --runs 1')
+  const mode = {
+    ...(features.length === 0 ? {} : { features }),
+    ...(texts.mirror ? { hasMirror: true } : {}),
+    ...(texts.backup ? { hasDisasters: true } : {}),
+    ...(texts.lifecycle ? { hasLifecycle: true } : {}),
+    ...(texts.defaults ? { usesDefaults: true } : {})
+  }
   return {
     seed: wholeFrom('seed', texts.seed, 0),
     runs,
     hours,
     brokers,
     ...(texts.machines === undefined ? {} : { machines: machinesFrom(texts.machines, brokers) }),
-    ...(features.length === 0 ? {} : { features }),
-    ...(texts.mirror ? { hasMirror: true } : {}),
-    ...(texts.backup ? { hasDisasters: true } : {}),
-    ...(texts.defaults ? { usesDefaults: true } : {}),
-    kinds: kindsFrom(texts.faults, brokers, texts.backup ? BACKUP_KINDS : kindsWith(features, texts.mirror), special),
+    ...mode,
+    kinds: kindsFrom(texts.faults, brokers, kindsOfRun(mode), special),
     ...(clients === 'all' ? {} : { clients: clientsFrom(clients) }),
     everyMs: 1000 * numberFrom('every', texts.every, 0.1),
     rest: numberFrom('rest', texts.rest, 1),
@@ -142,6 +153,7 @@ function kindsFrom(
   const impossible = kinds.find(kind => !possible.includes(kind))
   if (impossible !== undefined && special !== null)
     throw refused(`--faults ${impossible} cannot be used with ${special}`)
+  if (impossible !== undefined && changesMachines(impossible)) throw refused(`--faults ${impossible} needs --lifecycle`)
   if (impossible !== undefined) throw refused(`--faults ${impossible} needs --with ${featureOf(impossible)}`)
   return kinds
 }

@@ -4,7 +4,7 @@
 import { shrink } from './faults/shrink.ts'
 import { type RunOptions, type RunResult, simulate } from './run.ts'
 import { USUAL_CLIENTS } from './workloads/run-settings.ts'
-import { BACKUP_KINDS, type Fault, kindsWith, shownFault } from './world/fault-kinds.ts'
+import { type Fault, kindsOfRun, shownFault } from './world/fault-kinds.ts'
 import { layoutOf } from './world/layout.ts'
 import { mixOf } from './world/mirror-mix.ts'
 import type { LogLine } from './world/node.ts'
@@ -74,11 +74,12 @@ export function commandFor(
   if (brokers !== 3) words.push(`--brokers ${brokers}`)
   if (options.hasMirror) words.push('--mirror')
   if (options.hasDisasters) words.push('--backup')
+  if (options.hasLifecycle) words.push('--lifecycle')
   if (options.usesDefaults) words.push('--defaults')
   if (machines !== undefined) words.push(`--machines ${machines}`)
   if (features.length > 0) words.push(`--with ${features.join(',')}`)
   if (clients.join() !== USUAL_CLIENTS.join()) words.push(`--clients ${clients.join(',')}`)
-  const possible = options.hasDisasters ? BACKUP_KINDS : kindsWith(features, options.hasMirror)
+  const possible = kindsOfRun(options)
   const isNone = kinds.length === 0 || faults?.length === 0
   if (isNone) words.push('--faults none')
   else if (!possible.every(kind => kinds.includes(kind))) words.push(`--faults ${kinds.join(',')}`)

@@ -101,9 +101,14 @@ export class Frame {
     tick()
   }
 
-  /** Lets simulated time pass. This and the next two methods throw the run's first failure as soon as there is one. */
+  /** Lets simulated time pass. This and the next three methods throw the run's first failure as soon as there is one. */
   async advance(ms: number): Promise<void> {
     await this.#until(() => false, ms)
+  }
+
+  /** Returns false if the condition does not hold in time. */
+  waitFor(holds: () => boolean, limitMs: number): Promise<boolean> {
+    return this.#until(holds, limitMs)
   }
 
   async expect(what: string, holds: () => boolean, moreMs = 0): Promise<void> {

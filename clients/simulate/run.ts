@@ -18,6 +18,7 @@ import { scheduleFault } from './faults/at-commit.ts'
 import { Injector } from './faults/injector.ts'
 import { WorldArena } from './faults/world-arena.ts'
 import { Frame, TICK_MS } from './frame.ts'
+import { LifecycleRun } from './lifecycle/run.ts'
 import { PAIRS_TOPIC } from './models/admin/replica-adder.ts'
 import { endKeeping, MISTAKE_PREFIX, TopicDeleter } from './models/topic-deleter.ts'
 import { chosen, EVERY_MS, type RunOptions, type RunResult } from './run-options.ts'
@@ -45,6 +46,7 @@ const LATEST_JOIN_MS = 20_000
 const ACK_GAP_MS = 5000
 
 export async function simulate(options: RunOptions): Promise<RunResult> {
+  if (options.hasLifecycle) return await new LifecycleRun(options).run()
   if (options.hasDisasters) return await new BackupRun(options).run()
   const run = options.hasMirror ? new TwoClusters(options) : new Run(options)
   return await run.run()

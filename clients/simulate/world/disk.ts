@@ -57,6 +57,7 @@ export class SimDisk {
   /** Added to the duration of every sync. */
   syncDelayMs = 0
   #stuckUntilUs = 0
+  #totalBytes = MemoryFiles.UNLIMITED_BYTES
   readonly #flipped = new FlippedBits()
   readonly #toReplace = new Set<string>()
   /** What the broker is told. It is independent of the real durations, because safety must not depend on it. */
@@ -81,6 +82,7 @@ export class SimDisk {
       maySyncBlock: () => this.#maySyncBlock(),
       syncSpeed: this.syncSpeed,
       writeSizes: this.#writeSizes,
+      totalBytes: this.#totalBytes,
       nowMs: () => EPOCH_MS + Math.floor(this.#o.agenda.nowUs / 1000)
     })
     this.#listen(files)
@@ -191,6 +193,12 @@ export class SimDisk {
     return fault.times === 0
   }
 
+  /** Sets the size of the disk, and of every disk that replaces it. */
+  resize(totalBytes: number): void {
+    this.#totalBytes = totalBytes
+    this.makeRoom()
+  }
+
   /** Fills the disk. Only `freeBytes` bytes are free afterwards. */
   fill(freeBytes: number): void {
     this.#files.totalBytes = this.#files.usedBytes + freeBytes
@@ -198,7 +206,7 @@ export class SimDisk {
 
   /** Ends the effect of `fill`. */
   makeRoom(): void {
-    this.#files.totalBytes = MemoryFiles.UNLIMITED_BYTES
+    this.#files.totalBytes = this.#totalBytes
   }
 
   /** Operations that begin within the next `ms` milliseconds end only after that time. */
@@ -209,7 +217,7 @@ export class SimDisk {
   /** Resets space, speed and faults. Lost data stays lost. */
   heal(): void {
     this.#files.heal()
-    this.#files.totalBytes = MemoryFiles.UNLIMITED_BYTES
+    this.#files.totalBytes = this.#totalBytes
     this.slowness = 1
     this.syncDelayMs = 0
     this.#stuckUntilUs = 0

@@ -2,7 +2,7 @@
 // fewer faults. Faults come in bursts, because several faults at once find most bugs. Between the bursts there are
 // pauses, in which the cluster recovers. clients/simulate/faults/injector.ts decides at run time which faults may coincide.
 import type { Random } from '../../../broker/runtime/clock.ts'
-import type { Feature } from './layout.ts'
+import type { Feature, LayoutOptions } from './layout.ts'
 
 /** Every kind of fault with its description. */
 export const FAULTS = {
@@ -41,7 +41,11 @@ export const FAULTS = {
   'store-lost-answers': 'requests to the object store take effect, but fail',
   'store-late-writes': 'writes and deletions in the object store fail, and take effect later',
   'store-damaged-reads': 'one bit is wrong in what the object store returns',
-  overload: 'all nodes are busy; either all of them are saturated, or whichever leads a hot partition'
+  overload: 'all nodes are busy; either all of them are saturated, or whichever leads a hot partition',
+  join: 'a new machine joins the cluster, with a large or a small disk',
+  leave: 'a machine is shut down or loses power, and never returns',
+  replace: 'a running or departed machine is replaced by a new one, as with moldau cluster replace',
+  drain: 'a running or departed machine is removed, as with moldau cluster drain --remove'
 } as const
 
 export type FaultKind = keyof typeof FAULTS
@@ -56,6 +60,11 @@ export function isOfTopic(kind: FaultKind): kind is 'undelete' | 'purge' {
   return kind === 'undelete' || kind === 'purge'
 }
 
+/** Whether the fault changes the machines of a cluster, which only a run with --lifecycle does. */
+export function changesMachines(kind: FaultKind): boolean {
+  return ['join', 'leave', 'replace', 'drain'].includes(kind)
+}
+
 /** The feature without which this fault cannot occur. */
 export function featureOf(kind: FaultKind): Feature | null {
   if (isOfStore(kind) || kind === 'unclean-election') return 'tiering'
@@ -64,11 +73,12 @@ export function featureOf(kind: FaultKind): Feature | null {
 }
 
 export function kindsWith(features: readonly Feature[], hasMirror = false): FaultKind[] {
+  const kinds = FAULT_KINDS.filter(kind => !changesMachines(kind))
   if (hasMirror)
-    return FAULT_KINDS.filter(
+    return kinds.filter(
       kind => !['flipped-bit', 'damaged-records', 'old-snapshot', 'overload'].includes(kind) && !isOfTopic(kind)
     )
-  return FAULT_KINDS.filter(kind => [null, ...features].includes(featureOf(kind)))
+  return kinds.filter(kind => [null, ...features].includes(featureOf(kind)))
 }
 
 export interface Fault {
@@ -127,6 +137,25 @@ export const BACKUP_KINDS: readonly FaultKind[] = kindsWith(['tiering']).filter(
   kind =>
     !LOSES_A_COPY.has(kind) && !['disk-full', 'damaged-side-file', 'clock-jump', 'unclean-election'].includes(kind)
 )
+
+/** The events in the life of a cluster. */
+export const LIFECYCLE_KINDS = [
+  'power-loss',
+  'power-loss-all',
+  'wipe',
+  'old-snapshot',
+  'join',
+  'leave',
+  'replace',
+  'drain'
+] as const satisfies readonly FaultKind[]
+export type LifecycleKind = (typeof LIFECYCLE_KINDS)[number]
+
+/** The kinds of faults that a run with these options can have. */
+export function kindsOfRun(o: Omit<LayoutOptions, 'brokers'>): readonly FaultKind[] {
+  if (o.hasLifecycle) return LIFECYCLE_KINDS
+  return o.hasDisasters ? BACKUP_KINDS : kindsWith(o.features ?? [], o.hasMirror)
+}
 
 export const DISASTERS = [
   'restore',

@@ -35,6 +35,8 @@ export interface NodePlan {
   readonly directories: readonly string[]
   /** Replace the settings that follow from the layout. */
   readonly settings?: Readonly<Record<string, string>>
+  /** If set, these are all of the node's settings, and none follows from the layout. */
+  readonly file?: Readonly<Record<string, string | number>>
 }
 
 export interface LayoutOptions {
@@ -45,6 +47,8 @@ export interface LayoutOptions {
   readonly hasMirror?: boolean
   /** Clusters that follow each other on one object store. */
   readonly hasDisasters?: boolean
+  /** One cluster that begins with one node, and whose machines come and go. */
+  readonly hasLifecycle?: boolean
   /** No setting and no topic names a replication factor or min.insync.replicas. */
   readonly usesDefaults?: boolean
   /** Whose rules the disks follow. By default the seed decides. */
@@ -123,6 +127,7 @@ export function hostOf(id: number): string {
 
 /** Returns the settings that differ between the nodes of the cluster. */
 export function placeOf(layout: Layout, node: NodePlan): Record<string, string | number> {
+  if (node.file !== undefined) return node.file
   const { features, firstVoters, candidates, sharesMachines } = layout
   const host = hostOf(node.id)
   const ofRoles = (broker: string, controller: string): string =>

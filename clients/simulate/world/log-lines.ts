@@ -26,6 +26,8 @@ export function wrongIn(line: LogLine): Violation | null {
   for (const error of [line.fields.err, line.fields.error]) {
     const { code = '', message, stack } = errorIn(error)
     if (stack !== undefined) return wrong(line, stack)
+    // The node then exits, and the run judges whether it had a reason to.
+    if (line.msg === 'metadata-quorum-failed' && code === 'ERR_WRONG_DIRECTORY') continue
     if (UNFORESEEN.has(line.msg) && message !== undefined && !OF_DISKS.has(code))
       return wrong(line, `${code}: ${message}`)
   }

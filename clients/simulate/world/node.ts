@@ -18,7 +18,7 @@ import type { Dice } from './random.ts'
 import type { Trace } from './trace.ts'
 
 /** A run must not depend on the memory of the machine on which it is simulated. */
-const MEMORY: MemoryFacts = {
+export const MEMORY: MemoryFacts = {
   machineBytes: 2 ** 34,
   controlGroupBytes: 0,
   heapSizeLimit: 2 ** 33,

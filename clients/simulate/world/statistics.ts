@@ -70,6 +70,11 @@ export interface Statistics {
   mirrorRemedies: number
   cuts: number
   disasters: number
+  /** Acknowledged records and topics that only a wiped or restored disk had. */
+  lostWithOnlyCopy: number
+  /** Acknowledged records and topics that were found on a disk, but outside the cluster's logs. */
+  setAside: number
+  quorumRecoveries: number
   /** How often a broker got an empty disk because a flipped bit kept it from starting. */
   disksReplaced: number
   /** Metadata snapshots written by all brokers. */
@@ -130,6 +135,9 @@ export function noStatistics(): Statistics {
     mirrorRemedies: 0,
     cuts: 0,
     disasters: 0,
+    lostWithOnlyCopy: 0,
+    setAside: 0,
+    quorumRecoveries: 0,
     snapshotsWritten: 0,
     snapshotsFetched: 0,
     faults: Object.fromEntries(FAULT_KINDS.map(kind => [kind, 0])) as Record<FaultKind, number>,
@@ -176,6 +184,8 @@ export function inOneLine(s: Statistics): string {
   const seconds = s.simulatedMs / 1000
   const head = `${(seconds / 60).toFixed(1)} min, ${countOf(s)} faults, ${s.ackedRecords} records acked, `
   if (s.disasters > 0) return `${head}${s.transactions} transactions, ${s.cuts} snapshots, ${s.disasters} disasters`
+  if (s.faults.join + s.faults.replace > 0)
+    return `${head}${s.lostWithOnlyCopy} lost with their only copy, ${s.setAside} set aside, ${s.quorumRecoveries} quorum recoveries`
   if (s.mirroredRecords > 0)
     return `${head}${s.transactions} transactions, ${s.mirrorRemedies} stopped partitions repaired`
   return (
@@ -215,6 +225,7 @@ export function inFull(s: Statistics, kinds = FAULT_KINDS.filter(kind => s.fault
     `${s.directoryMoves} moves between directories, ${s.followerReads} reads from followers`,
     `${s.remoteSegments} segments uploaded; ${s.leadersFromStore} leaders began from the object store, ${s.lostMarkers} lacked markers`,
     `${s.cuts} snapshots written, ${s.disasters} disasters`,
+    `${s.lostWithOnlyCopy} records and topics lost with their only copy, ${s.setAside} set aside, ${s.quorumRecoveries} quorum recoveries`,
     `${s.mirroredRecords} mirrored records checked, ${s.mirrorRemedies} stopped partitions repaired`,
     `${countOf(s)} fault${countOf(s) === 1 ? '' : 's'}:`
   ].filter(line => /[1-9]/.test(line))

@@ -85,6 +85,13 @@ export const INVARIANTS = {
   'nothing-skipped': 'a group skips no record; with stock kafkajs under faults, none after its first commit',
   'group-stays': 'through planned changes, a group of kafkajs rebalances only for a new coordinator or new partitions',
   'members-sent-on': 'through planned changes, no consumer of kafkajs runs out of retries or loses its membership',
+  'outlives-one-disk':
+    'an acknowledged record or topic stays in the cluster when one disk is wiped or restored, unless no other disk had it',
+  'set-aside': 'what a node has acknowledged alone, or had to give up after a late start, is still on its disk',
+  'one-cluster':
+    'a node whose settings name other nodes founds no second cluster, and no node serves alone beside a running majority',
+  'stays-writable': 'machines that join or leave stop no writes, unless the cluster once had three of them together',
+  'room-left': 'replicas that nobody has asked for leave a fifth of a disk free',
   'answered-soon': 'whatever other clients do, a well-behaved client gets a response within a second',
   'bounded-memory': 'whatever clients do, the memory for requests and responses stays near its limits',
   'quick-stop': 'a graceful shutdown does not wait for clients that do not read',
