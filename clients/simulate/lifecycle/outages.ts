@@ -13,6 +13,7 @@ type Boots = ReadonlyMap<Machine, number>
 
 /** Most machines boot within seconds, and some after every timeout of the others has passed. */
 const DELAY_LIMITS_MS = [300, 300, 3000, 3000, 15_000, 40_000]
+const LEAD_LIMITS_MS = [1000, 15_000]
 /** Responses that were sent before a power failure arrive within this time. */
 const IN_FLIGHT_MS = 5
 /** After a full outage, an election waits this long for a replica that does not respond (leader-elections.md). */
@@ -52,7 +53,7 @@ export class Outages {
   async #damage(machine: Machine, how: Damage, dice: Dice): Promise<void> {
     const { frame, fleet, ledger } = this.#life
     const { partitions } = fleet
-    const boots = drawBoots(dice.isOneIn(3) ? [machine] : fleet.present, dice)
+    const boots = drawBootsAround(machine, fleet.present, dice)
     for (const each of boots.keys()) each.losePower()
     await frame.advance(IN_FLIGHT_MS)
     fleet.damaged = machine
@@ -122,4 +123,14 @@ export class Outages {
 function drawBoots(machines: readonly Machine[], dice: Dice): Boots {
   const delays = machines.map(each => [each, dice.below(dice.pick(DELAY_LIMITS_MS))] as const)
   return new Map(delays.sort((one, other) => one[1] - other[1]))
+}
+
+/** The damaged machine fails alone, or with all others. In half of those outages it boots first, which is the hardest order. */
+function drawBootsAround(damaged: Machine, all: readonly Machine[], dice: Dice): Boots {
+  if (dice.isOneIn(4)) return drawBoots([damaged], dice)
+  if (dice.isOneIn(2)) return drawBoots(all, dice)
+  const leadMs = dice.below(dice.pick(LEAD_LIMITS_MS))
+  const others = all.filter(each => each !== damaged)
+  const later = [...drawBoots(others, dice)].map(([machine, delayMs]) => [machine, leadMs + delayMs] as const)
+  return new Map([[damaged, 0], ...later])
 }
