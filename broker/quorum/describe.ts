@@ -16,7 +16,7 @@ export interface ReplicaView {
 
 /** Null if this node is not the leader. */
 export function describeReplicas(
-  { nodeId, directoryId, role, voterSet: { voters } }: Quorum,
+  { nodeId, directoryId, role, timeouts, voterSet: { voters } }: Quorum,
   logEndOffset: Offset,
   clock: Pick<Clock, 'nowMs' | 'monotonicMs'>
 ): { readonly currentVoters: ReplicaView[]; readonly observers: ReplicaView[] } | null {
@@ -38,8 +38,12 @@ export function describeReplicas(
     // As in Kafka, a static voter is shown without a directory.
     return { ...(replica ? view(replica) : self), replicaDirectoryId: voter.directoryId }
   })
+  const all = [...role.replicas.values(), ...role.observers.values()]
+  // A node that has replaced its disk fetches under another directory id.
+  const isReplaced = (former: Replica): boolean =>
+    all.some(each => each.nodeId === former.nodeId && each.lastFetchMs > former.lastFetchMs + timeouts.fetchMs)
   const observers = [...role.observers.values()]
-    .filter(each => monotonicMs - each.lastFetchMs < OBSERVER_SESSION_MS)
+    .filter(each => monotonicMs - each.lastFetchMs < OBSERVER_SESSION_MS && !isReplaced(each))
     .map(view)
   if (!voters.some(voter => voter.nodeId === nodeId)) observers.push({ ...self, replicaDirectoryId: directoryId })
   return { currentVoters, observers }

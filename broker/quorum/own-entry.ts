@@ -5,13 +5,14 @@
 
 import { METADATA_TOPIC } from '../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
-import { isFailure } from '../../protocol/failure.ts'
+import { ignoreFailure, isFailure } from '../../protocol/failure.ts'
 import { addRaftVoter } from '../../protocol/messages/add-raft-voter.ts'
 import { describeQuorum } from '../../protocol/messages/describe-quorum.ts'
 import { removeRaftVoter } from '../../protocol/messages/remove-raft-voter.ts'
 import { updateRaftVoter } from '../../protocol/messages/update-raft-voter.ts'
 import { leaderHighWatermark, type Quorum } from '../../replication/quorum/state.ts'
 import { findEntry, isSameEntry, type VoterSet } from '../../replication/quorum/voters.ts'
+import type { Files } from '../../storage/files/files.ts'
 import type { PeerLink } from '../net/peers.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
@@ -19,6 +20,8 @@ import type { QuorumAddresses } from './addresses.ts'
 import type { NamedCluster } from './named-cluster.ts'
 import type { QuorumPeers } from './peers.ts'
 import type { QuorumSetup } from './setup.ts'
+import type { QuorumLog } from './stored/quorum-log.ts'
+import { hasReplacementMark, removeReplacementMark, writeReplacementMark } from './stored/replacement-mark.ts'
 import { CHANGE_LIMIT_MS, type VoterRequests } from './voter-requests.ts'
 
 export interface OwnEntryOptions {
@@ -28,6 +31,8 @@ export interface OwnEntryOptions {
   readonly addresses: QuorumAddresses
   readonly cluster: NamedCluster
   readonly requests: VoterRequests
+  readonly files: Files
+  readonly log: Pick<QuorumLog, 'directory'>
   readonly clock: Clock
   readonly logger: Logger
   /** Called when `isRegainingVote` has become false although this node is no voter. */
@@ -57,6 +62,7 @@ export class OwnEntry {
   #hasJoined = false
   /** True once this node has found its id in the voter set with another directory. */
   #isReplacing = false
+  #isMarked: boolean
   #patience: Timer | null = null
   /** True during a request and during the pause that follows the request. */
   #isBusy = false
@@ -67,6 +73,7 @@ export class OwnEntry {
 
   constructor(o: OwnEntryOptions) {
     this.#o = o
+    this.#isMarked = hasReplacementMark(o.files, o.log.directory)
   }
 
   get isRegainingVote(): boolean {
@@ -83,8 +90,9 @@ export class OwnEntry {
     if (told < 0 || highWatermark < Math.max(told, voterSet.endOffset)) return
     const entry = findEntry(voterSet.voters, setup.self)
     this.#hasJoined ||= entry !== undefined
-    const isListed = voterSet.voters.some(each => each.nodeId === quorum.nodeId)
-    if (isListed && !this.#hasJoined && setup.replacesLostVoter && setup.self.endpoints.length > 0) this.#replace()
+    if (this.#hasJoined && this.#isMarked) this.#unmark()
+    const wasVoter = this.#isMarked || voterSet.voters.some(each => each.nodeId === quorum.nodeId)
+    if (wasVoter && !this.#hasJoined && setup.replacesLostVoter && setup.self.endpoints.length > 0) this.#replace()
     const isOutdated = entry !== undefined && voterSet.kraftVersion === 1 && !isSameEntry(entry, addresses.own)
     const mustJoin = (setup.isAutoJoining || this.#isReplacing) && !this.#hasJoined
     const mustAsk = setup.self.endpoints.length > 0 && (isOutdated || mustJoin)
@@ -97,6 +105,13 @@ export class OwnEntry {
     this.#timer?.cancel()
     this.#patience?.cancel()
     this.#link?.close()
+  }
+
+  #unmark(): void {
+    const { files, log } = this.#o
+    this.#isMarked = false
+    // The log reports a failing disk.
+    removeReplacementMark(files, log.directory).catch(ignoreFailure).catch(this.#o.onFailure)
   }
 
   #replace(): void {
@@ -141,8 +156,9 @@ export class OwnEntry {
     if (!listed) return add()
     if (!findEntry([listed], quorum)) {
       if (!(await this.#isListedVoterSilent(link))) return ID_IN_USE
+      await writeReplacementMark(this.#o.files, this.#o.log.directory)
+      this.#isMarked = true
       const removed = await link.send(removeRaftVoter, 0, { ...key, voterDirectoryId: listed.directoryId }, REQUEST_MS)
-      // Without a pause, because a process that starts between the two changes would not know that it was a voter.
       return removed.errorCode === ErrorCode.NONE ? add() : removed
     }
     const update = { listeners, currentLeaderEpoch: quorum.epoch, kRaftVersionFeature: kraftVersions }

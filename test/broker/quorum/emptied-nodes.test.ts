@@ -56,6 +56,29 @@ for (const [name, set] of Object.entries({ 'the log': [], snapshots: SMALL })) {
   })
 }
 
+test('a wiped voter that is killed between its removal and its return becomes a voter, and is listed once', async t => {
+  const world = await grown(t)
+  const node = world.node(3)
+  node.wipe()
+  await world.until(node.start())
+  const leader = logOf(leaderOf(world))
+  t.ok(await world.waitFor(() => leader.voters.length === 2))
+  node.kill()
+  await world.run(5000)
+  t.equal(leader.voters.length, 2)
+  await world.until(node.start())
+  t.ok(await world.waitFor(() => isReady(node) && isSelfVoter(logOf(node).quorum)))
+  t.strictSame(leader.describe()?.observers, [])
+
+  await t.test('but it stays out after an operator has removed it', async t => {
+    await world.run(1000)
+    await world.until(leader.voterRequests.change({ kind: 'remove', voter: logOf(node).quorum }))
+    node.kill()
+    await world.until(node.start())
+    t.notOk(await world.waitFor(() => leader.voters.length === 3, 10_000))
+  })
+})
+
 test('an emptied first node that restarts while it catches up does not lead alone', async t => {
   for (const records of [0, 1, 4]) {
     const world = await grown(t, { set: ['controller.quorum.fetch.max.bytes=1'] })
