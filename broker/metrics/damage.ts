@@ -6,11 +6,14 @@ export type DamageSources = Pick<Services, 'repairs' | 'catalog'>
 
 export function damageLines({ repairs: { counts, damage, scrub }, catalog }: DamageSources): string[] {
   const endedSeconds = Math.max(0, scrub.endedMs) / 1000
-  const quarantined = catalog.online.reduce((sum, directory) => sum + directory.parts.truncatedRecords.count(), 0)
+  const quarantined = catalog.online.reduce(
+    (sum, directory) => sum + directory.parts.truncatedRecords.count() + directory.supersededLogs.size,
+    0
+  )
   return [
     ...gauge(
       'moldau_set_aside_directories',
-      'Directories of truncated records that may have been acknowledged. They count until you remove them with moldau quarantine.',
+      'Directories of truncated or superseded records that may have been acknowledged. They count until you remove them with moldau quarantine.',
       quarantined
     ),
     ...gauge(

@@ -14,8 +14,10 @@ import { isVoter } from '../../replication/quorum/roles.ts'
 import type { Quorum } from '../../replication/quorum/state.ts'
 import type { QuorumAddresses } from './addresses.ts'
 import type { Call } from './founding.ts'
+import type { HistoryCheck } from './history-check.ts'
 import type { Identity } from './identify.ts'
 import type { NamedCluster } from './named-cluster.ts'
+import type { CommittedEnd } from './stored/committed-end.ts'
 
 type Answer = Omit<Extract<Effect, { kind: 'response' }>, 'kind' | 'token'>
 
@@ -25,6 +27,9 @@ export interface AnswersOptions {
   readonly recoveryOffset: () => Offset
   readonly addresses: QuorumAddresses
   readonly cluster: NamedCluster
+  readonly history: HistoryCheck
+  readonly committed: CommittedEnd
+  readonly mayFoundCluster: () => boolean
   readonly take: (input: Input) => void
   readonly onCall: (call: Call) => void
   /** The current leader and epoch, for error responses that are sent without consulting the quorum logic. */
@@ -35,6 +40,8 @@ interface Asked<P> {
   readonly clusterId: string | null
   readonly topics: readonly { readonly topicName: string; readonly partitions: readonly P[] }[]
 }
+
+type Addressed = Pick<RequestOf<typeof vote>, 'voterId' | 'committedMetadata'>
 
 export class QuorumAnswers {
   /** The log end offset in each node's last Vote request, for messages to the operator. */
@@ -50,9 +57,11 @@ export class QuorumAnswers {
 
   async onVote(request: RequestOf<typeof vote>): Promise<ResponseDraft<typeof vote>> {
     const candidacy = request.topics[0]?.partitions[0]
-    if (candidacy) this.#noteCall(candidacy.lastOffsetEpoch, request.voterId, candidacy.voterDirectoryId)
+    if (candidacy) this.#noteCall(candidacy.lastOffsetEpoch, request, candidacy.voterDirectoryId)
     const asked = this.#only(request)
     if (typeof asked === 'number') return { errorCode: asked }
+    const errorCode = this.#o.history.appliesTo(request) ? await this.#o.history.refusalOf(request) : ErrorCode.NONE
+    if (errorCode !== ErrorCode.NONE) return { errorCode }
     const { replicaId: candidateId, replicaEpoch: epoch, lastOffset, lastOffsetEpoch, preVote: isPreVote } = asked
     const isIllegal = isPreVote ? lastOffsetEpoch > epoch : lastOffsetEpoch >= epoch
     const { cluster, quorum, recoveryOffset } = this.#o
@@ -75,19 +84,32 @@ export class QuorumAnswers {
     const response = this.#responseOf({ ...partitionOf(answer), voteGranted: answer.isGranted && !isIgnorant })
     // A negative offset is the question of identify.ts.
     const needsIdentity = lastOffset < 0 || isFormer || this.#isMistaken(request.voterId)
-    return needsIdentity ? { ...response, identity: [this.#identity] } : response
+    return needsIdentity ? { ...response, identity: [await this.#identity()] } : response
   }
 
-  get #identity(): Identity {
+  async #identity(): Promise<Identity> {
+    const { committed, mayFoundCluster, recoveryOffset } = this.#o
+    const committedMetadata = await committed.current()
     const { nodeId, directoryId, logEndOffset, lastEpoch, isFresh } = this.#o.quorum
-    return { nodeId, directoryId, logEndOffset, lastEpoch, isFresh, isRecovered: this.#o.recoveryOffset() > 0 }
+    return {
+      nodeId,
+      directoryId,
+      logEndOffset,
+      lastEpoch,
+      isFresh,
+      isRecovered: recoveryOffset() > 0,
+      committedMetadata,
+      mayFoundCluster: mayFoundCluster()
+    }
   }
 
   async onBegin(request: RequestOf<typeof beginQuorumEpoch>): Promise<ResponseDraft<typeof beginQuorumEpoch>> {
     const leadership = request.topics[0]?.partitions[0]
-    if (leadership) this.#noteCall(leadership.leaderEpoch, request.voterId, leadership.voterDirectoryId)
+    if (leadership) this.#noteCall(leadership.leaderEpoch, request, leadership.voterDirectoryId)
     const asked = this.#only(request)
     if (typeof asked === 'number') return { errorCode: asked }
+    const errorCode = this.#o.history.appliesTo(request) ? await this.#o.history.refusalOf(request) : ErrorCode.NONE
+    if (errorCode !== ErrorCode.NONE) return { errorCode }
     const { leaderId, leaderEpoch: epoch, voterDirectoryId } = asked
     const { addresses, cluster } = this.#o
     cluster.hear(leaderId, request.clusterId)
@@ -125,8 +147,8 @@ export class QuorumAnswers {
   }
 
   /** Precedes the check of the cluster id, because a node that has started a second cluster has another id. */
-  #noteCall(epoch: number, voterId: BrokerId, directoryId: Uuid): void {
-    this.#o.onCall({ epoch, voter: { nodeId: voterId < 0 ? this.#o.nodeId : voterId, directoryId } })
+  #noteCall(epoch: number, { voterId, committedMetadata }: Addressed, directoryId: Uuid): void {
+    this.#o.onCall({ epoch, committedMetadata, voter: { nodeId: voterId < 0 ? this.#o.nodeId : voterId, directoryId } })
   }
 
   /** Returns the request's only partition, or the error code if the request is invalid. */

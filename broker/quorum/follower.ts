@@ -3,6 +3,7 @@
 // one request is in flight at a time.
 // Invariant: the log changes only in a job of the quorum's runner, and only while the quorum follows this leader in
 // this epoch. Otherwise this node could append records of its earlier leader after it has voted for another node.
+
 import { backoffMs } from '../../protocol/backoff.ts'
 import { METADATA_TOPIC, METADATA_TOPIC_ID } from '../../protocol/constants.ts'
 import { ErrorCode, errorName } from '../../protocol/errors.ts'
@@ -21,8 +22,10 @@ import type { Clock, Timer } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 import { PeerDenials } from '../security/acls/peer-denials.ts'
 import type { QuorumAddresses } from './addresses.ts'
+import type { HistoryCheck } from './history-check.ts'
 import type { QuorumPeers } from './peers.ts'
 import type { QuorumRunner } from './runner.ts'
+import type { CommittedEnd } from './stored/committed-end.ts'
 import type { QuorumLog } from './stored/quorum-log.ts'
 import type { Uncommitted } from './stored/uncommitted.ts'
 
@@ -86,6 +89,8 @@ const LONGEST_BACKOFF_MS = 500
 export interface FollowerOptions {
   readonly quorum: Quorum
   readonly runner: QuorumRunner
+  readonly history: HistoryCheck
+  readonly committed: CommittedEnd
   readonly log: QuorumLog
   readonly peers: QuorumPeers
   readonly clock: Clock
@@ -181,6 +186,7 @@ export class QuorumFollower {
     peers.answered(following.leaderId)
     if (this.#following !== following) return false
     if (response.errorCode === ErrorCode.INCONSISTENT_CLUSTER_ID) this.#o.onForeign(following.leaderId)
+    this.#o.history.noteResponse(response.errorCode)
     if (this.#denials.note(fetch.name, response.errorCode, following.leaderId)) return false
     const partition = response.responses[0]?.partitions[0]
     if (response.errorCode !== ErrorCode.NONE || !partition) {
@@ -239,6 +245,7 @@ export class QuorumFollower {
     }
     return {
       clusterId: clusterId(),
+      committedMetadata: this.#o.committed.announced,
       replicaState: { replicaId: quorum.nodeId, replicaEpoch: -1 },
       maxWaitMs: MAX_WAIT_MS,
       minBytes: 0,

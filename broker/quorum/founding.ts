@@ -1,6 +1,8 @@
 // Keeps an empty node that is configured as the only voter from becoming a second cluster. It may be the first node of
 // a cluster that has grown, and have lost its disk. Only the requests of the other nodes show that.
+
 import { type BrokerId, type LeaderEpoch, type Offset, type Uuid, ZERO_UUID } from '../../protocol/types.ts'
+import { type CommittedMetadata, wasMember } from '../../replication/quorum/history.ts'
 import type { Quorum } from '../../replication/quorum/state.ts'
 import { isOnlyVoter } from '../../replication/quorum/voters.ts'
 import type { Clock } from '../runtime/clock.ts'
@@ -10,6 +12,8 @@ export interface Call {
   readonly epoch: LeaderEpoch
   /** The voter that the sender expects at this address. Absent in a fetch. */
   readonly voter?: { readonly nodeId: BrokerId; readonly directoryId: Uuid }
+  /** Absent or empty unless the sender reports it. */
+  readonly committedMetadata?: readonly CommittedMetadata[]
 }
 
 export interface FoundingOptions {
@@ -21,8 +25,9 @@ export interface FoundingOptions {
   readonly hasGrown: boolean
   readonly recoveryOffset: () => Offset
   readonly awaitsCalls: boolean
-  /** Called once, if another cluster addresses this node as its voter after this node has started its own. */
-  readonly onSecondCluster: () => void
+  /** Called once, if another cluster addresses this node as its voter after this node has started its own.
+   *  `hasLeft` is true if this node is known to have run in that cluster. */
+  readonly onSecondCluster: (hasLeft: boolean) => void
 }
 
 /** With the default fetch timeout of 2 s, a leader checks once a second for voters that have been silent for a second.
@@ -61,7 +66,7 @@ export class Founding {
     return this.#stage === 'called'
   }
 
-  hear({ epoch, voter }: Call): void {
+  hear({ epoch, voter, committedMetadata = [] }: Call): void {
     const { onSecondCluster, quorum } = this.#o
     if (epoch <= 0 || (voter && voter.nodeId !== quorum.nodeId)) return
     if (this.#stage === 'listening') {
@@ -69,7 +74,7 @@ export class Founding {
       this.#wake()
     } else if (this.#stage === 'founded' && voter && this.#provesOtherCluster(voter.directoryId)) {
       this.#stage = 'over'
-      onSecondCluster()
+      onSecondCluster(committedMetadata.some(each => wasMember(quorum.nodeId, each)))
     }
   }
 

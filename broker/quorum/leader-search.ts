@@ -13,9 +13,11 @@ import { addressText } from '../config/endpoints.ts'
 import type { Address } from '../net/network.ts'
 import type { QuorumAddresses } from './addresses.ts'
 import { FETCH_VERSION } from './follower.ts'
+import type { HistoryCheck } from './history-check.ts'
 import type { NamedCluster } from './named-cluster.ts'
 import { type QuorumPeers, troubleOf } from './peers.ts'
 import type { QuorumRunner } from './runner.ts'
+import type { CommittedEnd } from './stored/committed-end.ts'
 
 export interface LeaderSearchOptions {
   readonly nodeId: BrokerId
@@ -24,6 +26,8 @@ export interface LeaderSearchOptions {
   readonly peers: QuorumPeers
   readonly cluster: NamedCluster
   readonly runner: QuorumRunner
+  readonly history: HistoryCheck
+  readonly committed: CommittedEnd
   /** Called with one address when most controllers report another cluster id. */
   readonly onForeign: (address: string) => void
 }
@@ -56,13 +60,17 @@ export class LeaderSearch {
   }
 
   async #ask(address: Address, currentLeaderEpoch: LeaderEpoch): Promise<void> {
-    const { cluster, peers, onForeign } = this.#o
+    const { cluster, committed, peers, onForeign } = this.#o
     const text = addressText(address)
     if (this.#asked.has(text)) return
     this.#asked.add(text)
     // The request has no replica id, so the leader does not record its fetch offset as this node's progress.
     const partition = { partition: 0, currentLeaderEpoch, fetchOffset: 0, lastFetchedEpoch: 0, partitionMaxBytes: 1 }
-    const request = { clusterId: cluster.own, topics: [{ topicId: METADATA_TOPIC_ID, partitions: [partition] }] }
+    const request = {
+      clusterId: cluster.own,
+      committedMetadata: committed.announced,
+      topics: [{ topicId: METADATA_TOPIC_ID, partitions: [partition] }]
+    }
     try {
       this.#results.set(text, this.#take(address, await peers.talkingTo(address).send(fetch, FETCH_VERSION, request)))
     } catch (error) {
@@ -81,6 +89,7 @@ export class LeaderSearch {
     const { addresses, nodeId, quorum, runner } = this.#o
     const partition = responses[0]?.partitions[0]
     if (errorCode === ErrorCode.INCONSISTENT_CLUSTER_ID) return FOREIGN
+    this.#o.history.noteResponse(errorCode)
     if (errorCode !== ErrorCode.NONE || !partition) return `it responds with ${errorName(errorCode)}`
     const { leaderId, leaderEpoch: epoch } = partition.currentLeader
     if (epoch < 0) return 'it is not a controller listener'

@@ -15,6 +15,7 @@ import type { VoterHistory } from '../../replication/quorum/voters.ts'
 import type { Files } from '../../storage/files/files.ts'
 import type { Log } from '../../storage/log/log.ts'
 import { type LoadedVote, type LoadOptions, loadVote, loadVoters } from './load-voters.ts'
+import { readCommittedEnd, type StoredEnd } from './stored/committed-end.ts'
 import type { MetadataSnapshots } from './stored/metadata-snapshots.ts'
 import { readQuorumState } from './stored/state-file.ts'
 import { UncommittedBatches } from './stored/uncommitted.ts'
@@ -28,6 +29,7 @@ export interface LoadedMetadata {
   readonly vote: LoadedVote
   readonly hasGrown: boolean
   readonly snapshotEndOffset: Offset
+  readonly storedCommittedEnd: StoredEnd
   /** The size of all batches after the snapshot. */
   readonly sizeInBytes: number
 }
@@ -58,7 +60,8 @@ export async function loadMetadata(o: LoadOptions, snapshots: MetadataSnapshots)
   checkFeatures(image)
   const cache = new MetadataCache(image, isAlone ? log.logEndOffset : snapshotEndOffset, delta)
   const vote = await loadVote(o, state, { voters, isAlone })
-  return { cache, uncommitted, voters, vote, hasGrown, snapshotEndOffset, sizeInBytes }
+  const storedCommittedEnd = await readCommittedEnd(files, log.directory)
+  return { cache, uncommitted, voters, vote, hasGrown, snapshotEndOffset, storedCommittedEnd, sizeInBytes }
 }
 
 /** The records with which the directory was formatted. Uses the first file in `paths` that contains records. */

@@ -36,6 +36,7 @@ import { type LoadedMetadata, loadBootstrap, loadMetadata } from './load.ts'
 import type { LoadOptions } from './load-voters.ts'
 import { Participant } from './participant.ts'
 import { ReadAhead } from './read-ahead.ts'
+import { CommittedEnd } from './stored/committed-end.ts'
 import { MetadataSnapshots } from './stored/metadata-snapshots.ts'
 import { QuorumLog } from './stored/quorum-log.ts'
 import { SnapshotSchedule } from './stored/snapshot-schedule.ts'
@@ -52,6 +53,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
   readonly #uncommitted: UncommittedBatches
   readonly #participant: Participant
   readonly #snapshots: SnapshotSchedule
+  readonly #durablyCommitted: CommittedEnd
   readonly #known: KnownOffsets
   readonly #readAhead: ReadAhead
   readonly #leadersClusterId: LeadersClusterId
@@ -88,7 +90,11 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     this.#committedEnd = cache.endOffset
     const ends = { highWatermark: () => this.highWatermark, isCacheAhead: () => cache.endOffset > this.#committedEnd }
     this.#snapshots = new SnapshotSchedule({ ...o, ...loaded, log, ...ends })
+    const onFailure = (error: unknown): void => this.#failed(error)
+    const parts = { files: o.files, log, cache, self: o.setup.self, onFailure }
+    this.#durablyCommitted = new CommittedEnd(parts, loaded.storedCommittedEnd)
     this.#participant = new Participant({
+      committed: this.#durablyCommitted,
       ...o,
       ...vote,
       hasGrown: loaded.hasGrown,
@@ -112,10 +118,13 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
             this.counts.fetchedRecords += batch.records.length
           }
         },
-        onTruncated: logEndOffset => uncommitted.truncateTo(logEndOffset),
+        onTruncated: logEndOffset => {
+          uncommitted.truncateTo(logEndOffset)
+          this.#durablyCommitted.truncated(logEndOffset)
+        },
         install: snapshot => this.#install(snapshot)
       },
-      onFailure: error => this.#failed(error)
+      onFailure
     })
     this.#known = new KnownOffsets(this.#participant.quorum, o.clock)
     this.#readAhead = new ReadAhead({
@@ -124,9 +133,10 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
       cache,
       awakeMs: o.stalls.awakeMs,
       clusterId: () => this.clusterId,
+      committed: this.#durablyCommitted,
       apply: (records, endOffset) => this.#apply(records, endOffset),
       onLeader: () => this.#leaderChanged(),
-      onFailure: error => this.#failed(error)
+      onFailure
     })
     this.#leadersClusterId = new LeadersClusterId(this.#participant, o.logger)
     this.kafkaJoins = new KafkaJoins({ ...o, metadata: cache, isCaughtUp: () => this.#isInTime })
@@ -176,6 +186,11 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
 
   get isOnlyVoter(): boolean {
     return isOnlyVoter(this.voterSet, this.quorum)
+  }
+
+  /** True if this node has other nodes, but would start a new cluster on an empty disk while they are down. */
+  get mayFoundCluster(): boolean {
+    return this.#participant.mayFoundCluster
   }
 
   /** The committed level of the feature kraft.version. */
@@ -243,6 +258,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
   async start(on: QuorumListener): Promise<void> {
     this.#on = on
     this.#snapshots.start()
+    await this.#durablyCommitted.start()
     await this.#participant.start()
     if (this.#ended) throw this.#ended
   }
@@ -398,6 +414,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     this.#committedEnd = Math.max(this.#committedEnd, batches.at(-1)?.endOffset ?? upto)
     this.#log.voters.commit(this.#committedEnd)
     this.#apply(records, Math.max(this.cache.endOffset, this.#committedEnd))
+    this.#durablyCommitted.advance(this.#committedEnd)
     this.#checkLeadersRelease(batches)
     this.#snapshots.committed(batches)
     this.#maybeTellLead()
@@ -450,6 +467,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     this.#uncommitted.clear()
     this.#committedEnd = id.endOffset
     if (id.endOffset >= this.cache.endOffset) this.cache.replace(image, id.endOffset)
+    this.#durablyCommitted.advance(id.endOffset)
     this.#snapshots.installed(id.endOffset)
   }
 
@@ -499,6 +517,7 @@ export class MetadataLog implements MachineLog<MetadataRecord> {
     if (this.#ended) return
     this.#ended = reason
     this.#readAhead.stop()
+    this.#durablyCommitted.stop()
     this.#participant.stop()
     this.#resigned()
     this.#snapshots.stop()

@@ -3,6 +3,7 @@
 // the metadata log of the results. Invariant: other nodes are told only of a leader and an epoch (`view`) that are
 // already on the disk.
 
+import path from 'node:path'
 import { MoldauError } from '../../protocol/failure.ts'
 import type { BrokerId, LeaderEpoch, Offset, Uuid } from '../../protocol/types.ts'
 import type { Effect } from '../../replication/quorum/inputs.ts'
@@ -13,7 +14,8 @@ import {
   type QuorumTimeouts,
   type StoredVote
 } from '../../replication/quorum/state.ts'
-import { isOnlyVoter, type Voter, type VoterSet } from '../../replication/quorum/voters.ts'
+import { isOnlyVoter, staticVoters, type Voter, type VoterSet } from '../../replication/quorum/voters.ts'
+import { markSuperseded } from '../../storage/catalog/superseded.ts'
 import type { Files } from '../../storage/files/files.ts'
 import type { Network } from '../net/network.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
@@ -24,6 +26,7 @@ import { QuorumAnswers } from './answers.ts'
 import type { QuorumFacts } from './facts.ts'
 import { type FollowerOptions, QuorumFollower } from './follower.ts'
 import { type Call, Founding } from './founding.ts'
+import { HistoryCheck, supersededNode } from './history-check.ts'
 import { LeaderSearch } from './leader-search.ts'
 import { NamedCluster } from './named-cluster.ts'
 import { OwnEntry } from './own-entry.ts'
@@ -31,6 +34,7 @@ import { QuorumPeers } from './peers.ts'
 import { QuorumRunner } from './runner.ts'
 import { QuorumServer, type QuorumView } from './serve-fetch.ts'
 import type { QuorumSetup } from './setup.ts'
+import type { CommittedEnd } from './stored/committed-end.ts'
 import { growthMarkFile, writeGrowthMark } from './stored/growth-mark.ts'
 import type { QuorumLog } from './stored/quorum-log.ts'
 import { markSecondCluster } from './stored/second-cluster-mark.ts'
@@ -60,6 +64,7 @@ export interface ParticipantOptions {
   readonly isFormatted: boolean
   readonly hadMetadata?: boolean
   readonly hasGrown: boolean
+  readonly committed: CommittedEnd
   readonly timeouts: QuorumTimeouts
   readonly requestTimeoutMs: () => number
   readonly fetchMaxBytes: () => number
@@ -95,6 +100,7 @@ export class Participant {
   readonly requests: VoterRequests
   readonly #search: LeaderSearch
   readonly #founding: Founding
+  readonly #history: HistoryCheck
   readonly #ownEntry: OwnEntry
   readonly #o: ParticipantOptions
   readonly #follower: QuorumFollower
@@ -128,17 +134,26 @@ export class Participant {
     const { addresses, cluster, runner } = this
     const onForeign = (voter: BrokerId) => this.#isForeignTo(voter)
     const onOwn = (voter: BrokerId) => this.#foreign.delete(voter)
-    const base = { ...o, quorum, addresses, cluster, runner, onForeign, onOwn, view: () => this.#view }
+    const onSuperseded = () => this.#superseded()
+    const hasGrown = () => o.hasGrown || this.#isGrowthMarked
+    const history = new HistoryCheck({ ...o, quorum, hasGrown, onSuperseded })
+    this.#history = history
+    const base = { ...o, quorum, addresses, cluster, history, runner, onForeign, onOwn, view: () => this.#view }
     this.peers = new QuorumPeers({ ...base, isNewCluster: () => o.follower.committedEnd() === 0 })
     this.#founding = new Founding({
       ...base,
       isEmpty: o.stored === null && log.end.logEndOffset === 0,
       awaitsCalls: setup.awaitsCalls,
-      onSecondCluster: () => runner.run(() => markSecondCluster(o.files, log.directory))
+      onSecondCluster: hasLeft =>
+        hasLeft ? onSuperseded() : runner.run(() => markSecondCluster(o.files, log.directory))
     })
     const parts = { ...base, peers: this.peers, onCall: (call: Call) => this.#founding.hear(call) }
     this.server = new QuorumServer(parts)
-    this.answers = new QuorumAnswers({ ...parts, take: input => runner.take(input) })
+    this.answers = new QuorumAnswers({
+      ...parts,
+      take: input => runner.take(input),
+      mayFoundCluster: () => this.mayFoundCluster
+    })
     this.requests = new VoterRequests({ ...parts, append: voters => o.part.appendVoters(voters) })
     this.#ownEntry = new OwnEntry({ ...parts, requests: this.requests, onGivenUp: () => o.part.settled() })
     this.#search = new LeaderSearch({
@@ -190,8 +205,13 @@ export class Participant {
 
   /** Resolves when this node has joined the quorum. A single voter is the leader by then. */
   async start(): Promise<void> {
-    const { log } = this.#o
+    const { log, setup } = this.#o
     if (this.#founding.mustListen && (await this.#founding.isCalled())) await this.#joinCallers()
+    const named = setup.configuredVoters.length === 0 ? setup.bootstrapServers : []
+    if (!(await this.#history.askBeforeLeading(named, address => this.peers.newLink(address)))) {
+      await this.runner.settled()
+      return
+    }
     // Read `syncedEndOffset` when the job runs, not when the sync completes, because the log may be truncated in
     // between.
     log.log.onSynced(() => this.runner.run(() => [{ kind: 'synced', syncedEndOffset: log.log.syncedEndOffset }]))
@@ -206,6 +226,22 @@ export class Participant {
     logger.warn({ marker: growthMarkFile(log.directory) }, 'joining-existing-cluster')
     log.voters.forgetConfigured()
     this.runner.take(log.votersRead)
+  }
+
+  /** Ends this node. Its next start quarantines its data. */
+  #superseded(): void {
+    const { files, log } = this.#o
+    const directory = path.dirname(log.directory)
+    this.runner.run(async () => {
+      await markSuperseded(files, directory)
+      throw supersededNode(directory)
+    })
+  }
+
+  get mayFoundCluster(): boolean {
+    const { registeredControllers, setup } = this.#o
+    if (!isOnlyVoter(staticVoters(setup.configuredVoters), setup.self)) return false
+    return this.voters.length > 1 || (setup.awaitsCalls && [...registeredControllers()].length > 1)
   }
 
   /** True while this node is replacing the voter that had its node id and another directory. */

@@ -27,6 +27,7 @@ import type { QuorumAddresses } from './addresses.ts'
 import { identify } from './identify.ts'
 import type { NamedCluster } from './named-cluster.ts'
 import { askForPreVote } from './pre-vote.ts'
+import type { CommittedEnd } from './stored/committed-end.ts'
 
 // Asks the other voters for the highest metadata.version that each of them supports. A new cluster needs these versions
 // before it writes its first record, because a voter that runs Apache Kafka may not be able to read a higher version.
@@ -71,6 +72,7 @@ export interface QuorumPeersOptions {
   readonly clock: Clock
   readonly logger: Logger
   readonly cluster: NamedCluster
+  readonly committed: CommittedEnd
   readonly requestTimeoutMs: () => number
   /** Returns true if no metadata is committed yet. */
   readonly isNewCluster: () => boolean
@@ -157,7 +159,12 @@ export class QuorumPeers {
     const directories = { replicaDirectoryId: quorum.directoryId, voterDirectoryId: this.#directoryOf(to) }
     const partition = { partitionIndex: 0, replicaEpoch: epoch, replicaId: nodeId, lastOffset, lastOffsetEpoch }
     const topics = [{ topicName: METADATA_TOPIC, partitions: [{ ...partition, ...directories, preVote: isPreVote }] }]
-    const request = { clusterId: cluster.clusterId, voterId: to, topics }
+    const request = {
+      clusterId: cluster.clusterId,
+      voterId: to,
+      committedMetadata: this.#o.committed.announced,
+      topics
+    }
     const response = await this.#ask(to, link =>
       isPreVote ? askForPreVote(link, request, quorum.isFresh) : link.send(vote, VOTE_VERSION, request)
     )
@@ -288,6 +295,7 @@ export class QuorumPeers {
     const request = {
       clusterId: cluster.clusterId,
       voterId: to.nodeId,
+      committedMetadata: this.#o.committed.announced,
       topics,
       leaderEndpoints: addresses.own.endpoints
     }

@@ -1,6 +1,7 @@
 // Reads committed metadata from the other controllers while this node's own log does not advance, because its disk hangs
 // or the leader is out of reach. A broker that has lost its leaderships must learn of it, to send its clients on. Nothing
 // read here is stored, or counts for a commit or a vote.
+
 import { METADATA_TOPIC_ID } from '../../protocol/constants.ts'
 import { ErrorCode } from '../../protocol/errors.ts'
 import { ignoreFailure } from '../../protocol/failure.ts'
@@ -15,6 +16,7 @@ import type { PeerLink } from '../net/peers.ts'
 import type { Clock, Timer } from '../runtime/clock.ts'
 import { FETCH_VERSION } from './follower.ts'
 import type { Participant } from './participant.ts'
+import type { CommittedEnd } from './stored/committed-end.ts'
 
 const TICK_MS = 250
 /** The leader answers a fetch within half a second. */
@@ -27,6 +29,7 @@ const PAUSE_MS = 1000
 
 export interface ReadAheadOptions {
   readonly nodeId: BrokerId
+  readonly committed: CommittedEnd
   readonly participant: Participant
   readonly cache: MetadataCache
   readonly clock: Clock
@@ -110,7 +113,8 @@ export class ReadAhead {
     const partitions = [{ partition: 0, fetchOffset: cache.endOffset, partitionMaxBytes: MAX_BYTES }]
     const limits = { maxWaitMs: MAX_WAIT_MS, minBytes: 0, maxBytes: MAX_BYTES }
     const topics = [{ topicId: METADATA_TOPIC_ID, partitions }]
-    const request = { clusterId: this.#o.clusterId(), readsCommittedMetadata: true, ...limits, topics }
+    const sender = { clusterId: this.#o.clusterId(), committedMetadata: this.#o.committed.announced }
+    const request = { ...sender, readsCommittedMetadata: true, ...limits, topics }
     const sentMs = clock.monotonicMs()
     const response = await link.send(fetch, FETCH_VERSION, request, RESPONSE_MS).catch(ignoreFailure)
     const partition = response?.responses[0]?.partitions[0]

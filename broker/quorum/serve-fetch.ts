@@ -15,6 +15,7 @@ import { highWatermarkForFetch, type Quorum } from '../../replication/quorum/sta
 import type { Clock } from '../runtime/clock.ts'
 import type { QuorumAddresses } from './addresses.ts'
 import type { Call } from './founding.ts'
+import type { HistoryCheck } from './history-check.ts'
 import type { QuorumRunner } from './runner.ts'
 import type { QuorumLog } from './stored/quorum-log.ts'
 
@@ -36,6 +37,7 @@ export interface ServedQuorum {
   readonly runner: QuorumRunner
   readonly log: QuorumLog
   readonly addresses: QuorumAddresses
+  readonly history: HistoryCheck
   readonly clock: Clock
   readonly clusterId: () => Uuid | null
   readonly view: () => QuorumView
@@ -73,6 +75,8 @@ export class QuorumServer {
   async fetch(request: FetchRequest, signal: AbortSignal): Promise<FetchResponse> {
     this.#o.onCall({ epoch: request.topics[0]?.partitions[0]?.currentLeaderEpoch ?? 0 })
     if (this.#isForeign(request.clusterId)) return { errorCode: ErrorCode.INCONSISTENT_CLUSTER_ID }
+    const errorCode = this.#o.history.appliesTo(request) ? await this.#o.history.refusalOf(request) : ErrorCode.NONE
+    if (errorCode !== ErrorCode.NONE) return { errorCode }
     const [topic, ...otherTopics] = request.topics
     const [asked, ...others] = topic?.partitions ?? []
     const isOurs = topic?.topicId === METADATA_TOPIC_ID || topic?.topic === METADATA_TOPIC

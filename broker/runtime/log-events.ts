@@ -271,6 +271,8 @@ export type LogEvent =
   // This empty node was called by an existing cluster, and joins it. To start a new one, stop the callers and delete
   // `marker`.
   | 'joining-existing-cluster'
+  // This node has [run apart from its cluster](docs/troubleshooting/restored-node.md), and has quarantined all its logs.
+  | 'superseded-logs-set-aside'
   // This node has read a new set of voters. `isVoter` says whether this node is one of them.
   | 'metadata-quorum-voters'
   // A voter runs at [another address](docs/reference/roles-and-quorum.md#changing-addresses) than the metadata records.

@@ -1,21 +1,24 @@
 // Opens the catalogs of the node's directories with the broker's settings, and logs the events that storage reports.
+
 import { tmpdir } from 'node:os'
 import path from 'node:path'
 import type { MoldauError } from '../../protocol/failure.ts'
 import { ZERO_UUID } from '../../protocol/types.ts'
 import type { CatalogSettings } from '../../storage/catalog/catalog.ts'
-import { Catalogs } from '../../storage/catalog/catalogs.ts'
+import { Catalogs, type CatalogsOptions } from '../../storage/catalog/catalogs.ts'
 import { META_PROPERTIES } from '../../storage/catalog/directory/checkpoints.ts'
 import { METADATA_LOG } from '../../storage/catalog/directory/directory-set.ts'
 import { LOCK_FILE, STATE_DIRECTORY } from '../../storage/catalog/directory/log-directory.ts'
 import { type OpenKeyStore, openLevelStore } from '../../storage/catalog/directory/snapshot-cache.ts'
+import { isSuperseded, quarantineSuperseded } from '../../storage/catalog/superseded.ts'
 import type { Files } from '../../storage/files/files.ts'
 import type { BrokerConfig } from '../config/config.ts'
+import { BROKER_EPOCH_FILE } from '../controller/broker-epoch.ts'
 import { bootstrapCheckpoint, wasUsedBefore } from '../controller/open.ts'
 import type { Limits } from '../limits/limits.ts'
 import { withCodecInThread } from '../partitions/validation-thread.ts'
 import { awaitsCalls, quorumSetupOf } from '../quorum/setup.ts'
-import { hasGrowthMark } from '../quorum/stored/growth-mark.ts'
+import { hasGrowthMark, writeGrowthMark } from '../quorum/stored/growth-mark.ts'
 import type { Clock, Random } from '../runtime/clock.ts'
 import type { Logger } from '../runtime/logger.ts'
 
@@ -46,13 +49,12 @@ export async function openCatalog({
     const { checkData } = await import('./check-data.ts')
     for (const note of (await checkData(config, files)).notes) logger.warn({ note }, 'data-check')
   }
-  return await Catalogs.open({
+  const options: CatalogsOptions = {
     files,
     directory: path.resolve(config.dataDirectory),
     logDirectories: config.logDirectories,
     nodeId: config.nodeId,
     clusterId: config.get('moldau.cluster.id'),
-    isOneOfSeveral: config.hasOtherNodes || (await mayJoinCallers(files, config)),
     mayRefetchMetadata: () => mayRefetchMetadata(files, config),
     clock,
     random,
@@ -76,11 +78,22 @@ export async function openCatalog({
       if (!isKafkaDirectory || event !== 'unclean-start') logger[level](data, event)
     },
     onOffline
-  })
+  }
+  if (isSuperseded(files, options.directory)) {
+    // Without this mark, the emptied node could start a new cluster.
+    await writeGrowthMark(files, path.join(options.directory, METADATA_LOG))
+    await quarantineSuperseded(options, [BROKER_EPOCH_FILE])
+  }
+  const isOneOfSeveral = config.hasOtherNodes || (await mayJoinCallers(files, config))
+  return await Catalogs.open({ ...options, isOneOfSeveral })
 }
 
-/** Such a node must not choose a cluster id before it has listened for an existing cluster (quorum/founding.ts). */
+/** Such a node must not choose a cluster id if it knows of an existing cluster, or has yet to listen for one
+ *  (quorum/founding.ts). */
 async function mayJoinCallers(files: Files, config: BrokerConfig): Promise<boolean> {
+  const directory = path.resolve(config.dataDirectory)
+  const isFormatted = files.sizeOf(path.join(directory, META_PROPERTIES)) !== null
+  if (!isFormatted && (await hasGrowthMark(files, path.join(directory, METADATA_LOG)))) return true
   if (!awaitsCalls(config)) return false
   const directories = [config.dataDirectory, ...config.logDirectories]
   const used = await Promise.all(directories.map(each => wasUsedBefore(files, path.resolve(each)).catch(() => false)))

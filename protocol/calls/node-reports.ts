@@ -66,7 +66,9 @@ export const status = array({
     outcome: text,
     reason: text,
     hasLostData: bool.tag(1000, 0),
-    isOfOldRelease: bool.tag(1001, 0)
+    isOfOldRelease: bool.tag(1001, 0),
+    /** See the Vote response. */
+    mayFoundCluster: bool.tag(1002, 0)
   }),
   /** The log directories that take no records, because their free space is below the reserve. */
   fullDirectories: array({ directory: text, freeBytes: i64, reserveBytes: i64 }),
@@ -140,6 +142,8 @@ export const status = array({
   uncommittedTruncations: i32.tag(1022, 0),
   /** The number of whole logs in quarantine. */
   strayLogs: i32.tag(1024, 0),
+  /** The number of logs in quarantine from a time in which the node ran apart from its cluster. */
+  supersededLogs: i32.tag(1028, 0),
   /** One element (broker/quorum/redundancy.ts). */
   redundancy: array({ expectedVoters: i32, controllerIds: array(i32), loweredTopics: i32 }).tag(1023, 0),
   /** One element: the node's own clock, how far it is ahead of the agreed time, and how far the clocks are apart if

@@ -1,5 +1,6 @@
 // BeginQuorumEpoch, API key 53 (KIP-595). Version 1 adds directory ids and endpoints (KIP-853).
 
+import { committedMetadata } from '../committed-metadata.ts'
 import { api, array, i16, i32, text, u16, uuid } from '../schema.ts'
 
 /** A new leader of the metadata quorum announces its epoch. */
@@ -12,6 +13,7 @@ export const beginQuorumEpoch = api({
   request: {
     clusterId: text.orNull().default(null),
     voterId: i32.since(1).default(-1),
+    committedMetadata: committedMetadata.tag(1000, 1),
     topics: array({
       topicName: text,
       partitions: array({

@@ -3,6 +3,7 @@
 // the follower's state (KIP-903), version 16 node endpoints (KIP-951), version 17 directory ids (KIP-853), version 18
 // the follower's high watermark (KIP-1166).
 
+import { committedMetadata } from '../committed-metadata.ts'
 import { api, array, bool, INT64_MAX, i8, i16, i32, i64, i64max, records, struct, text, uuid } from '../schema.ts'
 
 /** A consumer or a follower reads record batches. */
@@ -24,6 +25,7 @@ export const fetch = api({
     readsCommittedMetadata: bool.tag(1000, 18),
     /** moldau's own: a follower asks for a continued session, or fetches in one (broker/fetch/README.md). */
     isContinued: bool.tag(1001, 18),
+    committedMetadata: committedMetadata.tag(1002, 18),
     maxWaitMs: i32,
     minBytes: i32,
     maxBytes: i32.default(2147483647),

@@ -1,5 +1,6 @@
 // Vote, API key 52 (KIP-595). Version 1 adds directory ids (KIP-853), version 2 pre-votes (KIP-996).
 
+import { committedMetadata } from '../committed-metadata.ts'
 import { api, array, bool, i16, i32, i64, text, u16, uuid } from '../schema.ts'
 
 /** A candidate of the metadata quorum asks for a vote. */
@@ -12,6 +13,7 @@ export const vote = api({
   request: {
     clusterId: text.orNull().default(null),
     voterId: i32.since(1).default(-1),
+    committedMetadata: committedMetadata.tag(1000, 1),
     topics: array({
       topicName: text,
       partitions: array({
@@ -52,7 +54,10 @@ export const vote = api({
       /** The node began with an empty directory, and may not vote yet. */
       isFresh: bool,
       /** Its metadata descends from `moldau quorum recover`. */
-      isRecovered: bool
+      isRecovered: bool,
+      committedMetadata: committedMetadata.tag(1000, 1),
+      /** It has other nodes, but its settings name none, so on an empty disk it could start a new cluster. */
+      mayFoundCluster: bool.tag(1001, 1)
     }).tag(1000, 1)
   }
 })

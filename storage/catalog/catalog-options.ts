@@ -45,6 +45,7 @@ export type CatalogEvent =
   | 'journal-restored'
   | 'journal-entries-skipped'
   | 'journal-set-aside'
+  | 'superseded-logs-set-aside'
   | 'journal-lost'
   | 'torn-tail-cut'
   | 'records-set-aside'

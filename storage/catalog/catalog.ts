@@ -28,6 +28,7 @@ import {
   fateName,
   parseDirectoryName,
   partitionName,
+  SUPERSEDED_LOG,
   takeStock
 } from './directory/partition-names.ts'
 import type { ShortLogs } from './directory/short-logs.ts'
@@ -82,6 +83,8 @@ export class Catalog {
   readonly hadShortLogs: boolean
   /** True if no earlier process has stored a log here. */
   readonly wasUnused: boolean
+  /** The names of the logs that superseded.ts has quarantined. */
+  readonly supersededLogs: Set<string>
 
   /** Locks the directory, creates it if missing, and loads the checkpoint files. Opens no logs. */
   static async open(o: CatalogOptions): Promise<Catalog> {
@@ -97,6 +100,7 @@ export class Catalog {
     this.#closings = new Limiter(AT_ONCE, { clock: o.clock })
     this.#home = home
     this.wasUnused = found.wasUnused
+    this.supersededLogs = new Set(found.names.filter(name => SUPERSEDED_LOG.test(name)))
     this.#shortLogs = found.shortLogs
     this.hadShortLogs = !found.shortLogs.isEmpty
     this.hadSuspects = suspects.all.length > 0

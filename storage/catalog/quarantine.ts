@@ -5,10 +5,10 @@ import { MoldauError } from '../../protocol/failure.ts'
 import type { TimestampMs, TopicPartition } from '../../protocol/types.ts'
 import { readChunk } from '../repair/salvage.ts'
 import type { Catalog } from './catalog.ts'
-import { parseDirectoryName } from './directory/partition-names.ts'
+import { parseDirectoryName, SUPERSEDED_LOG } from './directory/partition-names.ts'
 import { isMarkedUncommitted } from './truncated-records.ts'
 
-export const QUARANTINE_KINDS = ['truncated', 'uncommitted', 'replica', 'fragment', 'journal'] as const
+export const QUARANTINE_KINDS = ['truncated', 'uncommitted', 'superseded', 'replica', 'fragment', 'journal'] as const
 type Kind = (typeof QUARANTINE_KINDS)[number]
 
 /** A journal has the topic '' and the partition -1. */
@@ -24,6 +24,7 @@ export interface QuarantineEntry extends TopicPartition {
 
 const FORMS: readonly (readonly [Kind, RegExp])[] = [
   ['truncated', /^([\w.-]+)-(\d{1,9})\.cut\d{6,15}-stray$/],
+  ['superseded', SUPERSEDED_LOG],
   ['replica', /^([\w.-]+)-(\d{1,9})\.[0-9a-f]{32}-stray$/],
   ['fragment', /^([\w.-]+)-(\d{1,9})\/\d{20}\.log[\w.]*\.set-aside$/],
   ['journal', /^[\w-]+(?:\.\w+)*\.set-aside$/]
@@ -84,6 +85,7 @@ export async function removeEntry(catalog: Catalog, name: string): Promise<void>
   if ((await files.stat(place))?.isDirectory) await files.removeDirectory(place)
   else await files.unlink(place)
   truncatedRecords.forget(name)
+  catalog.supersededLogs.delete(name)
   // Otherwise a power failure could bring the alert back.
   await checkpoints.syncDirectory()
 }

@@ -80,6 +80,13 @@ export class RoleNodes {
     return node.output
   }
 
+  /** Waits until the node has exited by itself, and returns its output. */
+  async exit(nodeId: number): Promise<string> {
+    const node = this.#running.get(nodeId)!
+    await until(() => node.child.exitCode !== null, `node ${nodeId} exits`)
+    return node.output
+  }
+
   freeze(nodeId: number): void {
     this.#running.get(nodeId)?.child.kill('SIGSTOP')
   }

@@ -85,6 +85,7 @@ async function readStatus(services: StatusNeeds) {
     truncatedRecords,
     uncommittedTruncations: catalog.online.reduce((sum, each) => sum + each.parts.truncatedRecords.uncommittedCount, 0),
     strayLogs,
+    supersededLogs: catalog.online.reduce((sum, each) => sum + each.supersededLogs.size, 0),
     redundancy: [redundancyOf(metadata.image, services.config)],
     saturation,
     refusals: refusalsOf(services),
@@ -135,9 +136,10 @@ async function probed(node: VoterAddress, { nodeId, config, clock, security, con
     outcome,
     reason,
     hasLostData: false,
+    mayFoundCluster: false,
     isOfOldRelease: outcome === 'answered' && registration !== undefined && isOfOldRelease(registration)
   })
-  if (node.nodeId === nodeId) return result('answered')
+  if (node.nodeId === nodeId) return { ...result('answered'), mayFoundCluster: controller.metadataLog.mayFoundCluster }
   const network = security.networkFor(config.controllerListener)
   const link = new PeerLink({
     network,
@@ -152,7 +154,8 @@ async function probed(node: VoterAddress, { nodeId, config, clock, security, con
     const identity = (await identify(link, clusterId))?.identity
     return {
       ...result('answered'),
-      hasLostData: identity?.nodeId === node.nodeId && hasLostData(identity, voterSet.voters)
+      hasLostData: identity?.nodeId === node.nodeId && hasLostData(identity, voterSet.voters),
+      mayFoundCluster: identity?.nodeId === node.nodeId && identity.mayFoundCluster
     }
   } catch (error) {
     if (!isFailure(error)) throw error

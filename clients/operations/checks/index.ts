@@ -24,8 +24,13 @@ import { storeFindings } from './store.ts'
 import { checkStuckGroups } from './stuck-groups.ts'
 import { surveyOf } from './survey.ts'
 import { checkTransactions } from './transactions.ts'
-import { strayLogFindings, truncatedRecordFindings, uncommittedTruncationFindings } from './truncated-records.ts'
-import { voterFindings } from './voters.ts'
+import {
+  strayLogFindings,
+  supersededLogFindings,
+  truncatedRecordFindings,
+  uncommittedTruncationFindings
+} from './truncated-records.ts'
+import { foundingFindings, voterFindings } from './voters.ts'
 
 export interface Diagnosis extends Nodes {
   readonly survey: Survey
@@ -39,13 +44,18 @@ const CHECKS = {
   certificates: (remote, { survey }) => checkCertificates(remote, survey),
   rights: checkPermissions,
   clocks: (_, { survey }) => clockFindings(survey),
-  voters: (_, found) => [...voterFindings(found.survey, found), ...redundancyFindings(found.survey)],
+  voters: (_, found) => [
+    ...voterFindings(found.survey, found),
+    ...redundancyFindings(found.survey),
+    ...foundingFindings(statusesOf(found.survey))
+  ],
   partitions: checkPartitions,
   moves: checkMoves,
   disks: checkDisks,
   damage: (_, { survey }) => [...damageFindings(statusesOf(survey)), ...strayLogFindings(statusesOf(survey))],
   elections: (_, { survey }) => [
     ...truncatedRecordFindings(statusesOf(survey)),
+    ...supersededLogFindings(statusesOf(survey)),
     ...uncommittedTruncationFindings(statusesOf(survey))
   ],
   store: (_, { survey }) => storeFindings(statusesOf(survey)),

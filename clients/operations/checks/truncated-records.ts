@@ -18,6 +18,16 @@ export function truncatedRecordFindings(
   )
 }
 
+export function supersededLogFindings(statuses: readonly Status[]): readonly Finding[] {
+  return statuses
+    .filter(each => each.supersededLogs > 0)
+    .map(({ nodeId, supersededLogs }) => ({
+      level: 'warning',
+      text: `broker ${nodeId} has run apart from this cluster on an empty or old disk, and keeps ${plural(supersededLogs, 'log')} of that time; records that it acknowledged then are only there`,
+      advice: `see 'moldau quarantine list --kind superseded', export what you need, and then remove them (docs/troubleshooting/restored-node.md)`
+    }))
+}
+
 export function uncommittedTruncationFindings(statuses: readonly Status[]): readonly Finding[] {
   return statuses
     .filter(each => each.uncommittedTruncations > 0)

@@ -1,10 +1,21 @@
 // Findings from the controller's own account of the quorum: voters that run but do not follow. Pure.
 import { isOut, LOST_CONTACT_MS, type Nodes } from './conditions.ts'
 import type { Finding } from './finding.ts'
-import type { Survey } from './observations.ts'
+import type { Status, Survey } from './observations.ts'
 
 /** A voter that has not fetched for this long is reported. A running voter fetches at least twice a second. */
 const SILENT_MS = 5000
+
+export function foundingFindings(statuses: readonly Status[]): readonly Finding[] {
+  const controllers = statuses.flatMap(each => each.controllers)
+  const addresses = [...new Map(controllers.map(each => [each.nodeId, each.address])).values()]
+  const servers = addresses.length > 1 ? addresses.join() : 'the controller listeners of all nodes'
+  return [...new Set(controllers.filter(each => each.mayFoundCluster).map(each => each.nodeId))].map(id => ({
+    level: 'warning',
+    text: `the settings of node ${id} name no other controller, so after a loss of its disk it could start a second cluster`,
+    advice: `set controller.quorum.bootstrap.servers to ${servers} in its settings, in place of any controller.quorum.voters, and restart it`
+  }))
+}
 
 export function voterFindings({ quorum }: Survey, { nodes, hasController }: Nodes): readonly Finding[] {
   if (quorum === 'denied' || !hasController) return []

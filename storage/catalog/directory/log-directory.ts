@@ -87,7 +87,7 @@ function opened(home: Omit<LogDirectory, 'adopt'> & { readonly meta: MetaPropert
 
 /** Returns the id of a directory that cannot be formatted yet, and stores the id at once if it is new. The id must
  *  survive a restart, because it is part of the name of the file that records failed syncs (suspects.ts). */
-async function pendingId(o: LogDirectoryOptions, directory: string): Promise<Uuid> {
+export async function pendingId(o: Pick<LogDirectoryOptions, 'files' | 'random'>, directory: string): Promise<Uuid> {
   const file = path.join(directory, PENDING_ID)
   const text = (await o.files.readFile(file))?.toString('utf8') ?? ''
   if (/^[\w-]{22}$/.test(text)) return text
@@ -212,9 +212,12 @@ export async function readMeta(files: Files, directory: string): Promise<MetaPro
 
 /** Refuses a directory that has partitions but no meta.properties. The path may be wrong, or the file was lost. */
 async function refuseForeignContent(files: Files, directory: string, mayHoldMetadata: boolean): Promise<void> {
-  for (const name of await files.readdir(directory)) {
+  const names = await files.readdir(directory)
+  for (const name of names) {
     const partition = parseDirectoryName(name)
     if (partition === null || name === LOCK_DIRECTORY) continue
+    // The node has taken its logs out of service, and waits for its cluster id (../superseded.ts).
+    if (partition.fate !== null && names.includes(PENDING_ID)) continue
     const isMetadata = partition.topic === METADATA_TOPIC
     if (isMetadata && mayHoldMetadata) continue
     const inside = await files.readdir(path.join(directory, name))

@@ -16,6 +16,9 @@ const NO_HEX = '0'.repeat(32)
  *  leaves it behind. Kafka refuses to start if a directory's name is not a partition name. */
 export const LOCK_DIRECTORY: string = `moldau-lock-0.${NO_HEX}-delete`
 
+/** A log that ../superseded.ts has quarantined, with its topic and partition. */
+export const SUPERSEDED_LOG = /^([\w.-]+)-(\d{1,9})\.superseded[0-9a-f]{32}-stray$/
+
 export type DirectoryFate = 'delete' | 'stray' | 'future'
 
 export interface PartitionDirectory extends TopicPartition {

@@ -77,7 +77,9 @@ function follower(atJob: AtJob, { answers = 1, isDamaged = false, snapshot = nul
     logger: { debug() {}, warn: (_: object, line: string) => lines.push(line), info() {} },
     onFailure: (error: unknown) => {
       throw error
-    }
+    },
+    committed: { announced: [] },
+    history: { noteResponse() {} }
   } as unknown as Options
   return { follower: new QuorumFollower(parts), taken, inputs, clock, lines, asked: () => asked, installed }
 }

@@ -21,7 +21,7 @@ async function hostOfSecond(running: Readonly<Record<string, number>>): Promise<
   const setup = { ...defaults, self, configuredVoters: [], bootstrapServers: [{ host: 'bootstrap', port: 9093 }] }
   const addresses = new QuorumAddresses(quorum, setup, () => [])
   const options = { nodeId: 1, quorum, addresses, clock: systemClock, cluster: {}, logger: { info() {}, debug() {} } }
-  const peers = new QuorumPeers(options as unknown as QuorumPeersOptions)
+  const peers = new QuorumPeers({ ...options, committed: { announced: [] } } as unknown as QuorumPeersOptions)
   const respond = async ({ host }: Address) => {
     // The bootstrap address responds last.
     if (host === 'bootstrap') await new Promise(setImmediate)

@@ -268,6 +268,7 @@ test('metadata fetches of one node use a limited amount of memory', async t => {
     log: { log, snapshots, validate: () => ({ kind: 'valid' }) },
     clusterId: () => null,
     view: () => ({ epoch: 1, leaderId: 1, isLeader: true }),
+    history: { appliesTo: () => false },
     onCall: () => {},
     onOwn() {}
   } as unknown as ConstructorParameters<typeof QuorumServer>[0])

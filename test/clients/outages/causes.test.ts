@@ -45,6 +45,7 @@ function viewOf(nodeId: number, scene: Scene): View {
       outcome,
       reason,
       hasLostData,
+      mayFoundCluster: false,
       isOfOldRelease: id === scene.oldVoter
     }
   })
@@ -58,6 +59,7 @@ function viewOf(nodeId: number, scene: Scene): View {
     truncatedRecords: [],
     uncommittedTruncations: 0,
     strayLogs: 0,
+    supersededLogs: 0,
     redundancy: [],
     saturation: [],
     refusals: [],

@@ -17,7 +17,7 @@ import {
 import type { Terminal } from './terminal.ts'
 
 function fromOneNodeToThree(): Scene {
-  const [own = [], shared = []] = settingsIn('docs/running/scale.md')
+  const [own = []] = settingsIn('docs/running/scale.md')
   const moldau = (terminal: Terminal, words: string) => terminal.run(`moldau ${words} -b kafka-1:9092`)
   return {
     async prepare(terminal) {
@@ -25,7 +25,7 @@ function fromOneNodeToThree(): Scene {
       await terminal.run(`${BILLING} && ${worker('mail', 'await job.accept()')}`)
       await terminal.stop('broker')
       await startNode(terminal, 1, own)
-      await Promise.all([2, 3].map(id => startNode(terminal, id, [...own, ...shared])))
+      await Promise.all([2, 3].map(id => startNode(terminal, id, own)))
     },
     before: {
       async 'moldau doctor'(terminal) {
@@ -33,7 +33,7 @@ function fromOneNodeToThree(): Scene {
       }
     },
     async after(terminal) {
-      await startNode(terminal, 1, [...own, ...shared])
+      await startNode(terminal, 1, own)
       await terminal.waitFor('[ "$(moldau cluster -b kafka-1:9092 | grep -c running)" = 3 ]')
       await terminal.waitFor(`moldau doctor -b kafka-1:9092 | grep 'are in sync'`)
       await terminal.run('curl -s localhost:8080/api/topics')

@@ -19,6 +19,7 @@ import { TROUBLESHOOTING } from './troubleshooting.ts'
 export const RUN_ELSEWHERE: Readonly<Record<string, string>> = {
   'docs/troubleshooting/lost-majority.md': 'test/cluster/runbooks/quorum.test.ts runs the steps on processes',
   'docs/troubleshooting/quarantine.md': 'test/clients/commands/quarantine.test.ts runs the commands',
+  'docs/troubleshooting/restored-node.md': 'test/cluster/runbooks/restored-node.test.ts runs the steps on processes',
   'docs/running/docker.md': 'the suite container runs the entry of the image',
   'docs/reference/helm-chart.md': 'the suite chart runs the pods',
   'docs/running/kubernetes.md': 'the suite chart runs the pods'

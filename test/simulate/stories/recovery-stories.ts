@@ -147,7 +147,12 @@ async function bringBack(
     const replicaEpoch = world.node(1).services!.controller.metadataLog.leaderEpoch + (returns === 'rival' ? -1 : 5)
     const ids = { replicaId: 1, replicaDirectoryId: ZERO_UUID, voterDirectoryId: ZERO_UUID }
     const partitions = [{ ...ids, partitionIndex: 0, replicaEpoch, lastOffset: 0, lastOffsetEpoch: 0, preVote: true }]
-    const request = { clusterId: null, voterId: -1, topics: [{ topicName: METADATA_TOPIC, partitions }] }
+    const request = {
+      clusterId: null,
+      voterId: -1,
+      committedMetadata: [],
+      topics: [{ topicName: METADATA_TOPIC, partitions }]
+    }
     await Promise.all(lost.map(node => node.services!.controller.metadataLog.answers.onVote(request)))
   }
   await pause(courier.room.clock, 12_000)
