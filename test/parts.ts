@@ -139,7 +139,7 @@ const SUITE_GROUPS: readonly SuiteGroup[] = [
     about: 'commands, rolling upgrades, object stores, the package and its release',
     tools: ['clients', 'java', 'compilers', 's3', 'postgres', 'helm'],
     ci: ['commands', 'installed', 'last-release', 'readme', 'upgrade'],
-    full: ['alerts', 'publishing', 'test-kit', 'tiering', 'upgrade-levels'],
+    full: ['alerts', 'publishing', 'test-kit', 'tiering', 'upgrade-grown', 'upgrade-levels'],
     release: ['securing']
   },
   {

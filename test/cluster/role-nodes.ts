@@ -64,15 +64,15 @@ export class RoleNodes {
   }
 
   /**
-   * Starts moldau, or Apache Kafka with the program `kafka`. Resolves with the output as soon as the output matches
+   * Starts moldau's `program`, or Apache Kafka with the program `kafka`. Resolves with the output as soon as the output matches
    * `ready`. `preload` is the URL of a module that moldau loads first.
    */
-  async start(nodeId: number, { kafka = '', preload = '', ready = /is ready/ } = {}): Promise<string> {
+  async start(nodeId: number, { kafka = '', program = CLI, preload = '', ready = /is ready/ } = {}): Promise<string> {
     const file = this.file(nodeId)
     const output = `${file}.out`
     rmSync(output, { force: true })
     const flags = preload ? ['--import', preload] : []
-    const command = nodeCommand({ kind: kafka ? 'kafka' : 'moldau', program: kafka || CLI, flags }, file)
+    const command = nodeCommand({ kind: kafka ? 'kafka' : 'moldau', program: kafka || program, flags }, file)
     const node = new ServerProcess(command, { env, output })
     node.child.once('exit', () => keepLog(`node ${nodeId}`, node.output))
     this.#running.set(nodeId, node)

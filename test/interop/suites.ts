@@ -22,6 +22,7 @@ import { platformatic } from './clients/platformatic.ts'
 import { python } from './clients/python.ts'
 import { replicas } from './cluster/replicas.ts'
 import { upgrade, upgradeLevels } from './cluster/upgrade.ts'
+import { upgradeGrown } from './cluster/upgrade-grown.ts'
 import { voters } from './cluster/voters.ts'
 import { connect } from './connect/connect.ts'
 import { mirrorMaker } from './connect/mirror-maker.ts'
@@ -119,6 +120,7 @@ export const SUITES: readonly Suite[] = [
   powerCuts,
   lastRelease,
   upgrade,
+  upgradeGrown,
   upgradeLevels,
   securing,
   readme,
@@ -171,6 +173,7 @@ export const OVERLAPPING: readonly (readonly Queue[])[] = [
         securing,
         javaGroups,
         upgrade,
+        upgradeGrown,
         upgradeLevels,
         faultTableQuick,
         lastRelease,
@@ -244,6 +247,7 @@ export function buildsOf({ name }: Suite, isFast: boolean): readonly Build[] {
     chart: [NEWEST_RELEASE],
     'last-release': [EARLIER, LATER].includes(NEWEST_RELEASE) ? [NEWEST_RELEASE] : [],
     upgrade: [NEWEST_RELEASE],
+    'upgrade-grown': [NEWEST_RELEASE],
     'upgrade-levels': [NEWEST_RELEASE]
   }
   return builds[name] ?? []

@@ -3,7 +3,6 @@
 
 import assert from 'node:assert/strict'
 import { rmSync } from 'node:fs'
-import type { Test } from 'tap'
 import { keepingAlive } from '../../../broker/runtime/clock.ts'
 import { Kafka, logLevel } from '../../../clients/kafkajs/index.ts'
 import { Dice } from '../../../clients/simulate/world/random.ts'
@@ -22,6 +21,11 @@ const SETTINGS = [
   'group.initial.rebalance.delay.ms=0',
   'auto.create.topics.enable=false'
 ]
+
+/** A test, or whatever else ends the nodes and clients. */
+interface Owner {
+  teardown(cleanUp: () => Promise<void>): void
+}
 
 /** Runs a command that must succeed, and returns its output. */
 export async function must(...words: string[]): Promise<string> {
@@ -47,13 +51,13 @@ export class Site {
   }
 
   /** Starts static voters. */
-  static async start(t: Test, count: number, ...more: string[]): Promise<Site> {
+  static async start(t: Owner, count: number, ...more: string[]): Promise<Site> {
     const site = await Site.configure(t, count, ...more)
     await site.start(...site.ids)
     return site
   }
 
-  static async configure(t: Test, count: number, ...more: string[]): Promise<Site> {
+  static async configure(t: Owner, count: number, ...more: string[]): Promise<Site> {
     const site = new Site(await RoleNodes.in(temporaryDirectory()), count, more)
     const { nodes, ids, settings } = site
     t.teardown(() => nodes.killAll())
@@ -138,7 +142,7 @@ export class Application {
   }
 
   /** With `notes`, the application continues that ledger in an existing topic. */
-  static async start(t: Test, site: Site, notes?: Notes): Promise<Application> {
+  static async start(t: Owner, site: Site, notes?: Notes): Promise<Application> {
     if (notes === undefined) await site.run(`topic create ${TOPIC} -p ${PARTITIONS.length}`)
     const application = new Application(site, notes ?? new Notes(PARTITIONS.length))
     t.teardown(() => application.#abandon())
