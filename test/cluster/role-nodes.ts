@@ -64,19 +64,26 @@ export class RoleNodes {
   }
 
   /**
-   * Starts moldau, or Apache Kafka with the program `kafka`. Resolves with the output as soon as the output matches
+   * Starts moldau's `program`, or Apache Kafka with the program `kafka`. Resolves with the output as soon as the output matches
    * `ready`. `preload` is the URL of a module that moldau loads first.
    */
-  async start(nodeId: number, { kafka = '', preload = '', ready = /is ready/ } = {}): Promise<string> {
+  async start(nodeId: number, { kafka = '', program = CLI, preload = '', ready = /is ready/ } = {}): Promise<string> {
     const file = this.file(nodeId)
     const output = `${file}.out`
     rmSync(output, { force: true })
     const flags = preload ? ['--import', preload] : []
-    const command = nodeCommand({ kind: kafka ? 'kafka' : 'moldau', program: kafka || CLI, flags }, file)
+    const command = nodeCommand({ kind: kafka ? 'kafka' : 'moldau', program: kafka || program, flags }, file)
     const node = new ServerProcess(command, { env, output })
     node.child.once('exit', () => keepLog(`node ${nodeId}`, node.output))
     this.#running.set(nodeId, node)
     await until(() => node.hasPrinted(ready), `node ${nodeId} is ready`)
+    return node.output
+  }
+
+  /** Waits until the node has exited by itself, and returns its output. */
+  async exit(nodeId: number): Promise<string> {
+    const node = this.#running.get(nodeId)!
+    await until(() => node.child.exitCode !== null, `node ${nodeId} exits`)
     return node.output
   }
 
