@@ -1,5 +1,5 @@
 // Decides which moves run at the same time, without any I/O. Only a few large moves run at once, so that each finishes
-// soon and stopping the run discards little copied data.
+// soon and stopping the run discards little copied data. Also limits the room for copies that nobody has asked for.
 import type { BrokerId } from './types.ts'
 
 export interface ScheduledMove {
@@ -25,6 +25,24 @@ const TOGETHER_BYTES_MAX = 1024 ** 3
 /** The fraction of the throttle rate that newly produced records may use. If they used the whole rate, a new replica
  *  would never catch up. */
 const NEW_RECORDS_SHARE = 0.5
+
+/** Copies that nobody has asked for leave this share of a disk for new records. */
+const KEPT_FREE_SHARE = 1 / 3
+
+export interface DirectorySpace {
+  /** The free space above the reserve. */
+  readonly spareBytes: number
+  /** The size of the replicas in the directory. */
+  readonly storedBytes: number
+}
+
+/** How much the controller may still copy to a broker by itself. The share is that of the space which logs can have, so
+ *  a large disk that other files have mostly filled still takes small topics. The broker may put a copy into any of the
+ *  directories, so the one with the least room counts. */
+export function roomForCopies(directories: readonly DirectorySpace[]): number {
+  const rooms = directories.map(each => each.spareBytes - (each.spareBytes + each.storedBytes) * KEPT_FREE_SHARE)
+  return rooms.length === 0 ? 0 : Math.max(0, Math.floor(Math.min(...rooms)))
+}
 
 export function addedBy({ from, to }: ScheduledMove): readonly BrokerId[] {
   return to.filter(id => !from.includes(id))

@@ -3,7 +3,9 @@
 
 import type { BrokerId } from '../../protocol/types.ts'
 import { combinedVoters } from '../../replication/controller/activation.ts'
+import { isActive } from '../../replication/controller/decision.ts'
 import { mayHaveOlderNodes } from '../../replication/controller/features/features.ts'
+import { provenMachines } from '../../replication/controller/partitions/default-machines.ts'
 import { machineCount } from '../../replication/controller/partitions/placement.ts'
 import {
   type AutoCreation,
@@ -61,9 +63,14 @@ export function replicationOfInternal(
   config: BrokerConfig,
   key: Extract<BrokerKey, `${string}.replication.factor`> = 'offsets.topic.replication.factor'
 ): Replication {
-  const { brokers } = controller.metadata.image
+  const { image } = controller.metadata
+  const { brokers } = image
   const machines = Math.max(1, machineCount(brokers, brokers.keys()), expectedMachines(controller, config))
-  return internalReplication(config.get(key), config.isGiven(key), machines)
+  if (config.isGiven(key)) return internalReplication(config.get(key), true, machines)
+  // The topic's own min.insync.replicas depends on this number, so it must not exceed what the controller will place.
+  const quorum = { voters: controller.metadataLog.voters, isCombined: config.isController }
+  const proven = provenMachines(image, machines, quorum, id => isActive(brokers.get(id)))
+  return internalReplication(config.get(key), false, proven)
 }
 
 function autoCreation(controller: Controller, config: BrokerConfig): AutoCreation {

@@ -1,18 +1,22 @@
 // Both ends of the heartbeats with which topics get more replicas when machines join: what a broker reports, and the
 // active controller's use of it. replication/controller/partitions/added-replicas.ts decides.
 import { isFailure } from '../../protocol/failure.ts'
-import { MOVES_MAX } from '../../protocol/move-schedule.ts'
+import { type DirectorySpace, MOVES_MAX, roomForCopies } from '../../protocol/move-schedule.ts'
 import type { BrokerId } from '../../protocol/types.ts'
 import type { Decision, Rules } from '../../replication/controller/decision.ts'
 import {
+  type Copy,
   decideAddedReplicas,
+  type GrowthHeartbeat,
   type GrowthReport,
+  isUnfinishedCopy,
   type ShortPartition,
   shortPartitionsOf
 } from '../../replication/controller/partitions/added-replicas.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { hasReplicationGoals } from '../../replication/metadata/replication-goals.ts'
+import { hasReplicationGoals, topicsWithEntries } from '../../replication/metadata/replication-goals.ts'
+import type { Catalog } from '../../storage/catalog/catalog.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import type { BrokerConfig } from '../config/config.ts'
 import { isCordonedDirectory } from '../config/directories.ts'
@@ -40,12 +44,17 @@ export function growthReporter({ config, metadata, catalog, partitions }: Report
       .map(each => ({ ...each, bytes: partitions.get(each.topicId, each.partitionId)?.log.sizeInBytes ?? 0 }))
       .sort((a, b) => Number(b.isGrowing) - Number(a.isGrowing) || a.bytes - b.bytes)
       .slice(0, short.filter(each => each.isGrowing).length + MOVES_MAX)
-    // The free space is infinite until it has been measured, which the first look at it starts.
-    const spaces = catalog.online
-      .filter(each => !isCordonedDirectory(config, each.directory))
-      .map(each => each.diskSpace.spareBytes)
-    return { spareBytes: Math.max(0, ...spaces.filter(Number.isFinite)), shortPartitions }
+    const usable = catalog.online.filter(each => !isCordonedDirectory(config, each.directory))
+    return { spareBytes: roomForCopies(usable.map(spaceOf)), shortPartitions }
   }
+}
+
+function spaceOf(directory: Catalog): DirectorySpace {
+  // The free space is infinite until it has been measured, which the first look at it starts.
+  const { spareBytes } = directory.diskSpace
+  let storedBytes = 0
+  for (const log of directory.all()) storedBytes += log.sizeInBytes
+  return { spareBytes: Number.isFinite(spareBytes) ? spareBytes : 0, storedBytes }
 }
 
 interface GrowthParts {
@@ -56,7 +65,8 @@ interface GrowthParts {
 /** Exists while this node is the active controller. */
 export class ReplicaGrowth {
   readonly #o: GrowthParts
-  readonly #reports = new Map<BrokerId, GrowthReport>()
+  readonly #reports = new Map<BrokerId, GrowthHeartbeat>()
+  #copies: readonly Copy[] = []
   #decidedAt = -1
   #hasFailed = false
 
@@ -65,17 +75,19 @@ export class ReplicaGrowth {
   }
 
   /** `image` is the newest one, and `endOffset` the end of the metadata log. */
-  reported(brokerId: BrokerId, report: GrowthReport, image: MetadataImage, endOffset: number): void {
+  reported(brokerId: BrokerId, report: GrowthHeartbeat, image: MetadataImage, endOffset: number): void {
     const { decide, logger } = this.#o
     this.#reports.set(brokerId, report)
+    this.#copies = this.#copies.filter(each => each.brokerId !== brokerId || isUnfinishedCopy(image, each))
     // The decision looks at every goal, so it is made only if it can have a new result.
-    if (!hasReplicationGoals(image) || (report.shortPartitions.length === 0 && this.#decidedAt === endOffset)) return
+    if (report.shortPartitions.length === 0 && this.#decidedAt === endOffset) return
+    if (topicsWithEntries(image).next().done) return
     this.#decidedAt = endOffset
-    decide((newest, rules) => decideAddedReplicas(newest, this.#reports, rules)).then(
-      partitions => {
-        if (partitions.length === 0) return
+    decide((newest, rules) => this.#decide(newest, rules)).then(
+      copies => {
+        if (copies.length === 0) return
         this.#hasFailed = false
-        logger.info({ partitions }, 'replicas-adding')
+        logger.info({ partitions: [...new Set(copies.map(each => each.name))] }, 'replicas-adding')
       },
       error => {
         if (!this.#hasFailed && !isFailure(error, 'ERR_NOT_CONTROLLER'))
@@ -83,5 +95,11 @@ export class ReplicaGrowth {
         this.#hasFailed = true
       }
     )
+  }
+
+  #decide(image: MetadataImage, rules: Rules): Decision<Copy[]> {
+    const decision = decideAddedReplicas(image, { reports: this.#reports, copies: this.#copies }, rules)
+    this.#copies = this.#copies.concat(decision.response)
+    return decision
   }
 }

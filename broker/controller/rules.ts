@@ -39,6 +39,7 @@ export function rulesOf(
       : null,
     givenDeliveryLimitMax: config.givenDeliveryLimitMax,
     deleteTopicEnable: config.get('delete.topic.enable'),
+    movesLeaders: config.get('auto.leader.rebalance.enable'),
     minInsyncReplicas: overrides => Number(overrides.get('min.insync.replicas') ?? config.get('min.insync.replicas')),
     mayElectUnclean(overrides) {
       const own = overrides.get('unclean.leader.election.enable')

@@ -208,7 +208,8 @@ export const REPORTS = {
       ownsStore: bool.tag(1042, 0)
     }
   },
-  /** The traffic counters of each partition that clients have used on the broker. It also sets `machine` in `brokers`. */
+  /** The traffic counters of each partition that clients have used on the broker. It also sets `machine` in `brokers`,
+   *  and lists the topics whose replicas follow the machines. */
   includePlacement: {
     name: 'placement',
     argument: bool.tag(1001, 0),
@@ -216,7 +217,9 @@ export const REPORTS = {
       traffic: array({ topic: text, partition: i32, bytesIn: i64, bytesOut: i64, requests: i64 })
         .orNull()
         .tag(1001, 0)
-        .default(null)
+        .default(null),
+      /** `factor` is the number of replicas that the topic has if there are enough machines. */
+      followingTopics: array({ name: text, factor: i16 }).tag(1007, 0)
     }
   }
 } satisfies Calls

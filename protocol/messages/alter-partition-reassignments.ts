@@ -19,7 +19,9 @@ export const alterPartitionReassignments = api({
         partitionIndex: i32,
         replicas: array(i32).orNull().default(null)
       })
-    })
+    }),
+    /** moldau's own: a planner has chosen the replicas, so their topics keep following the machines. */
+    isPlanned: bool.tag(1000, 0)
   },
   response: {
     throttleTimeMs: i32,

@@ -39,6 +39,8 @@ export interface Rules {
   /** Null if default.replication.factor is not set. */
   readonly defaultReplicationFactor: number | null
   readonly deleteTopicEnable: boolean
+  /** auto.leader.rebalance.enable. Absent: true. */
+  readonly movesLeaders?: boolean
   /** The voters of the metadata quorum. */
   readonly voters: readonly BrokerId[]
   /** Whether the active controller is also a broker. */

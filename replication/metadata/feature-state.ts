@@ -84,7 +84,7 @@ export const STORE_STATE = new FeatureState(100)
 export const MIRROR_STATE = new FeatureState(101)
 /** The topics of the share groups that have dead letters or are paused. */
 export const QUEUE_STATE = new FeatureState(102)
-/** The topics that get more replicas when machines join, whether the quorum is growing, and whether
+/** The topics whose replicas follow the machines, how the quorum grows, and whether
  *  min.insync.replicas=1 was chosen. */
 export const REPLICA_STATE = new FeatureState(103)
 

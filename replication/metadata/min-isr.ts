@@ -50,10 +50,15 @@ export function isMinIsrUnset(image: MetadataImage): boolean {
   return true
 }
 
-/** Replicas that a reassignment is adding do not count, so a move needs no more of them in sync than before. */
-export function defaultMinIsrOf({ replicas, addingReplicas }: Replicas): number {
+/** The number of replicas without those that a reassignment is adding. */
+export function settledReplicasOf({ replicas, addingReplicas }: Replicas): number {
   const added = addingReplicas.length === 0 ? 0 : replicas.filter(id => addingReplicas.includes(id)).length
-  return replicas.length - added >= DEFAULT_REPLICAS ? 2 : 1
+  return replicas.length - added
+}
+
+/** Replicas that a reassignment is adding do not count, so a move needs no more of them in sync than before. */
+export function defaultMinIsrOf(partition: Replicas): number {
+  return settledReplicasOf(partition) >= DEFAULT_REPLICAS ? 2 : 1
 }
 
 /** The min.insync.replicas of a partition. `configs` are its topic's own settings, and `setting` is the value that they

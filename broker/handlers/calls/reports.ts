@@ -2,6 +2,7 @@
 
 import { ownFeaturesInUse } from '../../../replication/metadata/own-features.ts'
 import { runsKafka } from '../../../replication/metadata/programs.ts'
+import { factorOfGoal, goalOf } from '../../../replication/metadata/replication-goals.ts'
 import { integrityOf } from '../../features/repair/status.ts'
 import { ownerOf } from '../../features/tiering/access/claims.ts'
 import { clientCounts } from '../../runtime/client-counts.ts'
@@ -11,7 +12,10 @@ import type { CallCheck, CallHandler } from './call.ts'
 import { statusOf } from './node-status.ts'
 
 /** The parts of the broker that this file uses. */
-type Needs = Pick<Services, 'nodeId' | 'measures' | 'security' | 'clock' | 'metadata' | 'partitions' | 'repairs'>
+type Needs = Pick<
+  Services,
+  'nodeId' | 'measures' | 'security' | 'clock' | 'metadata' | 'partitions' | 'repairs' | 'config'
+>
 
 export const onStatus: CallHandler<'includeStatus'> = {
   permissions: ['describe'],
@@ -61,7 +65,10 @@ export const onPlacement: CallHandler<'includePlacement'> = {
   permissions: ['describe'],
   audit: null,
   handle: (_, { services, nodes }) => placementOf(nodes(), services),
-  visible: ({ traffic }, check) => ({ traffic: traffic?.filter(({ topic = '' }) => check.has('topic', topic)) })
+  visible: ({ traffic, followingTopics }, check) => ({
+    traffic: traffic?.filter(({ topic = '' }) => check.has('topic', topic)),
+    followingTopics: followingTopics?.filter(({ name = '' }) => check.has('topic', name))
+  })
 }
 
 interface WithTopics {
@@ -91,15 +98,22 @@ function lagHistoryOf(group: string, { measures, clock }: Needs) {
   return measures.lagHistory.of(group, clock.monotonicMs())
 }
 
-function placementOf<Node extends { readonly brokerId: number }>(
-  nodes: readonly Node[],
-  { metadata, partitions }: Needs
-) {
+function placementOf<Node extends { readonly brokerId: number }>(nodes: readonly Node[], services: Needs) {
+  const { metadata, partitions } = services
   const used = [...partitions.all()].filter(({ traffic }) => traffic.requests > 0)
   return {
     brokers: nodes.map(each => ({ ...each, machine: metadata.image.brokers.get(each.brokerId)?.machine ?? null })),
-    traffic: used.map(({ topicPartition, traffic }) => ({ ...topicPartition, ...traffic }))
+    traffic: used.map(({ topicPartition, traffic }) => ({ ...topicPartition, ...traffic })),
+    followingTopics: followingTopicsOf(services)
   }
+}
+
+function followingTopicsOf({ metadata: { image }, config }: Needs): { name: string; factor: number }[] {
+  const given = config.isGiven('default.replication.factor') ? config.get('default.replication.factor') : null
+  return [...image.topicsById.values()].flatMap(({ name, topicId }) => {
+    const goal = goalOf(image, topicId)
+    return goal === null ? [] : { name, factor: factorOfGoal(goal, given) }
+  })
 }
 
 function programsOf({ metadata: { image } }: Needs) {

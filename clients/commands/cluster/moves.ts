@@ -175,8 +175,9 @@ async function stop(remote: Remote, { output }: Flags): Promise<void> {
 async function warnOfFewVoters(remote: Remote, steps: readonly NodeStep[]): Promise<void> {
   const removed = steps.filter(each => each.action === 'remove voter').length
   if (removed === 0) return
-  const left = (await remote.persist(() => describeQuorum(remote))).voters.length - removed
-  if (left < TOLERANT_VOTERS)
+  const added = steps.filter(each => each.action === 'add voter').length
+  const left = (await remote.persist(() => describeQuorum(remote))).voters.length + added - removed
+  if (left < TOLERANT_VOTERS && added < removed)
     noteWarnings([`this leaves ${plural(left, 'voter')}, so the cluster has no controller as soon as one stops`])
 }
 
@@ -188,7 +189,7 @@ async function reach(remote: Remote, goal: Goal, flags: Flags): Promise<void> {
     goal.kind === 'replace' || flags.remove ? await removalSteps(remote, goal, earlier) : []
   // If the voters cannot be changed, the command fails here, before any partition has moved.
   const planned = await stepsNow([])
-  if (goal.kind === 'drain') await warnOfFewVoters(remote, planned)
+  await warnOfFewVoters(remote, planned)
   const steps: NodeStep[] = []
   const perform = async (list: readonly NodeStep[]): Promise<void> => {
     for (const step of list) {

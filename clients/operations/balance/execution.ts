@@ -37,10 +37,13 @@ export class Execution {
   readonly #waiting: Set<Move>
   /** The running moves, each with the time at which its reassignment was first seen to have ended. */
   readonly #running = new Map<Move, number | null>()
+  readonly #isPlanned: boolean
   #resumed: readonly Move[]
 
-  /** `resumed` is the subset of `moves` that an earlier run has already started. */
-  constructor(access: ClusterAccess, moves: readonly Move[], resumed: readonly Move[]) {
+  /** `resumed` is the subset of `moves` that an earlier run has already started. `isPlanned` is false if the user has
+   *  chosen the replicas or their number. */
+  constructor(access: ClusterAccess, moves: readonly Move[], resumed: readonly Move[], isPlanned: boolean) {
+    this.#isPlanned = isPlanned
     this.#access = access
     this.#moves = moves
     this.#resumed = resumed
@@ -65,7 +68,7 @@ export class Execution {
     for (const move of next) this.#running.set(move, null)
     const unlisted = this.running.filter(move => next.includes(move) || !stored.includes(nameOf(move)))
     await addPartitions(remote, unlisted.map(nameOf))
-    await reassign(remote, next)
+    await reassign(remote, next, { isPlanned: this.#isPlanned })
     const unfinished = new Set((await reassignmentsOf(remote)).map(nameOf))
     const ended = this.running.filter(move => !unfinished.has(nameOf(move)))
     if (ended.length > 0) await this.#finish(ended)
@@ -129,12 +132,13 @@ export class Execution {
   }
 
   /** Returns the stopped brokers that are target replicas of a fully copied move. These brokers block the move, because
-   *  the controller does not complete a move that would leave too few in-sync replicas. */
+   *  the controller does not complete a move that would leave too few in-sync replicas, or add a third beside them. */
   async #awaitedReplicas(): Promise<readonly BrokerId[]> {
     const { brokers, topics } = await this.#metadataOf(this.running)
     const copied = this.running.filter(move => {
       const { replicaNodes = [], isrNodes = [] } = partitionOf(move, topics) ?? {}
-      return replicaNodes.length > move.to.length && addedBy(move).every(id => isrNodes.includes(id))
+      const isChanging = replicaNodes.length > Math.min(move.from.length, move.to.length)
+      return isChanging && addedBy(move).every(id => isrNodes.includes(id))
     })
     return copied.flatMap(move => move.to).filter(id => !brokers.some(each => each.nodeId === id))
   }

@@ -28,6 +28,8 @@ export interface PartitionFacts extends TopicPartition {
   readonly load: number
   /** The bytes appended per second. This is also the load of each follower. */
   readonly bytesIn: number
+  /** Whether nobody has chosen the number of replicas, so that it may fall with the number of machines. */
+  readonly followsMachines?: boolean
 }
 
 export interface Layout {
@@ -47,7 +49,7 @@ export type Goal =
   | { readonly kind: 'move'; readonly partitions: readonly TopicPartition[]; readonly replicas: readonly BrokerId[] }
 
 /** If `from` and `to` have the same brokers, only the leader changes. */
-export interface Move extends Omit<PartitionFacts, 'replicas' | 'load'> {
+export interface Move extends Omit<PartitionFacts, 'replicas' | 'load' | 'followsMachines'> {
   readonly from: readonly BrokerId[]
   readonly to: readonly BrokerId[]
 }
@@ -63,6 +65,21 @@ export function moveOf(
 export function leavingOf(goal: Goal): readonly BrokerId[] {
   if (goal.kind === 'balance' || goal.kind === 'move') return []
   return goal.kind === 'drain' ? goal.nodes : [goal.old]
+}
+
+/** The number of machines that can have a replica of a partition once the goal is reached. `kept` are its replicas that
+ *  stay. A machine without room counts, so that a plan then fails instead of giving up a copy. */
+export function machinesFor(brokers: readonly BrokerFacts[], goal: Goal, kept: readonly BrokerId[]): number {
+  const leaving = leavingOf(goal)
+  const isUsable = ({ id, isLive, isCordoned }: BrokerFacts): boolean =>
+    kept.includes(id) || (isLive && !isCordoned && !leaving.includes(id))
+  return new Set(brokers.filter(isUsable).map(({ id, machine }) => machine ?? id)).size
+}
+
+/** Whether the user has named the replicas, or asked for fewer than the remaining machines could have. */
+export function isChoice(goal: Goal, { brokers }: Layout): boolean {
+  if (goal.kind !== 'drain') return goal.kind === 'move'
+  return goal.replicationFactor !== undefined && goal.replicationFactor < machinesFor(brokers, goal, [])
 }
 
 export function bytesToCopy(moves: readonly Move[]): number {

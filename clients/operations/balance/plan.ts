@@ -13,6 +13,7 @@ import {
   type Layout,
   leavingOf,
   type Move,
+  machinesFor,
   moveOf,
   nameOf,
   namesText,
@@ -176,12 +177,13 @@ class Planner {
     return [id, ...sharesSpaceWith].reduce((room, each) => room - (this.#incoming.get(each) ?? 0), freeBytes)
   }
 
-  #factorOf({ replicas }: PartitionFacts): number {
+  #factorOf({ replicas, followsMachines }: PartitionFacts): number {
     const goal = this.#goal
-    if (goal.kind === 'replace' || goal.replicationFactor === undefined) return replicas.length
-    if (goal.kind === 'balance') return Math.max(replicas.length, goal.replicationFactor)
+    const given = goal.kind === 'replace' ? undefined : goal.replicationFactor
+    if (goal.kind === 'balance') return Math.max(replicas.length, given ?? 0)
     const kept = replicas.filter(id => !this.#leaving.includes(id))
-    return Math.max(kept.length, Math.min(replicas.length, goal.replicationFactor))
+    const machines = followsMachines ? machinesFor(this.#staying, goal, kept) : replicas.length
+    return Math.max(1, kept.length, Math.min(replicas.length, given ?? replicas.length, machines))
   }
 
   #candidatesFor(partition: PartitionFacts): Candidate[] {
@@ -209,7 +211,10 @@ class Planner {
     const usable = candidates.filter(each => each.broker.isLive).length
     const needs = `partition ${nameOf(partition)} needs ${plural(this.#factorOf(partition), 'replica')}`
     const found = `${plural(usable, 'running broker')} with room for its ${bytesText(partition.bytes)}`
-    const fewer = usable > 0 && this.#goal.kind !== 'replace' ? `, or use --replication-factor ${usable}` : ''
+    const goal = this.#goal
+    const flag = `--replication-factor ${usable}`
+    const lowering = goal.kind === 'replace' ? `first run 'moldau cluster drain ${goal.old} ${flag}'` : `use ${flag}`
+    const fewer = usable > 0 ? `, or ${lowering}` : ''
     const id = this.#staying.find(each => each.isCordoned)?.id
     const more =
       id === undefined ? 'add a broker' : `uncordon broker ${id} (moldau config delete broker:${id} cordoned.log.dirs)`

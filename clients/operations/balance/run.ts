@@ -7,7 +7,7 @@ import { type Reassignment, reassignmentsOf } from '../requests/reassignments.ts
 import type { Requests } from '../requests/remote.ts'
 import { cordon } from './cordons.ts'
 import { Execution, type MoveProgress } from './execution.ts'
-import { type Goal, type Layout, leavingOf, type Move, moveOf, nameOf, namesText } from './layout.ts'
+import { type Goal, isChoice, type Layout, leavingOf, type Move, moveOf, nameOf, namesText } from './layout.ts'
 import { planMoves } from './plan.ts'
 import { beginRun, endRun, runStateOf } from './run-state.ts'
 import { type ClusterAccess, type Loads, measureLoads, surveyLayout } from './survey.ts'
@@ -84,7 +84,7 @@ export async function rebalance(access: ClusterAccess, o: RebalanceOptions): Pro
     await o.beforeMoves?.()
     let rest = plan
     while (rest.moves.length > 0) {
-      const execution = new Execution(access, rest.moves, rest.resumed)
+      const execution = new Execution(access, rest.moves, rest.resumed, !isChoice(o.goal, rest.layout))
       executions.push(execution)
       outcome = await execute(access, execution, o)
       if (outcome !== 'done' || (leaving.length === 0 && !execution.hasSkipped)) break

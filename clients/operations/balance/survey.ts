@@ -75,7 +75,7 @@ async function countersOf(remote: Requests): Promise<ReadonlyMap<BrokerId, Loads
 }
 
 export async function surveyLayout(remote: Requests, loads: Loads): Promise<Layout> {
-  const registered = await remote.persist(() => brokersWithDisks(remote))
+  const { registered, following } = await remote.persist(() => placementOf(remote))
   const stored = registered.flatMap(each => each.replicas)
   const sizes = groupedBy(stored, nameOf)
   const topics = await topicsOf(remote, null)
@@ -90,7 +90,17 @@ export async function surveyLayout(remote: Requests, loads: Loads): Promise<Layo
       const bytes = Math.max(0, ...(sizes.get(name) ?? []).map(each => each.bytes))
       const { load, bytesIn } = loads.get(name) ?? IDLE
       // The leader also sends each record to its followers.
-      return { topic, partition, replicas, leader, bytes, bytesIn, load: load + bytesIn * (replicas.length - 1) }
+      const leaderLoad = load + bytesIn * (replicas.length - 1)
+      return {
+        topic,
+        partition,
+        replicas,
+        leader,
+        bytes,
+        bytesIn,
+        load: leaderLoad,
+        followsMachines: following.has(topic)
+      }
     })
   )
   const brokers = new Map(registered.map(({ broker }) => [broker.id, broker]))
@@ -102,18 +112,28 @@ export async function surveyLayout(remote: Requests, loads: Loads): Promise<Layo
   return { brokers: [...brokers.values()].sort((a, b) => a.id - b.id), partitions }
 }
 
-async function brokersWithDisks(remote: Requests): Promise<{ broker: BrokerFacts; replicas: Disks['replicas'] }[]> {
-  const { brokers } = await remote.any(describeCluster, { includeFencedBrokers: true, includePlacement: true })
+interface Placement {
+  readonly registered: readonly { readonly broker: BrokerFacts; readonly replicas: Disks['replicas'] }[]
+  /** The names of the topics whose replicas follow the machines. */
+  readonly following: ReadonlySet<string>
+}
+
+async function placementOf(remote: Requests): Promise<Placement> {
+  const { brokers, followingTopics } = await remote.any(describeCluster, {
+    includeFencedBrokers: true,
+    includePlacement: true
+  })
   const all = await Promise.all(
     brokers.map(async each => ({ ...each, ...(each.isFenced ? NO_DISKS : await disksOf(remote, each.brokerId, null)) }))
   )
-  return all.map(({ brokerId: id, rack, machine, isFenced, freeBytes, isCordoned, volumes, replicas }) => {
+  const registered = all.map(({ brokerId: id, rack, machine, isFenced, freeBytes, isCordoned, volumes, replicas }) => {
     const sharesSpaceWith = all
       .filter(other => other.brokerId !== id && machine !== null && other.machine === machine)
       .filter(other => other.volumes.some(each => volumes.includes(each)))
       .map(other => other.brokerId)
     return { broker: { id, rack, machine, isLive: !isFenced, freeBytes, isCordoned, sharesSpaceWith }, replicas }
   })
+  return { registered, following: new Set(followingTopics.map(each => each.name)) }
 }
 
 /** `names` are topics that have replicas on a disk but are missing from the metadata. Throws if one of these topics

@@ -14,5 +14,8 @@ export function planWarnings({ layout, moves }: Plan, goal: Goal, minimums: Mini
   const single = new Set(moves.filter(each => each.to.length === 1 && each.from.length > 1).map(each => each.topic))
   if (single.size > 0)
     warnings.push(`this leaves a single replica, so one failed disk loses data: ${listed([...single])}`)
+  const lowered = moves.filter(each => each.to.length > 1 && each.to.length < each.from.length)
+  if (lowered.length > 0 && goal.kind !== 'move')
+    warnings.push(`this leaves fewer replicas: ${listed([...new Set(lowered.map(each => each.topic))])}`)
   return warnings
 }

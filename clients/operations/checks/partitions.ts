@@ -8,6 +8,7 @@ import { allPartitions, type PartitionInfo, type TopicInfo, topicsOf } from '../
 import { intolerance, type Minimums, minimumsOf } from '../write-tolerance.ts'
 import { isOut, type NodeState, type Nodes } from './conditions.ts'
 import { type Finding, unchecked } from './finding.ts'
+import { checkRoom, leaderFindings } from './growth.ts'
 import { type Survey, statusesOf } from './observations.ts'
 
 interface Named extends PartitionInfo {
@@ -26,9 +27,17 @@ export async function checkPartitions(
   const behind = all.filter(each => each.isr.length < each.replicas.length)
   const minimum = await minimumsOf(remote, topics)
   const full = statusesOf(found.survey).flatMap(each => (each.fullDirectories.length > 0 ? [each.nodeId] : []))
-  const { brokers } = await remote.any(describeCluster, { includePlacement: true })
-  const machines = new Set(brokers.map(each => each.machine ?? each.brokerId)).size
-  return partitionFindings({ all, behind, topics, minimum, nodes: found.nodes, full, machines })
+  const placement = await remote.any(describeCluster, { includePlacement: true })
+  const machines = new Set(placement.brokers.map(each => each.machine ?? each.brokerId)).size
+  const withoutRoom = await checkRoom(remote, all, placement)
+  // The advice for a single replica would fill the disks that have no room.
+  const waiting = new Set(withoutRoom.flatMap(each => each.about?.topics ?? []))
+  const others = topics.filter(each => !waiting.has(each.name))
+  return [
+    ...partitionFindings({ all, behind, topics: others, minimum, nodes: found.nodes, full, machines }),
+    ...withoutRoom,
+    ...leaderFindings(all)
+  ]
 }
 
 interface Observed {

@@ -52,15 +52,16 @@ export async function reassignmentsOf(remote: Requests): Promise<readonly Reassi
   }))
 }
 
-/** `to` is null to cancel the reassignment of a partition. */
+/** `to` is null to cancel the reassignment of a partition. `isPlanned` says that no person has chosen the replicas. */
 export async function reassign(
   remote: Requests,
-  changes: readonly (TopicPartition & { readonly to: readonly BrokerId[] | null })[]
+  changes: readonly (TopicPartition & { readonly to: readonly BrokerId[] | null })[],
+  { isPlanned = false } = {}
 ): Promise<void> {
   if (changes.length === 0) return
   const topics = byName(changes, ({ partition, to }) => ({ partitionIndex: partition, replicas: to }))
   await remote.persist(async () => {
-    const { errorCode, errorMessage, responses } = await requestReassignments(remote, { topics })
+    const { errorCode, errorMessage, responses } = await requestReassignments(remote, { topics, isPlanned })
     throwIfError(errorCode, 'reassignments', errorMessage, 'ALTER')
     const failed = flattenNamed(responses).find(each => !HARMLESS.includes(each.errorCode))
     if (failed === undefined) return

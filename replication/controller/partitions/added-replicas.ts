@@ -1,26 +1,59 @@
 // Adds replicas to the topics that have fewer than their goal (../../metadata/replication-goals.ts) when the cluster has
 // machines without one. These are ordinary reassignments. They are listed in moldau.balance.partitions, so the brokers
 // throttle them, and `moldau cluster balance` takes them over. Sizes and free space come with the brokers' heartbeats.
+// third-replica.ts ends those that lead to three replicas.
 
 import assert from 'node:assert/strict'
 import { isStagedName } from '../../../protocol/calls/replacement.ts'
 import { ResourceType } from '../../../protocol/constants.ts'
 import type { brokerHeartbeat } from '../../../protocol/messages/broker-heartbeat.ts'
-import { DEFAULT_MOVE_RATE, MOVES_MAX, nextMoves, type ScheduledMove } from '../../../protocol/move-schedule.ts'
+import {
+  addedBy,
+  DEFAULT_MOVE_RATE,
+  MOVES_MAX,
+  nextMoves,
+  type ScheduledMove
+} from '../../../protocol/move-schedule.ts'
 import type { RequestOf } from '../../../protocol/schema.ts'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'
 import type { Broker, MetadataImage } from '../../metadata/image.ts'
 import type { Partition, Topic } from '../../metadata/partition.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
-import { factorOfGoal, goalRemoval, replicationGoals } from '../../metadata/replication-goals.ts'
+import {
+  factorOfGoal,
+  goalRemoval,
+  MOVED_PARTITIONS,
+  movedPartitionsOf,
+  reachedGoals,
+  replicationGoals,
+  topicsWithEntries
+} from '../../metadata/replication-goals.ts'
 import { isSoftDeleted } from '../../metadata/soft-deleted-topics.ts'
 import { isRestoring } from '../../metadata/store-state.ts'
 import { type Decision, isActive, isRunning, RECORDS_MAX, type Rules, recordFor } from '../decision.ts'
 import { isReassigning } from './election.ts'
 import { partitionChange } from './partition-change.ts'
 import { machineOf, placeableBrokers } from './placement.ts'
+import { decideThirdReplicas, isAbandoned, type ListedPartition } from './third-replica.ts'
 
 export type GrowthReport = Pick<RequestOf<typeof brokerHeartbeat>, 'spareBytes' | 'shortPartitions'>
+
+export type GrowthHeartbeat = GrowthReport & Pick<RequestOf<typeof brokerHeartbeat>, 'currentMetadataOffset'>
+
+/** A replica that is added to a broker. */
+export interface Copy {
+  /** As topic:partition. */
+  readonly name: string
+  readonly brokerId: BrokerId
+  readonly bytes: number
+}
+
+export interface GrowthFacts {
+  /** The last heartbeats. */
+  readonly reports: ReadonlyMap<BrokerId, GrowthHeartbeat>
+  /** The copies that had not finished at their broker's last heartbeat, whose free space therefore still includes them. */
+  readonly copies: readonly Copy[]
+}
 
 export interface ShortPartition {
   readonly topicId: Uuid
@@ -35,7 +68,6 @@ interface Move extends ScheduledMove {
 }
 
 const RUN = 'moldau.balance.run'
-const PARTITIONS = 'moldau.balance.partitions'
 const RATE = 'moldau.balance.rate'
 /** Moves to a broker that has stopped stay listed. A value of the metadata log has room for this many names. */
 const LISTED_MAX = 2 * MOVES_MAX
@@ -59,59 +91,71 @@ export function shortPartitionsOf(image: MetadataImage, leader: BrokerId): Short
   return found
 }
 
-/** Starts the next reassignments, and removes the state of those that have ended. `reports` are the last heartbeats.
- *  Returns the partitions that get replicas, as topic:partition. */
-export function decideAddedReplicas(
-  image: MetadataImage,
-  reports: ReadonlyMap<BrokerId, GrowthReport>,
-  rules: Rules
-): Decision<string[]> {
+/** Ends and starts reassignments, and removes the state of those that have ended. Returns the copies that begin. */
+export function decideAddedReplicas(image: MetadataImage, known: GrowthFacts, rules: Rules): Decision<Copy[]> {
   const settings = image.configs(ResourceType.BROKER, '')
   // A command has its own plan for the partitions, and a restore fills the replicas that it has created.
-  if (settings.has(RUN) || isRestoring(image)) return { records: [], response: [] }
-  const listed = (settings.get(PARTITIONS) ?? '').split(',').filter(name => name !== '')
-  const unfinished = listed.filter(name => isUnfinished(image, name))
+  const keepsReplicas = settings.has(RUN) || isRestoring(image)
+  const listed = movedPartitionsOf(image)
+  const moving = listed.flatMap(name => movingPartitionOf(image, name) ?? [])
+  const ended = decideThirdReplicas(image, moving, { reports: known.reports, keepsReplicas }, rules)
+  if (keepsReplicas) return { records: [...ended.values()], response: [] }
+  const unfinished = moving.map(each => each.name).filter(name => !ended.has(name))
   const rate = Number(settings.get(RATE) ?? DEFAULT_MOVE_RATE)
-  const planned = plannedMoves(image, reports, { rate, unfinished }, rules)
+  const planned = plannedMoves(image, known, { rate, unfinished }, rules)
   const moves = [
     ...planned.filter(move => unfinished.includes(nameOf(move))),
     ...planned.filter(move => !unfinished.includes(nameOf(move))).slice(0, Math.max(0, LISTED_MAX - unfinished.length))
   ]
-  const begun = moves.map(nameOf)
-  const value = [...new Set([...unfinished, ...begun])].join(',')
-  const list = { resourceType: ResourceType.BROKER, resourceName: '', name: PARTITIONS, value: value || null }
+  const value = [...new Set([...unfinished, ...moves.map(nameOf)])].join(',')
+  const list = { resourceType: ResourceType.BROKER, resourceName: '', name: MOVED_PARTITIONS, value: value || null }
   const records = [
+    ...ended.values(),
     ...(value === listed.join(',') ? [] : [recordFor(image)('ConfigRecord', list)]),
     ...moves.map(move => reassignment(image, move, rules)),
     ...endedGoals(image, rules)
   ]
-  return { records, response: begun }
+  const copiesOf = (move: Move): Copy[] =>
+    addedBy(move).map(brokerId => ({ name: nameOf(move), brokerId, bytes: move.bytes }))
+  return { records, response: moves.flatMap(copiesOf) }
+}
+
+export function isUnfinishedCopy(image: MetadataImage, { name, brokerId }: Copy): boolean {
+  const moving = movingPartitionOf(image, name)
+  if (moving === null) return false
+  const { addingReplicas, isr } = moving.topic.partitions[moving.partitionId]!
+  return addingReplicas.includes(brokerId) && !isr.includes(brokerId)
 }
 
 function nameOf({ topic, partitionId }: Move): string {
   return `${topic.name}:${partitionId}`
 }
 
-function isUnfinished(image: MetadataImage, name: string): boolean {
-  const [topic = '', partitionId] = name.split(':')
-  const partition = image.topicsByName.get(topic)?.partitions[Number(partitionId)]
-  return partition !== undefined && isReassigning(partition)
+function movingPartitionOf(image: MetadataImage, name: string): ListedPartition | null {
+  const [topicName = '', index] = name.split(':')
+  const topic = image.topicsByName.get(topicName)
+  const partitionId = Number(index)
+  const partition = topic?.partitions[partitionId]
+  return topic && partition && isReassigning(partition) ? { name, topic, partitionId } : null
 }
 
-/** A soft-deleted topic keeps its goal, because it may be undeleted. */
+/** A soft-deleted topic keeps its entries, because it may be undeleted. */
 function endedGoals(image: MetadataImage, rules: Rules): MetadataRecord[] {
-  const ended = [...replicationGoals.read(image)].filter(([topicId, goal]) => {
+  const isGone = (topicId: Uuid): boolean => !image.topicsById.has(topicId) && !isSoftDeleted(image, topicId)
+  const records = [...new Set(topicsWithEntries(image).filter(isGone))].map(topicId => goalRemoval(image, topicId))
+  for (const [topicId, goal] of replicationGoals.read(image)) {
     const factor = factorOfGoal(goal, rules.defaultReplicationFactor)
     const isReached = (partition: Partition): boolean =>
       partition.replicas.length >= factor && !isReassigning(partition)
-    return image.topicsById.get(topicId)?.partitions.every(isReached) ?? !isSoftDeleted(image, topicId)
-  })
-  return ended.slice(0, RECORDS_MAX / 2).flatMap(([topicId]) => goalRemoval(image, topicId))
+    if (!image.topicsById.get(topicId)?.partitions.every(isReached)) continue
+    records.push([replicationGoals.entry(topicId).record(image, null), reachedGoals.entry(topicId).record(image, goal)])
+  }
+  return records.slice(0, RECORDS_MAX / 4).flat()
 }
 
 function plannedMoves(
   image: MetadataImage,
-  reports: ReadonlyMap<BrokerId, GrowthReport>,
+  { reports, copies }: GrowthFacts,
   { rate, unfinished }: { readonly rate: number; readonly unfinished: readonly string[] },
   rules: Rules
 ): Move[] {
@@ -137,6 +181,7 @@ function plannedMoves(
   if (short.length + blocked.length === 0) return []
   const targets = new Targets(image, reports, rules)
   for (const move of running) targets.count(move)
+  for (const copy of copies) if (!isUnfinishedCopy(image, copy)) targets.reserve(copy.brokerId, copy.bytes)
   // The blocked moves come first, because they may fill the list, and then no other move can begin.
   const waiting = [...blocked, ...short.sort((a, b) => a.bytes - b.bytes)].map(move => targets.extended(move))
   return nextMoves(
@@ -149,9 +194,8 @@ function plannedMoves(
 /** Whether another broker may take the place of a replica that is being added. A reassignment waits for all such
  *  replicas, so one on a broker that never returns would block it. */
 function isReplaceable(image: MetadataImage, partition: Partition, id: BrokerId): boolean {
-  const { addingReplicas, removingReplicas, isr, elr } = partition
-  if (removingReplicas.length > 0 || !addingReplicas.includes(id)) return false
-  return !isr.includes(id) && !elr.includes(id) && (image.brokers.get(id)?.fenced ?? true)
+  const { addingReplicas, removingReplicas } = partition
+  return removingReplicas.length === 0 && addingReplicas.includes(id) && isAbandoned(image, partition, id)
 }
 
 function reassignment(image: MetadataImage, { topic, partitionId, to }: Move, rules: Rules): MetadataRecord {
@@ -193,11 +237,13 @@ class Targets {
   }
 
   /** Reserves the room for a move. What a running one has copied already counts twice, which errs on the safe side. */
-  count({ from, to, bytes }: Move): void {
-    for (const broker of this.#usable) {
-      if (!to.includes(broker.brokerId) || from.includes(broker.brokerId)) continue
-      this.#incoming.set(machineOf(broker), (this.#incoming.get(machineOf(broker)) ?? 0) + bytes)
-    }
+  count(move: Move): void {
+    for (const id of addedBy(move)) this.reserve(id, move.bytes)
+  }
+
+  reserve(brokerId: BrokerId, bytes: number): void {
+    const broker = this.#image.brokers.get(brokerId)
+    if (broker) this.#incoming.set(machineOf(broker), (this.#incoming.get(machineOf(broker)) ?? 0) + bytes)
   }
 
   /** The move with as many of the missing replicas as there are machines with room. */

@@ -30,7 +30,9 @@ export function changeAllPartitions(
     for (let partitionId = 0; partitionId < partitions.length; partitionId++) {
       const partition = partitions[partitionId]!
       const hasRefusedLog = partition.replicas.some(id => rules.isRefused(id, topicId, partitionId))
-      const last = hasRefusedLog ? undefined : lastByReplicas.get(partition.replicas)
+      // The end of a reassignment depends on the topic.
+      const isUnique = hasRefusedLog || partition.addingReplicas.length > 0
+      const last = isUnique ? undefined : lastByReplicas.get(partition.replicas)
       if (last?.configs === configs && isInSameState(last.partition, partition)) {
         if (last.change) records.push({ ...last.change, record: { ...last.change.record, topicId, partitionId } })
         continue
@@ -38,7 +40,7 @@ export function changeAllPartitions(
       const desired = desiredOf(partition)
       const change = desired && partitionChange(image, topic, partitionId, desired, rules, isLive)
       if (change) records.push(change)
-      if (!hasRefusedLog) lastByReplicas.set(partition.replicas, { partition, configs, change })
+      if (!isUnique) lastByReplicas.set(partition.replicas, { partition, configs, change })
     }
   }
   return records
@@ -52,7 +54,6 @@ function isInSameState(a: Partition, b: Partition): boolean {
     a.elr === b.elr &&
     a.lastKnownElr === b.lastKnownElr &&
     a.directories === b.directories &&
-    a.addingReplicas === b.addingReplicas &&
     a.removingReplicas === b.removingReplicas &&
     a.leaderRecoveryState === b.leaderRecoveryState
   )

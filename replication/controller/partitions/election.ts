@@ -4,8 +4,9 @@
 // Of several replicas, only an in-sync one takes over directly from a leader. Any other is chosen by leaderless.ts.
 
 import assert from 'node:assert/strict'
+import { DEFAULT_REPLICAS } from '../../../protocol/constants.ts'
 import type { BrokerId, Uuid } from '../../../protocol/types.ts'
-import { defaultMinIsrOf } from '../../metadata/min-isr.ts'
+import { defaultMinIsrOf, settledReplicasOf } from '../../metadata/min-isr.ts'
 import { AS_UNCLEAN_EPOCH, NO_LEADER, type Partition, RECOVERED, RECOVERING } from '../../metadata/partition.ts'
 
 /** preferred: elect the first replica, if possible. online: keep the current leader, if possible. unclean: like online,
@@ -26,6 +27,8 @@ export interface DesiredChange {
   readonly emptyReplicas?: readonly BrokerId[]
   /** Begins a new leader epoch even if the leader stays. */
   readonly raisesEpoch?: boolean
+  /** Lets a growing partition complete the reassignment to three replicas (third-replica.ts). */
+  readonly grantsThirdReplica?: boolean
   readonly election?: Election
   /** The replicas that an unclean election may take, the best log first. Omitted: the last known leader, then all
    *  replicas in the order of the assignment. */
@@ -44,6 +47,8 @@ export interface ClusterFacts {
   readonly minIsr: number
   /** Whether nobody has set it, so that it depends on the number of replicas (min-isr.ts). */
   readonly isMinIsrUnset?: boolean
+  /** Whether a reassignment must not complete if it raises the number of replicas to three or more. */
+  readonly withholdsThirdReplica?: boolean
   /** True if eligible.leader.replicas.version is 1. */
   readonly elrEnabled: boolean
   /** The directory for a new replica; null if the records do not contain directories (before KIP-858). */
@@ -173,6 +178,8 @@ function completed(target: Assignment, cluster: ClusterFacts): Assignment {
   const isShrinking = addingReplicas.length < removingReplicas.length
   const awaited = isShrinking ? replicas : addingReplicas.filter(stays)
   if (isr.length === 0 || !awaited.every(id => isr.includes(id))) return target
+  const addsThird = settledReplicasOf(target) < DEFAULT_REPLICAS && replicas.length >= DEFAULT_REPLICAS
+  if (addsThird && cluster.withholdsThirdReplica) return target
   if (mayCommit(target, cluster) && !mayCommit({ isr, replicas, addingReplicas: [] }, cluster)) return target
   return { isr, replicas, addingReplicas: [], removingReplicas: [] }
 }

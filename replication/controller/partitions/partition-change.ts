@@ -8,6 +8,7 @@ import type { MetadataImage } from '../../metadata/image.ts'
 import { isMinIsrUnset, MIN_ISR, minIsrOf } from '../../metadata/min-isr.ts'
 import { directoryOf, isDirectoryOnline, type Partition, RECOVERING, type Topic } from '../../metadata/partition.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
+import { movedPartitionsOf, replicationGoals } from '../../metadata/replication-goals.ts'
 import { defaultDirectory, isActive, isElrEnabled, type Rules, recordFor } from '../decision.ts'
 import { changePartition, type DesiredChange, eligible } from './election.ts'
 
@@ -44,6 +45,7 @@ export function partitionChange(
       mayLead: id => isLive(id) && isOnline(image, assigned, id) && !rules.isRefused(id, topic.topicId, partitionId),
       minIsr: minIsrSetting(image, configs, rules),
       isMinIsrUnset: !configs.has(MIN_ISR) && isMinIsrUnset(image),
+      withholdsThirdReplica: !desired.grantsThirdReplica && isGrowing(image, topic, partitionId),
       elrEnabled: isElrEnabled(image),
       directoryOf: image.metadataVersion >= LEVEL_WITH_DIRECTORIES ? id => defaultDirectory(image, id) : null
     }
@@ -51,6 +53,12 @@ export function partitionChange(
   if (!change) return null
   const record = recordFor(image)('PartitionChangeRecord', { topicId: topic.topicId, partitionId, ...change })
   return record as PartitionChangeRecord
+}
+
+/** Whether the partition gets replicas that nobody has asked for. */
+function isGrowing(image: MetadataImage, { name, topicId, partitions }: Topic, partitionId: number): boolean {
+  if (partitions[partitionId]!.addingReplicas.length === 0 || !replicationGoals.has(image, topicId)) return false
+  return movedPartitionsOf(image).includes(`${name}:${partitionId}`)
 }
 
 function isOnline(image: MetadataImage, partition: Partition, brokerId: BrokerId): boolean {

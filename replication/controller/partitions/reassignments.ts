@@ -13,7 +13,7 @@ import type { MetadataImage } from '../../metadata/image.ts'
 import type { Partition, Topic } from '../../metadata/partition.ts'
 import { RECOVERING } from '../../metadata/partition.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
-import { goalRemoval } from '../../metadata/replication-goals.ts'
+import { goalRemoval, goalRenewal, leaderChoice } from '../../metadata/replication-goals.ts'
 import { type Decision, DONE, isElrEnabled, type Outcome, RECORDS_MAX, type Rules, refused } from '../decision.ts'
 import { type DesiredChange, isReassigning } from './election.ts'
 import { partitionChange } from './partition-change.ts'
@@ -22,17 +22,18 @@ import { neededReplicas } from './spare-replicas.ts'
 
 type AlterRequest = RequestOf<typeof alterPartitionReassignments>
 type ListRequest = RequestOf<typeof listPartitionReassignments>
+/** The records that say what a reassignment means for a topic that follows the machines. */
+type Meaning = (image: MetadataImage, topicId: Uuid) => MetadataRecord[]
 
 export function decideAlterPartitionReassignments(
   image: MetadataImage,
-  request: Pick<AlterRequest, 'topics' | 'allowReplicationFactorChange'>,
+  request: Pick<AlterRequest, 'topics' | 'allowReplicationFactorChange'> & { readonly isPlanned?: boolean },
   rules: Rules
 ): Decision<ResponseDraft<typeof alterPartitionReassignments>> {
-  const { allowReplicationFactorChange } = request
+  const { allowReplicationFactorChange, isPlanned = false } = request
   const records: MetadataRecord[] = []
   const seen = new Set<string>()
-  /** The topics whose replication factor this request sets. */
-  const chosen = new Set<Uuid>()
+  const meanings = new Map<Uuid, Meaning>()
   const responses = request.topics.map(({ name, partitions }) => ({
     name,
     partitions: partitions.map(({ partitionIndex, replicas }) => {
@@ -42,18 +43,21 @@ export function decideAlterPartitionReassignments(
         : reassignOne(image, name, partitionIndex, replicas, allowReplicationFactorChange, records, rules)
       seen.add(key)
       const topic = image.topicsByName.get(name)
-      if (
-        outcome === DONE &&
-        replicas !== null &&
-        topic &&
-        replicas.length !== factorOf(topic.partitions[partitionIndex]!)
-      )
-        chosen.add(topic.topicId)
+      if (outcome === DONE && replicas !== null && topic && meanings.get(topic.topicId) !== goalRemoval) {
+        const meaning = meaningOf(topic.partitions[partitionIndex]!, replicas, isPlanned)
+        if (meaning !== null) meanings.set(topic.topicId, meaning)
+      }
       return { partitionIndex, ...outcome }
     })
   }))
-  for (const topicId of chosen) records.push(...goalRemoval(image, topicId))
+  for (const [topicId, meaning] of meanings) records.push(...meaning(image, topicId))
   return { records, response: { allowReplicationFactorChange, responses } }
+}
+
+/** Another number of replicas is a choice, unless a planner has lowered it for lack of machines. */
+function meaningOf(partition: Partition, target: readonly BrokerId[], isPlanned: boolean): Meaning | null {
+  if (target.length === factorOf(partition)) return isPlanned ? null : leaderChoice
+  return isPlanned && target.length < factorOf(partition) ? goalRenewal : goalRemoval
 }
 
 function reassignOne(

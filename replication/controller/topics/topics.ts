@@ -18,13 +18,20 @@ import { ownSettingRefusal } from '../../metadata/own-features.ts'
 import { type Partition, recordFieldsOf, type Topic } from '../../metadata/partition.ts'
 import { kafkaNodes } from '../../metadata/programs.ts'
 import { type MetadataRecord, partitionRecordAt } from '../../metadata/records.ts'
-import { factorOfGoal, type ReplicationGoal, replicationGoals } from '../../metadata/replication-goals.ts'
+import {
+  factorOfGoal,
+  leaderChoice,
+  type ReplicationGoal,
+  reachedGoals,
+  replicationGoals
+} from '../../metadata/replication-goals.ts'
 import { awaitedVoters } from '../activation.ts'
 import {
   type Decision,
   DONE,
   defaultDirectory,
   isActive,
+  isRunning,
   type Outcome,
   RECORDS_MAX,
   type Rules,
@@ -40,6 +47,7 @@ import {
 } from '../deletions/soft-deleted-entries.ts'
 import { storeDeletionRecords } from '../deletions/store-deletions.ts'
 import { tieredTopicRefusal } from '../object-store/tiering-checks.ts'
+import { provenMachines } from '../partitions/default-machines.ts'
 import { newPartition } from '../partitions/election.ts'
 import { withFirstElr } from '../partitions/partition-change.ts'
 import { machineCount, Placement, placeableBrokers, replicasRefusal, usableMachines } from '../partitions/placement.ts'
@@ -138,19 +146,22 @@ function createOne(
   for (const [id, partition] of withFirstElr(image, configs, partitions, rules).entries()) {
     records.push(partitionRecordAt(image.metadataVersion, recordFieldsOf(topicId, id, partition)))
   }
-  if (goal !== null) records.push(replicationGoals.entry(topicId).record(image, goal))
+  if (goal !== null) {
+    const goals = factor < factorOfGoal(goal, null) ? replicationGoals : reachedGoals
+    records.push(goals.entry(topicId).record(image, goal))
+  }
   const replicationFactor = partitions[0]!.replicas.length
   const created = { name: topic.name, topicId, partitionCount: partitions.length, replicationFactor, configs, ...DONE }
   return { records, created }
 }
 
-/** The replication factor of a new topic, and its goal if it is to get more replicas later. Machines that are down
- *  count, and those that have never registered get their replicas when they do. */
+/** The replication factor of a new topic, and its goal if it follows the machines. */
 function replicationOf(
   image: MetadataImage,
   { replicationFactor: asked, replicationGoal = 0, assignments }: CreatableTopic,
-  { defaultReplicationFactor, voters }: Rules
+  rules: Rules
 ): { readonly factor: number; readonly goal: ReplicationGoal | null } {
+  const { defaultReplicationFactor, voters } = rules
   if (assignments.length > 0) return { factor: asked, goal: null }
   // Kafka's snapshots would lack the goal.
   const mayGrow = (): boolean => kafkaNodes(image, voters).length === 0
@@ -158,9 +169,13 @@ function replicationOf(
   if (!hasGoal && asked !== -1) return { factor: asked, goal: null }
   if (!hasGoal && defaultReplicationFactor !== null) return { factor: defaultReplicationFactor, goal: null }
   const goal = hasGoal ? replicationGoal : 'default'
-  const machines = Math.max(1, usableMachines(image))
-  const wanted = factorOfGoal(goal, null)
-  return { factor: Math.min(wanted, machines), goal: machines < wanted && mayGrow() ? goal : null }
+  return { factor: Math.min(factorOfGoal(goal, null), defaultMachines(image, rules)), goal: mayGrow() ? goal : null }
+}
+
+/** Machines that are down count, and those that have never registered get their replicas when they do. */
+function defaultMachines(image: MetadataImage, rules: Rules): number {
+  const isHealthy = (id: BrokerId): boolean => isRunning(image, id, rules) && rules.hasRoom(id)
+  return provenMachines(image, Math.max(1, usableMachines(image)), rules, isHealthy)
 }
 
 /** Why an undeleted topic cannot have this name, or null. */
@@ -402,6 +417,7 @@ export function decideCreatePartitions(
     for (const [index, partition] of withFirstElr(image, configs, grown, rules).entries()) {
       records.push(make('PartitionRecord', recordFieldsOf(topic.topicId, first + index, partition)))
     }
+    if (asked.assignments !== null) records.push(...leaderChoice(image, topic.topicId))
     return { name, ...DONE }
   })
   return { records: request.validateOnly ? [] : records, response }
@@ -440,7 +456,10 @@ function grow(
   const [first] = topic.partitions
   // During a reassignment, a partition has both its old and its new replicas.
   const factor = first === undefined ? 1 : first.replicas.length - first.removingReplicas.length
-  if (asked.assignments === null) return place(additional, factor, topic.partitions)
+  if (asked.assignments === null) {
+    const limit = replicationGoals.has(image, topic.topicId) ? defaultMachines(image, rules) : factor
+    return place(additional, Math.min(factor, limit), topic.partitions)
+  }
   if (asked.assignments.length !== additional) {
     const message = `Attempted to add ${additional} additional partition(s), but only ${asked.assignments.length} assignment(s) were specified.`
     return refused(ErrorCode.INVALID_REPLICA_ASSIGNMENT, message)

@@ -20,6 +20,7 @@ import { kafkaNodeRefusal } from '../../metadata/programs.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
 import { nameReusedEntry } from '../../metadata/replacements.ts'
 import { isUnassigned } from '../../metadata/replica-directory.ts'
+import { goalRenewal } from '../../metadata/replication-goals.ts'
 import {
   endingEntry,
   endingOf,
@@ -129,7 +130,9 @@ export function decideUndelete(
     ...ofStore,
     make('TopicRecord', { name, topicId }),
     ...Array.from(settings, ([key, value]) => make('ConfigRecord', { ...resource, name: key, value })),
-    ...partitions.flatMap(each => each.records)
+    ...partitions.flatMap(each => each.records),
+    // Machines may have left since the deletion.
+    ...goalRenewal(image, topicId)
   ]
   return { records, response: { refusal: null, notes: linesOf(remarks) } }
 }

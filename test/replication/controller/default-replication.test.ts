@@ -2,85 +2,27 @@
 import { test } from 'tap'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { controllerFeatures, decideRegisterController } from '../../../replication/controller/activation.ts'
-import { decideRegisterBroker } from '../../../replication/controller/brokers/brokers.ts'
-import { decideAlterConfigs, decideIncrementalAlterConfigs } from '../../../replication/controller/configs/configs.ts'
+import { decideAlterConfigs } from '../../../replication/controller/configs/configs.ts'
 import type { Rules } from '../../../replication/controller/decision.ts'
-import { decideAddedReplicas, shortPartitionsOf } from '../../../replication/controller/partitions/added-replicas.ts'
-import { effectiveMinIsr, partitionChange } from '../../../replication/controller/partitions/partition-change.ts'
-import { decideAlterPartitionReassignments } from '../../../replication/controller/partitions/reassignments.ts'
-import { decideCreateTopics, decideDeleteTopics } from '../../../replication/controller/topics/topics.ts'
+import { partitionChange } from '../../../replication/controller/partitions/partition-change.ts'
+import { decideDeleteTopics } from '../../../replication/controller/topics/topics.ts'
 import { MIN_ISR } from '../../../replication/metadata/min-isr.ts'
 import { hasReplicationGoals } from '../../../replication/metadata/replication-goals.ts'
+import { type ControllerState, heartbeat, KAFKA_FEATURES, partition, restartAs, run } from './cluster.ts'
 import {
-  CLUSTER_ID,
-  type ControllerState,
-  cluster,
-  heartbeat,
-  KAFKA_FEATURES,
-  partition,
-  registration,
-  restartAs,
-  run
-} from './cluster.ts'
-
-const MB = 1024 ** 2
-const ALL_BROKERS = { resourceType: ResourceType.BROKER, resourceName: '' }
-
-function join(on: ControllerState, id: number, o: Parameters<typeof registration>[1] & { minIsr?: number } = {}): void {
-  const incarnationId = on.rules.random.uuid()
-  const request = { ...registration(id, { incarnationId, ...o }), features: controllerFeatures(true, o.minIsr) }
-  const facts = { clusterId: CLUSTER_ID, endOffset: on.endOffset, hasSession: false }
-  run(on, decideRegisterBroker(on.image, request, facts, on.rules))
-  heartbeat(on, id)
-}
-
-function clusterOf(ids: readonly number[], rules: Partial<Rules> = {}): ControllerState {
-  const on = cluster([], { defaultReplicationFactor: null, numPartitions: 1, ...rules })
-  for (const id of ids) join(on, id)
-  return on
-}
-
-function create(on: ControllerState, name: string, asked: object = {}): number {
-  const topics = [{ name, numPartitions: -1, replicationFactor: -1, assignments: [], configs: [], ...asked }]
-  return run(on, decideCreateTopics(on.image, { topics, validateOnly: false }, on.rules))[0]!.replicationFactor
-}
-
-const placed = (...brokerIds: number[]) => ({ assignments: [{ partitionIndex: 0, brokerIds }] })
-
-/** One round of heartbeats. Returns the partitions whose reassignments begin. */
-function grow(on: ControllerState, bytes = 0, spare: Readonly<Record<number, number>> = {}): string[] {
-  const reports = [...on.image.brokers.keys()].map(id => {
-    const shortPartitions = shortPartitionsOf(on.image, id).map(each => ({ ...each, bytes }))
-    return [id, { spareBytes: spare[id] ?? 10_000 * MB, shortPartitions }] as const
-  })
-  return run(on, decideAddedReplicas(on.image, new Map(reports), on.rules))
-}
-
-function setIsr(on: ControllerState, isrOf: (replicas: readonly number[]) => readonly number[] = all => all): void {
-  for (const topic of on.image.topicsById.values()) {
-    for (const [id, { replicas }] of topic.partitions.entries()) {
-      const record = partitionChange(on.image, topic, id, { isr: isrOf(replicas) }, on.rules)
-      run(on, { records: record ? [record] : [], response: null })
-    }
-  }
-}
-
-function set(on: ControllerState, name: string, value: string | null, resource: object = {}): void {
-  const configs = [{ name, value, configOperation: value === null ? 1 : 0 }]
-  run(on, decideIncrementalAlterConfigs(on.image, [{ ...ALL_BROKERS, ...resource, configs }], false, on.rules))
-}
-
-function reassign(on: ControllerState, replicas: number[] | null): void {
-  const topics = [{ name: 'a', partitions: [{ partitionIndex: 0, replicas }] }]
-  run(on, decideAlterPartitionReassignments(on.image, { topics, allowReplicationFactorChange: true }, on.rules))
-}
-
-const clusterSetting = (on: ControllerState, name: string) => on.image.configs(ResourceType.BROKER, '').get(name)
-
-function minIsrOf(on: ControllerState, name = 'a'): number {
-  const topic = on.image.topicsByName.get(name)!
-  return effectiveMinIsr(on.image, topic, topic.partitions[0]!, on.rules)
-}
+  ALL_BROKERS,
+  clusterOf,
+  clusterSetting,
+  create,
+  grow,
+  join,
+  MB,
+  minIsrOf,
+  placed,
+  reassign,
+  set,
+  setIsr
+} from './growing-cluster.ts'
 
 test('a new topic has a replica on each machine, up to three', async t => {
   const sizes = [[1], [1, 2], [1, 2, 3], [1, 2, 3, 4]]
@@ -88,10 +30,10 @@ test('a new topic has a replica on each machine, up to three', async t => {
     sizes.map(ids => create(clusterOf(ids), 'a')),
     [1, 2, 3, 3]
   )
-  const oneDown = clusterOf([1, 2, 3])
+  const oneDown = clusterOf([1, 2, 3], { voters: [1, 2, 3] })
   heartbeat(oneDown, 3, { wantFence: true })
   t.equal(create(oneDown, 'a'), 3, 'a machine that is down counts')
-  t.equal(hasReplicationGoals(oneDown.image), false, 'a topic with all its replicas has no entry')
+  t.equal(hasReplicationGoals(oneDown.image), false, 'a topic with all its replicas has no goal')
   const shared = clusterOf([])
   for (const id of [1, 2, 3]) join(shared, id, { machine: 'one' })
   t.equal(create(shared, 'a'), 1, 'brokers of one machine count once')
@@ -121,7 +63,7 @@ test('a topic follows the machines, unless its factor was chosen', async t => {
   t.equal(clusterSetting(on, 'moldau.balance.partitions'), 'a:0')
   setIsr(on)
   join(on, 4)
-  t.strictSame(grow(on), [])
+  t.strictSame([grow(on), grow(on)], [[], []])
   t.strictSame(
     [...on.image.topicsByName.values()].map(each => each.partitions[0]!.replicas),
     [[1, 2, 3], [1], [1], [1], [1, 2]]
@@ -185,6 +127,7 @@ test('another machine takes the place of a fenced broker that was being added', 
   t.equal(clusterSetting(on, 'moldau.balance.partitions'), 'a:0')
   t.strictSame(grow(on), [])
   setIsr(on)
+  grow(on)
   t.strictSame(state(), ['1,2,4', '', '1,2,4'])
 
   const ofOperator = blocked(on => [grow(on), set(on, 'moldau.balance.partitions', null)])

@@ -8,7 +8,7 @@ import { CLUSTER_ID, clusterIdOf } from '../../../../replication/controller/acti
 import type { RestoredQuota, RestoredUser } from '../../../../replication/controller/restore.ts'
 import type { MetadataImage } from '../../../../replication/metadata/image.ts'
 import type { Topic } from '../../../../replication/metadata/partition.ts'
-import { type ReplicationGoal, replicationGoals } from '../../../../replication/metadata/replication-goals.ts'
+import { goalOf, type ReplicationGoal } from '../../../../replication/metadata/replication-goals.ts'
 import { storeDeletions } from '../../../../replication/metadata/store-deletions.ts'
 import { partitionsAmong } from '../../../../replication/metadata/store-state.ts'
 import { type BrokerTexts, inheritedText } from '../../../config/log-settings.ts'
@@ -131,7 +131,7 @@ function savedTopic(image: MetadataImage, { name, topicId, partitions }: Topic, 
     return entries.map(each => [each.sequence, each.startOffset, each.endOffset])
   }
   const settings = [...image.configs(ResourceType.TOPIC, name)].filter(([key]) => !OF_THESE_NODES.test(key))
-  const replicationGoal = replicationGoals.entry(topicId).read(image)
+  const replicationGoal = goalOf(image, topicId)
   return {
     name,
     topicId,

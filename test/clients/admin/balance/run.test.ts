@@ -138,7 +138,7 @@ test("without a run, --stop leaves the controller's copies and the operator's ra
 test('a move is skipped if the replicas of its partition changed after planning', async t => {
   const before = await partitions()
   const move = { topic: 'a', partition: 0, leader: 1, bytes: 0, bytesIn: 0, from: [1, 2], to: [2, 3] }
-  const execution = new Execution({ remote, clock: systemClock }, [move], [])
+  const execution = new Execution({ remote, clock: systemClock }, [move], [], true)
   await execution.advance(0, [])
   t.strictSame([execution.hasSkipped, execution.isDone, await partitions()], [true, true, before])
 })
@@ -186,7 +186,7 @@ test('if too few in-sync replicas block a move, the progress report names the st
   await create('foreign', [1])
   await cluster.node(3).stop()
   const move = { topic: 'pair', partition: 0, leader: 1, bytes: 0, bytesIn: 0, from: [1, 3], to: [2, 3] }
-  const execution = new Execution({ remote, clock: systemClock }, [move], [])
+  const execution = new Execution({ remote, clock: systemClock }, [move], [], true)
   await beginRun(remote, 'blocked', Number.POSITIVE_INFINITY)
   await execution.advance(0, [])
   await until(async () => (await topicsOf(remote, ['pair']))[0]?.partitions[0]?.isr.includes(2))
