@@ -5,13 +5,13 @@ import type { BrokerId } from '../../protocol/types.ts'
 import { combinedVoters } from '../../replication/controller/activation.ts'
 import { isActive } from '../../replication/controller/decision.ts'
 import { mayHaveOlderNodes } from '../../replication/controller/features/features.ts'
-import { provenMachines } from '../../replication/controller/partitions/default-machines.ts'
 import { machineCount } from '../../replication/controller/partitions/placement.ts'
 import {
   type AutoCreation,
   internalReplication,
   type Replication
 } from '../../replication/controller/topics/auto-create.ts'
+import { provenMachines } from '../../replication/controller/topics/default-machines.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
 import type { BrokerConfig, BrokerKey } from '../config/config.ts'
 import type { Address, Network, NodeHost } from '../net/network.ts'

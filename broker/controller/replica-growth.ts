@@ -15,7 +15,11 @@ import {
 } from '../../replication/controller/partitions/added-replicas.ts'
 import type { MetadataImage } from '../../replication/metadata/image.ts'
 import type { MetadataCache } from '../../replication/metadata/metadata-cache.ts'
-import { hasReplicationGoals, topicsWithEntries } from '../../replication/metadata/replication-goals.ts'
+import {
+  hasReplicationGoals,
+  movedPartitionsOf,
+  topicsWithEntries
+} from '../../replication/metadata/replication-goals.ts'
 import type { Catalog } from '../../storage/catalog/catalog.ts'
 import type { Catalogs } from '../../storage/catalog/catalogs.ts'
 import type { BrokerConfig } from '../config/config.ts'
@@ -81,7 +85,7 @@ export class ReplicaGrowth {
     this.#copies = this.#copies.filter(each => each.brokerId !== brokerId || isUnfinishedCopy(image, each))
     // The decision looks at every goal, so it is made only if it can have a new result.
     if (report.shortPartitions.length === 0 && this.#decidedAt === endOffset) return
-    if (topicsWithEntries(image).next().done) return
+    if (topicsWithEntries(image).next().done && movedPartitionsOf(image).length === 0) return
     this.#decidedAt = endOffset
     decide((newest, rules) => this.#decide(newest, rules)).then(
       copies => {

@@ -63,7 +63,7 @@ export const brokerHeartbeat = api({
       .default(null),
     /** The broker's own wall clock, for a controller-only node, which sends no pings. 0 if it is not told. */
     clockMs: i64.tag(1021, 0),
-    /** The room for new replicas, and the sizes of led partitions that are to get more. Both are sent only while a topic
+    /** The room for copies that nobody has asked for, and the sizes of led partitions that are to get more. Both are sent only while a topic
      *  lacks replicas (replication/controller/partitions/added-replicas.ts). */
     spareBytes: i64.tag(1022, 0),
     shortPartitions: array({ topicId: uuid, partitionId: i32, bytes: i64 }).tag(1023, 0)

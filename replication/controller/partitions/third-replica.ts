@@ -41,10 +41,10 @@ export function decideThirdReplicas(
   let shares: LeaderShares | undefined
   for (const { name, topic, partitionId } of listed) {
     const partition = topic.partitions[partitionId]!
-    if (!replicationGoals.has(image, topic.topicId) || settledReplicasOf(partition) >= DEFAULT_REPLICAS) continue
-    const { replicas, isr, addingReplicas, removingReplicas } = partition
-    if (!addingReplicas.every(id => isr.includes(id) || removingReplicas.includes(id))) continue
-    const mayRearrange = !keepsReplicas && removingReplicas.length === 0
+    if (settledReplicasOf(partition) >= DEFAULT_REPLICAS || !isCopied(partition)) continue
+    // A factor that someone has chosen meanwhile waits for nothing, but only a change of the partition completes it.
+    const isUnasked = replicationGoals.has(image, topic.topicId)
+    const mayRearrange = isUnasked && !keepsReplicas && partition.removingReplicas.length === 0
     let desired: DesiredChange = { election: 'online' }
     if (hasThreeTogether(image, partition, reports, rules)) {
       desired = { ...desired, grantsThirdReplica: true }
@@ -52,17 +52,23 @@ export function decideThirdReplicas(
         shares ??= new LeaderShares(image, rules)
         desired = { ...desired, election: 'preferred', replicas: shares.withNextLeader(topic, partition) }
       }
-    } else if (mayRearrange && isr.filter(id => isRunning(image, id, rules)).length > 1) {
+    } else if (mayRearrange && partition.isr.filter(id => isRunning(image, id, rules)).length > 1) {
       // The new replica takes the place of a stopped one, which is added again if it returns.
-      desired = { ...desired, replicas: replicas.filter(id => !isAbandoned(image, partition, id)) }
+      desired = { ...desired, replicas: partition.replicas.filter(id => !isAbandoned(image, partition, id)) }
     }
     const record = partitionChange(image, topic, partitionId, desired, rules)
-    const after = record && changed(partition, record.record)
-    if (after === null || isReassigning(after)) continue
-    assert(after.replicas.length < DEFAULT_REPLICAS || after.isr.length >= DEFAULT_REPLICAS, 'three are in sync')
-    ended.set(name, record!)
+    if (record === null) continue
+    const after = changed(partition, record.record)
+    if (isReassigning(after)) continue
+    const isRaised = isUnasked && after.replicas.length >= DEFAULT_REPLICAS
+    assert(!isRaised || after.isr.length >= DEFAULT_REPLICAS, 'a third replica counts only with three in sync')
+    ended.set(name, record)
   }
   return ended
+}
+
+function isCopied({ isr, addingReplicas, removingReplicas }: Partition): boolean {
+  return addingReplicas.every(id => isr.includes(id) || removingReplicas.includes(id))
 }
 
 /** Whether the replica is on a stopped broker, and nothing relies on its records. */

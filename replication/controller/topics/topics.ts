@@ -47,10 +47,10 @@ import {
 } from '../deletions/soft-deleted-entries.ts'
 import { storeDeletionRecords } from '../deletions/store-deletions.ts'
 import { tieredTopicRefusal } from '../object-store/tiering-checks.ts'
-import { provenMachines } from '../partitions/default-machines.ts'
 import { newPartition } from '../partitions/election.ts'
 import { withFirstElr } from '../partitions/partition-change.ts'
 import { machineCount, Placement, placeableBrokers, replicasRefusal, usableMachines } from '../partitions/placement.ts'
+import { provenMachines } from './default-machines.ts'
 import { DirectoryNames } from './directory-names.ts'
 
 type RequestedTopic = RequestOf<typeof createTopics>['topics'][number]

@@ -156,6 +156,24 @@ test('topics of the first broker get their replicas as the others start, and the
   t.equal(await site.write(), 'NONE', 'an operator can choose 1')
 })
 
+test('machines that were tried one after the other stop no topic, old or new', async t => {
+  const site = new Site(t)
+  await site.start(CONTROLLER, 1)
+  await site.done(site.services.channel.autoCreate(['orders']))
+  for (const id of [2, 3]) {
+    await site.start(id)
+    await site.whenInSync(2)
+    await site.stop(id)
+  }
+  t.equal(await site.write(), 'NONE')
+  const later = ['later', ...INTERNAL_TOPICS]
+  await site.done(site.services.channel.autoCreate(later))
+  await site.world.run(1000)
+  for (const name of later) t.equal(await site.shown(ResourceType.TOPIC, name, MIN_ISR), '1', name)
+  await site.start(2, 3)
+  await site.whenInSync(3)
+})
+
 test('the copies are throttled, and wait for room', async t => {
   const site = await alone(t)
   const orders = () => site.services.metadata.image.topicsByName.get('orders')!.partitions[0]!

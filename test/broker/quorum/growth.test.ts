@@ -2,7 +2,7 @@
 import { type Test, test } from 'tap'
 import { type Broker, startBroker } from '../../../broker/broker.ts'
 import { loadConfig } from '../../../broker/config/config.ts'
-import { growingEntry, nextVoters } from '../../../broker/controller/quorum-growth.ts'
+import { growingEntry, nextVoters, passedNodes } from '../../../broker/controller/quorum-growth.ts'
 import { createLogger } from '../../../broker/runtime/logger.ts'
 import { DONE } from '../../../replication/controller/decision.ts'
 import type { MetadataImage } from '../../../replication/metadata/image.ts'
@@ -41,21 +41,29 @@ async function starter(t: Test) {
   }
 }
 
+/** The nodes of the image, as if none had been a voter yet. */
+function withoutEntries({ brokers, controllers }: MetadataImage, changes: Partial<MetadataImage>): MetadataImage {
+  return { brokers, controllers, configs: () => new Map(), ...changes } as unknown as MetadataImage
+}
+
 test('a single voter adds two others at once, each on a machine of its own, and no more', async t => {
   const start = await starter(t)
   const { metadata, metadataLog } = (await start(1, 'moldau.machine=a')).services.controller
   await start(2, 'moldau.machine=a')
   await start(3, 'moldau.machine=b')
   await until(() => metadata.image.controllers.size === 3, 'three controllers are registered')
-  const next = (voters: number[], ids: number[]) => {
+  const next = (voters: number[], ids: number[], changes: Partial<MetadataImage> = {}) => {
     const fetching = ids.map(nodeId => ({ nodeId, directoryId: `directory-${nodeId}` }))
-    return nextVoters(metadata.image, voters, fetching).map(each => each.nodeId)
+    return nextVoters(withoutEntries(metadata.image, changes), voters, fetching).map(each => each.nodeId)
   }
   t.strictSame(next([1], [2, 3, 9]), [], 'node 2 shares a machine, and node 9 is no controller')
   await start(4, 'moldau.machine=c')
   await until(() => metadataLog.voters.length === 3, 'the quorum has grown')
   t.strictSame(metadataLog.voters, [1, 3, 4])
   t.strictSame([next([1], [4]), next([1, 3], [4]), next([2, 3, 4], [1])], [[], [4], []])
+  const brokers = new Map(metadata.image.brokers)
+  brokers.set(4, { ...brokers.get(4)!, inControlledShutdown: true })
+  t.strictSame(next([1, 3], [4], { brokers }), [], 'a node that is shutting down is not added')
 })
 
 test('controllers without a broker count by their machines too', async t => {
@@ -70,7 +78,7 @@ test('controllers without a broker count by their machines too', async t => {
     const controllers = new Map(metadata.image.controllers)
     const third = controllers.get(3)!
     controllers.set(3, { ...third, features: third.features.filter(each => each.name !== lackedMark) })
-    return nextVoters({ controllers } as unknown as MetadataImage, [1], fetching).map(each => each.nodeId)
+    return nextVoters(withoutEntries(metadata.image, { controllers }), [1], fetching).map(each => each.nodeId)
   }
   t.strictSame(next(''), [3, 5])
   t.strictSame(next(SINCE_PREVIOUS_RELEASE.name), [], 'a node of an old release becomes no voter')
@@ -90,4 +98,10 @@ test('a growth that was interrupted after the upgrade continues after a restart,
     'the growth has ended'
   )
   t.strictSame(metadataLog.voters, [1, 2, 3])
+})
+
+test('a node is passed over once it has been a voter or has run beside three, until it is unregistered', async t => {
+  t.strictSame(passedNodes([1, 2, 3], [2], [1]), [1, 2])
+  t.strictSame(passedNodes([1, 2, 3, 4], [1, 2, 3], [1]), [1, 2, 3, 4])
+  t.strictSame(passedNodes([2, 3], [2], [1, 2]), [2])
 })

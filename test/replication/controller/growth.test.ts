@@ -4,7 +4,7 @@ import { ResourceType } from '../../../protocol/constants.ts'
 import { roomForCopies } from '../../../protocol/move-schedule.ts'
 import type { Rules } from '../../../replication/controller/decision.ts'
 import { decideCreatePartitions, decideDeleteTopics } from '../../../replication/controller/topics/topics.ts'
-import { topicsWithEntries } from '../../../replication/metadata/replication-goals.ts'
+import { goalRemoval, topicsWithEntries } from '../../../replication/metadata/replication-goals.ts'
 import { seededRandom } from '../../harness/random.ts'
 import { type ControllerState, heartbeat, partition, run } from './cluster.ts'
 import { clusterOf, create, grow, join, MB, minIsrOf, placed, reassign, set, setIsr } from './growing-cluster.ts'
@@ -92,6 +92,16 @@ test('a command that has taken over the copies gets the replicas that it expects
       [1, 1]
     ]
   )
+})
+
+test('a waiting third replica counts at once if someone chooses the factor', async t => {
+  const on = pair()
+  join(on, 3)
+  grow(on)
+  setIsr(on, () => [1, 3])
+  run(on, { records: goalRemoval(on.image, on.image.topicsByName.get('a')!.topicId), response: null })
+  grow(on)
+  t.strictSame(stateOf(on), [[1, 2, 3], [], 2])
 })
 
 test('new topics and partitions count stopped machines only in a cluster that has had three', async t => {

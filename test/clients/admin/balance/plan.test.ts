@@ -5,6 +5,7 @@ import { test } from 'tap'
 import {
   type BrokerFacts,
   type Goal,
+  isChoice,
   type Layout,
   type Move,
   moveOf,
@@ -67,6 +68,30 @@ test('a plan for growing from three to five brokers copies only the replicas tha
   const after = planned({ brokers: brokersOf(5), partitions: topicOf('a', [30, 3, 3], () => ({ bytes: 100 * MB })) })
   t.strictSame(ledBy(after), [6, 6, 6, 6, 6])
   t.equal(after.copies, 36)
+})
+
+test('a drain or replacement lowers a factor that nobody chose to the remaining machines, and no further', async t => {
+  const after = (brokers: BrokerFacts[], factor: number, goal: Goal, followsMachines = true) => {
+    const partitions = topicOf('a', [1, factor, factor], () => ({ followsMachines }))
+    return planned({ brokers, partitions }, goal).partitions[0]!.replicas.toSorted()
+  }
+  const replace: Goal = { kind: 'replace', old: 0, replacement: 1 }
+  const drain: Goal = { kind: 'drain', nodes: [0] }
+  const withLast = (last: Partial<BrokerFacts>) => brokersOf(4, id => (id === 3 ? last : {}))
+  t.strictSame(after(brokersOf(2), 2, replace), [1])
+  t.strictSame(after(brokersOf(3), 3, replace), [1, 2])
+  t.strictSame(after(brokersOf(3), 3, { kind: 'drain', nodes: [0, 1] }), [2])
+  t.strictSame(after(brokersOf(4), 3, drain), [1, 2, 3])
+  t.strictSame(after(withLast({ isLive: false }), 3, drain), [1, 2])
+  t.strictSame(after(withLast({ isCordoned: true, freeBytes: 0 }), 3, drain), [1, 2])
+  t.throws(() => after(withLast({ freeBytes: 0 }), 3, drain), /needs 3 replicas/, 'a full disk costs no copy')
+  t.throws(() => after(brokersOf(2), 2, replace, false), /first run 'moldau cluster drain 0 --replication-factor 1'/)
+  t.throws(() => after(brokersOf(1), 1, drain), /needs 1 replica/)
+  const layout = { brokers: brokersOf(4), partitions: [] }
+  t.strictSame(
+    [undefined, 2, 3].map(replicationFactor => isChoice({ ...drain, replicationFactor }, layout)),
+    [false, true, false]
+  )
 })
 
 test('a plan spreads each topic despite many empty partitions, and can raise the replication factor', async t => {

@@ -8,10 +8,10 @@ import { kafkaNodes } from '../../metadata/programs.ts'
 import { hasReplicationGoals } from '../../metadata/replication-goals.ts'
 import { combinedVoters } from '../activation.ts'
 import type { Rules } from '../decision.ts'
-import { machineCount, placeableBrokers } from './placement.ts'
+import { machineCount, placeableBrokers } from '../partitions/placement.ts'
 
 /** Lowers `machines` to two unless the cluster is known to have three. The third replica is then added like that of
- *  any other topic (third-replica.ts). */
+ *  any other topic (../partitions/third-replica.ts). */
 export function provenMachines(
   image: MetadataImage,
   machines: number,
