@@ -7,7 +7,7 @@ import { unregisterController } from '../../../protocol/messages/unregister-cont
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId } from '../../../protocol/types.ts'
 import { addVoter, describeQuorum, removeVoter } from '../requests/quorum.ts'
-import { type Remote, ResponseError } from '../requests/remote.ts'
+import { type Requests, ResponseError } from '../requests/remote.ts'
 import { topicsOf } from '../requests/topics.ts'
 import { type Goal, leavingOf } from './layout.ts'
 
@@ -31,7 +31,7 @@ const UNREGISTERED: readonly number[] = [
 const SILENT_MS = 5000
 
 /** Throws if the goal names a node that the cluster does not know, or replaces a node by itself. */
-export async function checkNodes(remote: Remote, goal: Goal): Promise<void> {
+export async function checkNodes(remote: Requests, goal: Goal): Promise<void> {
   if (goal.kind === 'balance' || goal.kind === 'move') return
   if (goal.kind === 'replace' && goal.old === goal.replacement) {
     throw new MoldauError('ERR_USAGE', 'OLD and NEW must be different nodes')
@@ -52,7 +52,7 @@ export async function checkNodes(remote: Remote, goal: Goal): Promise<void> {
 }
 
 /** Returns the registered brokers whose id is `count` or higher. Throws if one of them is a voter. */
-export async function brokersFrom(remote: Remote, count: number): Promise<BrokerId[]> {
+export async function brokersFrom(remote: Requests, count: number): Promise<BrokerId[]> {
   const { brokers } = await remote.any(describeCluster, { includeFencedBrokers: true })
   const leaving = brokers.map(each => each.brokerId).filter(id => id >= count)
   const { voters } = await remote.persist(() => describeQuorum(remote))
@@ -67,7 +67,7 @@ export async function brokersFrom(remote: Remote, count: number): Promise<Broker
 /** Returns the steps that remove the drained or replaced nodes from the cluster. Throws if that is not possible.
  *  `earlier` are the steps that were planned before the voters changed. */
 export async function removalSteps(
-  remote: Remote,
+  remote: Requests,
   goal: Goal,
   earlier: readonly NodeStep[]
 ): Promise<readonly NodeStep[]> {
@@ -111,7 +111,7 @@ export async function removalSteps(
   return steps
 }
 
-export async function performStep(remote: Remote, goal: Goal, { action, nodeId }: NodeStep): Promise<void> {
+export async function performStep(remote: Requests, goal: Goal, { action, nodeId }: NodeStep): Promise<void> {
   await remote.persist(async () => {
     if (action === 'add voter') await addVoter(remote, nodeId, leavingOf(goal))
     else if (action === 'remove voter') await removeVoter(remote, nodeId)
@@ -121,7 +121,7 @@ export async function performStep(remote: Remote, goal: Goal, { action, nodeId }
 
 /** Unregisters the node as a controller and then as a broker. With this order, repeating an interrupted command still
  *  finds the node. */
-export async function unregister(remote: Remote, nodeId: BrokerId): Promise<void> {
+export async function unregister(remote: Requests, nodeId: BrokerId): Promise<void> {
   const check = ({ errorCode, errorMessage }: ResponseOf<typeof unregisterBroker>): void => {
     if (!UNREGISTERED.includes(errorCode)) throw new ResponseError(errorCode, `node ${nodeId}`, errorMessage, 'ALTER')
   }

@@ -11,7 +11,7 @@ import { UPGRADE_WITH_DEAD_VOTERS, updateFeatures } from '../../../protocol/mess
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import { type BrokerId, type Offset, type TimestampMs, type Uuid, ZERO_UUID } from '../../../protocol/types.ts'
 import { pause } from '../../cluster/pause.ts'
-import { type Remote, ResponseError, type SendOptions, throwIfError } from './remote.ts'
+import { type Requests, ResponseError, type SendOptions, throwIfError } from './remote.ts'
 
 type Described = ResponseOf<typeof describeApi>
 export type MetadataQuorum = Described['topics'][number]['partitions'][number]
@@ -49,13 +49,13 @@ const SILENT_MS = 2000
 const UPGRADE = 1
 
 /** Returns the state of the quorum from its leader, the active controller. */
-export async function metadataQuorum(remote: Remote, options?: SendOptions): Promise<MetadataQuorum | undefined> {
+export async function metadataQuorum(remote: Requests, options?: SendOptions): Promise<MetadataQuorum | undefined> {
   const response = await remote.any(describeApi, REQUEST, options)
   return response.topics[0]?.partitions[0]
 }
 
 /** Like `metadataQuorum`, with addresses and lags. Throws ResponseError if the request is refused. */
-export async function describeQuorum(remote: Remote): Promise<QuorumDescription> {
+export async function describeQuorum(remote: Requests): Promise<QuorumDescription> {
   const { errorCode, errorMessage, nodes, topics } = await remote.any(describeApi, REQUEST)
   const found = topics[0]?.partitions[0]
   if (found?.errorCode !== ErrorCode.NONE) {
@@ -87,7 +87,7 @@ export async function describeQuorum(remote: Remote): Promise<QuorumDescription>
 
 /** Raises kraft.version to 1, which allows changing the voters. `leaving` are voters that are about to be removed. If
  *  one of them has never fetched from the leader, the upgrade does not wait for the directory ids of dead voters. */
-export async function upgradeQuorum(remote: Remote, leaving: readonly QuorumMember[] = []): Promise<void> {
+export async function upgradeQuorum(remote: Requests, leaving: readonly QuorumMember[] = []): Promise<void> {
   const upgradeType = leaving.some(each => each.lastFetchTimestamp < 0) ? UPGRADE_WITH_DEAD_VOTERS : UPGRADE
   const featureUpdates = [{ feature: 'kraft.version', maxVersionLevel: 1, upgradeType }]
   const response = await remote.any(updateFeatures, { featureUpdates, timeoutMs: TIMEOUT_MS }, { from: 2 })
@@ -100,7 +100,7 @@ export async function upgradeQuorum(remote: Remote, leaving: readonly QuorumMemb
  *  removed first. Raises kraft.version if necessary. Returns false if the node is a voter already. `leavingIds` are
  *  the nodes that the caller removes afterwards. */
 export async function addVoter(
-  remote: Remote,
+  remote: Requests,
   nodeId: BrokerId,
   leavingIds: readonly BrokerId[] = []
 ): Promise<boolean> {
@@ -132,7 +132,7 @@ export function checkCandidate(
     fail(`node ${nodeId} is not registered as a controller; see its process.roles`)
 }
 
-async function isFetching(remote: Remote, { nodeId, lastFetchTimestamp }: QuorumMember): Promise<boolean> {
+async function isFetching(remote: Requests, { nodeId, lastFetchTimestamp }: QuorumMember): Promise<boolean> {
   await pause(SILENT_MS)
   const { voters } = await describeQuorum(remote)
   // The comparison has a margin, because the leader recomputes the timestamp for each response. So the same fetch can
@@ -141,7 +141,7 @@ async function isFetching(remote: Remote, { nodeId, lastFetchTimestamp }: Quorum
 }
 
 /** Makes a voter an observer. Raises kraft.version if necessary. Returns false if the node is not a voter. */
-export async function removeVoter(remote: Remote, nodeId: BrokerId): Promise<boolean> {
+export async function removeVoter(remote: Requests, nodeId: BrokerId): Promise<boolean> {
   const { kraftVersion, voters } = await describeQuorum(remote)
   const voter = voters.find(each => each.nodeId === nodeId)
   if (!voter) return false

@@ -42,9 +42,8 @@ export class Fleet {
     return this.#all.length < this.#world.nodes.length
   }
 
-  /** The ids of all machines so far. */
-  get ids(): BrokerId[] {
-    return this.#all.map(each => each.id)
+  get nextId(): BrokerId {
+    return this.#all.length + 1
   }
 
   get membership(): Membership {
@@ -67,7 +66,7 @@ export class Fleet {
   /** The new machine is off. */
   add(diskBytes: number): Machine {
     const world = this.#world
-    const node = world.node(this.#all.length + 1)
+    const node = world.node(this.nextId)
     const machine = new Machine(node, diskBytes, world.agenda, world.dice.of(`machine ${node.id}`))
     this.#all.push(machine)
     this.present = [...this.present, machine]

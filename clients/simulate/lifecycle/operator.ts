@@ -4,18 +4,18 @@ import { loadConfig } from '../../../broker/config/config.ts'
 import {
   isNewer,
   previewRecovery,
+  type Recovery,
   type RecoveryOptions,
   recoverQuorum
 } from '../../../broker/startup/recover-quorum.ts'
 import { ignoreFailure, isFailure } from '../../../protocol/failure.ts'
 import { electLeaders } from '../../../protocol/messages/elect-leaders.ts'
-import type { BrokerId } from '../../../protocol/types.ts'
 import { pause } from '../../../storage/files/pause.ts'
 import type { Goal } from '../../operations/balance/layout.ts'
 import { checkNodes, performStep, removalSteps } from '../../operations/balance/membership.ts'
 import { rebalance } from '../../operations/balance/run.ts'
 import { addVoter } from '../../operations/requests/quorum.ts'
-import type { Remote } from '../../operations/requests/remote.ts'
+import type { Requests } from '../../operations/requests/remote.ts'
 import { requestsOf } from '../models/admin/balancer.ts'
 import { Courier, type Room } from '../world/courier.ts'
 import { MEMORY } from '../world/node.ts'
@@ -73,15 +73,19 @@ export class Operator {
   }
 
   /** Makes the stopped survivor with the newest metadata the only voter. Returns false if none has any metadata. */
-  async recover(survivors: readonly Machine[], lostNodes: readonly BrokerId[]): Promise<boolean> {
-    let newest: { options: RecoveryOptions; end: Parameters<typeof isNewer>[0] } | null = null
+  async recover(survivors: readonly Machine[]): Promise<boolean> {
+    let newest: { options: RecoveryOptions; preview: Recovery } | null = null
     for (const machine of survivors) {
-      const options = { ...(await this.#accessTo(machine)), lostNodes }
+      const options = await this.#accessTo(machine)
       const preview = await previewRecovery(options).catch(ignoreFailure)
-      if (preview !== null && (newest === null || isNewer(preview.end, newest.end)))
-        newest = { options, end: preview.end }
+      if (preview !== null && (newest === null || isNewer(preview.end, newest.preview.end))) newest = { options, preview }
     }
-    if (newest !== null) await recoverQuorum(newest.options, async () => {})
+    if (newest !== null) {
+      const { image, voters } = newest.preview
+      const known = [...image.brokers.keys(), ...voters.map(each => each.nodeId)]
+      const lostNodes = known.filter(id => !survivors.some(each => each.id === id))
+      await recoverQuorum({ ...newest.options, lostNodes }, async () => {})
+    }
     for (const { node } of survivors) node.disk.processDied()
     return newest !== null
   }
@@ -92,13 +96,13 @@ export class Operator {
     return { config: loadConfig({ set }, MEMORY).config, clock, random, ...(await node.disk.attach(process)) }
   }
 
-  async #command(name: string, via: Machine, work: (remote: Remote) => Promise<unknown>): Promise<void> {
+  async #command(name: string, via: Machine, work: (remote: Requests) => Promise<unknown>): Promise<void> {
     const bootstrap = new Map([[via.id, this.#room.bootstrap.get(via.id)!]])
     for (let attempt = 1; ; attempt++) {
       const courier = new Courier({ ...this.#room, bootstrap }, 'operator')
       try {
         await courier.refresh()
-        await work(requestsOf(courier) as Remote)
+        await work(requestsOf(courier))
         return
       } catch (error) {
         if (!isFailure(error)) throw error

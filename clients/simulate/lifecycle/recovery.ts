@@ -64,8 +64,7 @@ export class Recovery {
       () => 'a machine has left with the majority'
     )
     await frame.finish('all nodes have stopped', Promise.all(present.map(each => each.shutDown())))
-    const lost = fleet.ids.filter(id => !intact.some(each => each.id === id))
-    const isRecovered = await frame.finish('the quorum is recovered', operator.recover(intact, lost))
+    const isRecovered = await frame.finish('the quorum is recovered', operator.recover(intact))
     demand(isRecovered, 'outlives-one-disk', () => 'no surviving node has the metadata')
     this.quorumRecoveries++
     for (const each of intact) each.boot()

@@ -41,7 +41,7 @@ export class Turnover {
     if (!fleet.canGrow || fleet.present.length >= PRESENT_MAX) return null
     const isSmall = this.#hasSmallDisks && !dice.isOneIn(3)
     const diskBytes = isSmall ? dice.between(SMALL_DISK_BYTES.least, SMALL_DISK_BYTES.most) : LARGE_DISK_BYTES
-    return { nodeId: fleet.ids.length + 1, perform: () => this.#add(diskBytes) }
+    return { nodeId: fleet.nextId, perform: () => this.#add(diskBytes) }
   }
 
   /** The machine is one that the cluster can spare: it leaves a majority, and an in-sync replica of each partition. */
