@@ -54,6 +54,8 @@ export class DiskSpace {
   /** Free space above the reserve at the last check. */
   #roomBytes = Number.POSITIVE_INFINITY
   #bytesSinceCheck = 0
+  /** Counted before the last check, and since the last one that followed a pause. Their writes may have been queued. */
+  #bytesBeforeCheck = 0
   /** True after an append was refused because of an estimate: the last query had found enough space, but the bytes
    *  appended since then seemed to exceed that space. The next check uses the higher threshold (CLEARANCE). */
   #isFeared = false
@@ -95,6 +97,11 @@ export class DiskSpace {
     if (this.#o.reserveFile?.isSpent) return 0
     if (usage === null) return Number.POSITIVE_INFINITY
     return Math.max(0, Math.floor(usage.freeBytes - this.#bytesSinceCheck - usage.reserveBytes - marginOf(usage) / 2))
+  }
+
+  /** A lower bound of `spareBytes`, for deciding on large copies. It is exact after two checks without writes. */
+  get certainSpareBytes(): number {
+    return Math.max(0, this.spareBytes - this.#bytesBeforeCheck)
   }
 
   /** Counts bytes that are about to be written. */
@@ -150,12 +157,14 @@ export class DiskSpace {
   /** Returns false if the query failed. */
   async #check(): Promise<boolean> {
     const { files, directory, clock, reserveBytes, reserveFile, onChange } = this.#o
+    const isAfterPause = clock.monotonicMs() - this.#checkedMs >= CHECK_INTERVAL_MS
     this.#checkedMs = clock.monotonicMs()
     const counted = this.#bytesSinceCheck
     const wasFeared = this.#isFeared
     this.#isFeared = false
     const usage = await files.diskUsage(directory).catch(() => null)
     this.#bytesSinceCheck -= counted
+    this.#bytesBeforeCheck = counted + (isAfterPause ? 0 : this.#bytesBeforeCheck)
     if (usage === null) return false
     const reserve = reserveBytes() ?? Math.min(RESERVE_MAX_BYTES, Math.floor(usage.totalBytes * RESERVE_SHARE))
     this.#roomBytes = reserve === 0 ? Number.POSITIVE_INFINITY : Math.max(0, usage.freeBytes - reserve)

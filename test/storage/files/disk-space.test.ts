@@ -16,10 +16,11 @@ function diskOf(reserveMiB: number) {
   }
   const changes: boolean[] = []
   const warnings: number[] = []
+  const clock = new TestClock(0)
   const space = new DiskSpace({
     files: files as never,
     directory: '/',
-    clock: new TestClock(0),
+    clock,
     reserveBytes: () => reserveMiB * MIB,
     onChange: isLow => changes.push(isLow),
     onFilling: ({ freeBytes }) => warnings.push(freeBytes / MIB)
@@ -28,7 +29,7 @@ function diskOf(reserveMiB: number) {
     answers.shift()?.(freeMiB)
     await new Promise(setImmediate)
   }
-  return { space, changes, warnings, answers, answer }
+  return { space, clock, changes, warnings, answers, answer }
 }
 
 test('an append that is refused during a free-space check triggers another check', async t => {
@@ -68,4 +69,21 @@ test('a warning about free space is logged once, well before the disk reserve is
   t.strictSame(warnings, [99, 95], 'reported again only after free space has recovered')
   t.strictSame(changes, [])
   shows(t, space.usage, { freeBytes: 95 * MIB, reserveBytes: 10 * MIB })
+})
+
+test('the certain spare space assumes that checks in quick succession have not seen the latest writes', async t => {
+  const { space, clock, answer } = diskOf(0)
+  const check = async (freeMiB: number): Promise<void> => {
+    void space.check()
+    await answer(freeMiB)
+  }
+  await check(125)
+  for (const mebibytes of [30, 20]) {
+    space.note(mebibytes * MIB)
+    await check(125)
+  }
+  t.strictSame([space.spareBytes, space.certainSpareBytes], [100 * MIB, 50 * MIB])
+  await clock.advance(1000)
+  await check(75)
+  t.strictSame([space.spareBytes, space.certainSpareBytes], [50 * MIB, 50 * MIB])
 })
