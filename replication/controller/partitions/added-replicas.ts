@@ -22,6 +22,7 @@ import type { MetadataRecord } from '../../metadata/records.ts'
 import {
   factorOfGoal,
   goalRemoval,
+  hasReplicationGoals,
   MOVED_PARTITIONS,
   movedPartitionsOf,
   reachedGoals,
@@ -100,6 +101,8 @@ export function decideAddedReplicas(image: MetadataImage, known: GrowthFacts, ru
   const moving = listed.flatMap(name => movingPartitionOf(image, name) ?? [])
   const ended = decideThirdReplicas(image, moving, { reports: known.reports, keepsReplicas }, rules)
   if (keepsReplicas) return { records: [...ended.values()], response: [] }
+  // Without a goal, the list is not the controller's.
+  if (!hasReplicationGoals(image)) return { records: [...ended.values(), ...endedGoals(image, rules)], response: [] }
   const unfinished = moving.map(each => each.name).filter(name => !ended.has(name))
   const rate = Number(settings.get(RATE) ?? DEFAULT_MOVE_RATE)
   const planned = plannedMoves(image, known, { rate, unfinished }, rules)
