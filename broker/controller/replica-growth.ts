@@ -9,6 +9,7 @@ import {
   decideAddedReplicas,
   type GrowthHeartbeat,
   type GrowthReport,
+  hasReplicasToFetch,
   isUnfinishedCopy,
   type ShortPartition,
   shortPartitionsOf
@@ -37,11 +38,15 @@ interface ReportParts {
 /** Returns a function for each heartbeat. Its result is null while no topic can get another replica. */
 export function growthReporter({ config, metadata, catalog, partitions }: ReportParts): () => GrowthReport | null {
   let short: readonly ShortPartition[] = []
+  let isCatchingUp = false
   let listedAt = -1
   return () => {
     const { image, endOffset } = metadata
     if (image.brokers.size < 2 || !hasReplicationGoals(image)) return null
-    if (listedAt !== endOffset) short = shortPartitionsOf(image, config.nodeId)
+    if (listedAt !== endOffset) {
+      short = shortPartitionsOf(image, config.nodeId)
+      isCatchingUp = hasReplicasToFetch(image, config.nodeId)
+    }
     listedAt = endOffset
     // The smallest come first, so a partition for which no broker has room holds up no other.
     const shortPartitions = short
@@ -49,7 +54,7 @@ export function growthReporter({ config, metadata, catalog, partitions }: Report
       .sort((a, b) => Number(b.isGrowing) - Number(a.isGrowing) || a.bytes - b.bytes)
       .slice(0, short.filter(each => each.isGrowing).length + MOVES_MAX)
     const usable = catalog.online.filter(each => !isCordonedDirectory(config, each.directory))
-    return { spareBytes: roomForCopies(usable.map(spaceOf)), shortPartitions }
+    return { spareBytes: isCatchingUp ? 0 : roomForCopies(usable.map(spaceOf)), shortPartitions }
   }
 }
 

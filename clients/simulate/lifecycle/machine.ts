@@ -4,7 +4,7 @@ import type { BrokerId } from '../../../protocol/types.ts'
 import { type MemoryFiles, unixPath } from '../../../storage/files/files-memory.ts'
 import { JOURNAL_DIRECTORY } from '../../../storage/journal/journal-directory.ts'
 import { marksIn } from '../checkers/lifecycle/ledger.ts'
-import type { Agenda } from '../world/agenda.ts'
+import type { Agenda, Entry } from '../world/agenda.ts'
 import { BROKER_PORT, CONTROLLER_PORT, DATA_DIRECTORY, hostOf } from '../world/layout.ts'
 import type { SimNode } from '../world/node.ts'
 import type { Dice } from '../world/random.ts'
@@ -29,6 +29,7 @@ export class Machine {
   onSinceMs: number | null = null
   readonly copies: MemoryFiles[] = []
   #offeredCopies = 0
+  #restart: Entry | null = null
 
   constructor(node: SimNode, diskBytes: number, agenda: Agenda, dice: Dice) {
     this.id = node.id
@@ -50,7 +51,8 @@ export class Machine {
 
   /** Called after the broker has exited by itself. */
   restartSoon(): void {
-    this.#agenda.after(1000 * this.#dice.between(RESTART_MS.least, RESTART_MS.most), () => {
+    if (this.#restart !== null) this.#agenda.cancel(this.#restart)
+    this.#restart = this.#agenda.after(1000 * this.#dice.between(RESTART_MS.least, RESTART_MS.most), () => {
       if (this.onSinceMs !== null) this.#start()
     })
   }

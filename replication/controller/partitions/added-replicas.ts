@@ -92,6 +92,14 @@ export function shortPartitionsOf(image: MetadataImage, leader: BrokerId): Short
   return found
 }
 
+/** Whether the broker has yet to catch up on replicas that it already had, as after the loss of its disk. Nobody has
+ *  reserved the room for these, so its free space says nothing. */
+export function hasReplicasToFetch(image: MetadataImage, id: BrokerId): boolean {
+  const isBehind = ({ replicas, addingReplicas, isr, elr }: Partition): boolean =>
+    !isr.includes(id) && replicas.includes(id) && !addingReplicas.includes(id) && !elr.includes(id)
+  return image.topicsById.values().some(({ partitions }) => partitions.some(isBehind))
+}
+
 /** Ends and starts reassignments, and removes the state of those that have ended. Returns the copies that begin. */
 export function decideAddedReplicas(image: MetadataImage, known: GrowthFacts, rules: Rules): Decision<Copy[]> {
   const settings = image.configs(ResourceType.BROKER, '')
