@@ -8,7 +8,7 @@ import type { Quorum } from '../../replication/quorum/state.ts'
 import { isOnlyVoter } from '../../replication/quorum/voters.ts'
 import type { Address } from '../net/network.ts'
 import type { PeerLink } from '../net/peers.ts'
-import type { Clock } from '../runtime/clock.ts'
+import type { Clock, Timer } from '../runtime/clock.ts'
 import { identify } from './identify.ts'
 import { checksumBefore } from './stored/committed-end.ts'
 import type { QuorumLog } from './stored/quorum-log.ts'
@@ -17,12 +17,16 @@ import type { QuorumLog } from './stored/quorum-log.ts'
 export const OUTDATED_VOTER: number = ErrorCode.OFFSET_OUT_OF_RANGE
 /** For how long a starting node waits for controllers that may not exist yet. */
 const ASKING_MS = 1000
+const ASKING_INTERVAL_MS = 3000
 const GUIDE = 'docs/troubleshooting/restored-node.md'
 
 export interface HistoryCheckOptions {
   readonly quorum: Quorum
   readonly log: QuorumLog
   readonly clock: Clock
+  /** The bootstrap servers, if they name other nodes. */
+  readonly namedControllers: readonly Address[]
+  readonly linkTo: (address: Address) => PeerLink
   readonly clusterId: () => Uuid | null
   readonly hasGrown: () => boolean
   readonly recoveryOffset: () => Offset
@@ -37,6 +41,8 @@ interface Request {
 
 export class HistoryCheck {
   readonly #o: HistoryCheckOptions
+  #timer: Timer | null = null
+  #isStopped = false
 
   constructor(o: HistoryCheckOptions) {
     this.#o = o
@@ -58,25 +64,22 @@ export class HistoryCheck {
 
   /** Called at the start, so that this node serves nothing from old data while a node in its settings knows better.
    *  Returns false if it must not lead. */
-  async askBeforeLeading(addresses: readonly Address[], linkTo: (address: Address) => PeerLink): Promise<boolean> {
-    const { clock, clusterId, log, onFailure, onSuperseded, quorum } = this.#o
-    if (addresses.length === 0 || !this.#leadsAlone) return true
-    const links = addresses.map(linkTo)
-    const closeAll = (): void => {
-      for (const link of links) link.close()
-    }
-    const limit = clock.after(ASKING_MS, closeAll)
-    const responses = await Promise.all(links.map(link => identify(link, clusterId())))
-    limit.cancel()
-    closeAll()
-    const others = responses.flatMap(each =>
-      each?.identity && each.identity.nodeId !== quorum.nodeId ? each.identity : []
-    )
-    const verdicts = await Promise.all(others.flatMap(each => each.committedMetadata).map(each => this.#compare(each)))
+  async start(): Promise<boolean> {
+    const { log, onFailure, onSuperseded } = this.#o
+    if (this.#o.namedControllers.length === 0 || !this.#leadsAlone) return true
+    const verdicts = await this.#ask()
     if (verdicts.includes('superseded')) onSuperseded()
     else if (verdicts.includes('outdated')) onFailure(outdatedVoter(log.directory, 'this node', 'another node'))
-    else return true
+    else {
+      this.#askLater()
+      return true
+    }
     return false
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
   }
 
   /** Called with the error code of each response to a request with `committedMetadata`. A node with several voters goes
@@ -90,6 +93,34 @@ export class HistoryCheck {
   get #leadsAlone(): boolean {
     const { log, quorum } = this.#o
     return isOnlyVoter(quorum.voterSet, quorum) && !quorum.isFresh && log.log.logEndOffset > 0
+  }
+
+  /** A cluster calls only its voters, and this node may have become an observer after its disk was copied. */
+  #askLater(): void {
+    const { clock, onFailure, onSuperseded } = this.#o
+    const ask = async (): Promise<void> => {
+      if (!this.#leadsAlone) return
+      const verdicts = await this.#ask()
+      if (verdicts.includes('superseded')) onSuperseded()
+      else this.#askLater()
+    }
+    if (!this.#isStopped) this.#timer = clock.after(ASKING_INTERVAL_MS, () => void ask().catch(onFailure))
+  }
+
+  async #ask(): Promise<HistoryVerdict[]> {
+    const { clock, clusterId, linkTo, namedControllers, quorum } = this.#o
+    const links = namedControllers.map(linkTo)
+    const closeAll = (): void => {
+      for (const link of links) link.close()
+    }
+    const limit = clock.after(ASKING_MS, closeAll)
+    const responses = await Promise.all(links.map(link => identify(link, clusterId())))
+    limit.cancel()
+    closeAll()
+    // The cluster may have grown meanwhile.
+    if (this.#isStopped || !this.#leadsAlone) return []
+    const others = responses.flatMap(each => each?.identity ?? []).filter(each => each.nodeId !== quorum.nodeId)
+    return await Promise.all(others.flatMap(each => each.committedMetadata).map(each => this.#compare(each)))
   }
 
   async #compare(other: CommittedMetadata): Promise<HistoryVerdict> {

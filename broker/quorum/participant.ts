@@ -136,7 +136,14 @@ export class Participant {
     const onOwn = (voter: BrokerId) => this.#foreign.delete(voter)
     const onSuperseded = () => this.#superseded()
     const hasGrown = () => o.hasGrown || this.#isGrowthMarked
-    const history = new HistoryCheck({ ...o, quorum, hasGrown, onSuperseded })
+    const history = new HistoryCheck({
+      ...o,
+      quorum,
+      hasGrown,
+      onSuperseded,
+      namedControllers: setup.configuredVoters.length === 0 ? setup.bootstrapServers : [],
+      linkTo: address => this.peers.newLink(address)
+    })
     this.#history = history
     const base = { ...o, quorum, addresses, cluster, history, runner, onForeign, onOwn, view: () => this.#view }
     this.peers = new QuorumPeers({ ...base, isNewCluster: () => o.follower.committedEnd() === 0 })
@@ -205,10 +212,9 @@ export class Participant {
 
   /** Resolves when this node has joined the quorum. A single voter is the leader by then. */
   async start(): Promise<void> {
-    const { log, setup } = this.#o
+    const { log } = this.#o
     if (this.#founding.mustListen && (await this.#founding.isCalled())) await this.#joinCallers()
-    const named = setup.configuredVoters.length === 0 ? setup.bootstrapServers : []
-    if (!(await this.#history.askBeforeLeading(named, address => this.peers.newLink(address)))) {
+    if (!(await this.#history.start())) {
       await this.runner.settled()
       return
     }
@@ -277,6 +283,7 @@ export class Participant {
     this.requests.wake()
     this.#ownEntry.stop()
     this.#founding.end()
+    this.#history.stop()
     this.peers.close()
   }
 

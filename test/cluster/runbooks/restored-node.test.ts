@@ -105,6 +105,16 @@ test('the restored first node serves nothing while the others run', async t => {
   t.strictSame(await read(1), ['old', 'new'])
 })
 
+test('the restored first node finds a cluster that no longer has it as a voter', async t => {
+  const { nodes, at, restore } = await grown(t, ALL)
+  await must('quorum', 'remove', '1', ...at(2))
+  await nodes.killAll()
+  restore()
+  await nodes.start(1)
+  await Promise.all([2, 3].map(id => nodes.start(id)))
+  t.match(await nodes.exit(1), SUPERSEDED)
+})
+
 for (const kept of ['the newer data', 'the old copy']) {
   test(`of two machines, the only voter is restored, and the operator keeps ${kept}`, async t => {
     const { nodes, write, read, replicated, restore, wipe } = await firstNode(t, ALL)
