@@ -182,6 +182,8 @@ class Planner {
     const given = goal.kind === 'replace' ? undefined : goal.replicationFactor
     if (goal.kind === 'balance') return Math.max(replicas.length, given ?? 0)
     const kept = replicas.filter(id => !this.#leaving.includes(id))
+    // The controller has copied it to the new machine already. It also adds any further copy, where there is room to spare.
+    if (goal.kind === 'replace' && followsMachines && kept.includes(goal.replacement)) return kept.length
     const machines = followsMachines ? machinesFor(this.#staying, goal, kept) : replicas.length
     return Math.max(1, kept.length, Math.min(replicas.length, given ?? replicas.length, machines))
   }

@@ -80,6 +80,7 @@ test('a drain or replacement lowers a factor that nobody chose to the remaining 
   const withLast = (last: Partial<BrokerFacts>) => brokersOf(4, id => (id === 3 ? last : {}))
   t.strictSame(after(brokersOf(2), 2, replace), [1])
   t.strictSame(after(brokersOf(3), 3, replace), [1, 2])
+  t.strictSame(after(withLast({ freeBytes: 0 }), 3, replace), [1, 2], 'the new machine has a copy already')
   t.strictSame(after(brokersOf(3), 3, { kind: 'drain', nodes: [0, 1] }), [2])
   t.strictSame(after(brokersOf(4), 3, drain), [1, 2, 3])
   t.strictSame(after(withLast({ isLive: false }), 3, drain), [1, 2])
