@@ -3,6 +3,7 @@ import { test } from 'tap'
 import { ResourceType } from '../../../protocol/constants.ts'
 import { roomForCopies } from '../../../protocol/move-schedule.ts'
 import type { Rules } from '../../../replication/controller/decision.ts'
+import { hasReplicasToFetch } from '../../../replication/controller/partitions/added-replicas.ts'
 import { decideCreatePartitions, decideDeleteTopics } from '../../../replication/controller/topics/topics.ts'
 import { goalRemoval, topicsWithEntries } from '../../../replication/metadata/replication-goals.ts'
 import { seededRandom } from '../../harness/random.ts'
@@ -225,4 +226,14 @@ test('leaders that someone has chosen stay, and none goes to a full or degraded 
     degraded: [after(nothing, { isDegraded: id => id === 3 }), [1, 2, 1]]
   }
   for (const [name, [found, expected]] of Object.entries(cases)) t.strictSame(found, expected, name)
+})
+
+test('a broker has replicas to fetch while one that it had is out of sync, but not for one that is being added', async t => {
+  const on = pair()
+  const fetching = (): number[] => [1, 2, 3].filter(id => hasReplicasToFetch(on.image, id))
+  join(on, 3)
+  grow(on)
+  t.strictSame([partition(on, 'a').addingReplicas, fetching()], [[3], []])
+  setIsr(on, () => [1])
+  t.strictSame(fetching(), [2])
 })

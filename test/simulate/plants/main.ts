@@ -73,7 +73,7 @@ async function isFound(planted: Plant): Promise<boolean> {
   const stored = storedRuns()[planted.name]
   const tree = directoryInProject()
   plant(planted, tree)
-  const runs = runsToTry(stored, planted.isInApplications).slice(0, Number(options.runs))
+  const runs = runsToTry(stored, planted).slice(0, Number(options.runs))
   const run = await findRun({ planted, tree, runs }, stored)
   rmSync(tree, { recursive: true })
   if (run === null) return false

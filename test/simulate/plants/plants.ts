@@ -12,6 +12,7 @@ import { CHANGE_PLANTS } from './planted-changes.ts'
 import { CLOCK_PLANTS } from './planted-clocks.ts'
 import { GROUP_PLANTS } from './planted-groups.ts'
 import { KAFKAJS_PLANTS } from './planted-kafkajs.ts'
+import { LIFECYCLE_PLANTS } from './planted-lifecycle.ts'
 import { MIRROR_PLANTS } from './planted-mirror.ts'
 import { QUEUE_PLANTS } from './planted-queues.ts'
 import { SCHEMA_PLANTS } from './planted-schemas.ts'
@@ -28,6 +29,7 @@ export const ALL_PLANTS: readonly Plant[] = [
   ...CHANGE_PLANTS,
   ...TIERING_PLANTS,
   ...BACKUP_PLANTS,
+  ...LIFECYCLE_PLANTS,
   ...MIRROR_PLANTS,
   ...KAFKAJS_PLANTS,
   ...CLOCK_PLANTS,

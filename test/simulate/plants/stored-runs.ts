@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { PROJECT } from '../../harness/directories.ts'
+import type { Plant } from './planted.ts'
 
 export interface SeededRun {
   readonly seed: number
@@ -24,6 +25,8 @@ const STAGES = [
 ]
 /** The plan of a seed has its own times. */
 const APPLICATION_STAGES = [{ count: 200, seconds: 0, faultEveryMs: 0 }]
+/** A cluster grows only once in a run, so many short lives find more than a few long ones. */
+const LIFECYCLE_STAGES = [{ count: 140, seconds: 100, faultEveryMs: 20_000 }]
 
 export function storedRuns(): Record<string, SeededRun> {
   return JSON.parse(readFileSync(FILE, 'utf8'))
@@ -38,10 +41,14 @@ export function storeRun(plant: string, run: SeededRun): void {
 }
 
 /** The stored run, and then the search. */
-export function runsToTry(stored: SeededRun | undefined, isInApplications = false): SeededRun[] {
-  const search = (isInApplications ? APPLICATION_STAGES : STAGES).flatMap(({ count, ...run }) =>
+export function runsToTry(
+  stored: SeededRun | undefined,
+  plant: Pick<Plant, 'isInApplications' | 'layout'> = {}
+): SeededRun[] {
+  const ownStages = plant.isInApplications ? APPLICATION_STAGES : plant.layout?.hasLifecycle ? LIFECYCLE_STAGES : null
+  const search = (ownStages ?? STAGES).flatMap(({ count, ...run }) =>
     Array.from({ length: count }, (_, index) => ({ seed: index + 1, ...run }))
   )
-  const others = [...(isInApplications ? [] : [FIRST_RUN]), ...search].filter(run => !isDeepStrictEqual(run, stored))
+  const others = [...(ownStages ? [] : [FIRST_RUN]), ...search].filter(run => !isDeepStrictEqual(run, stored))
   return stored === undefined ? others : [stored, ...others]
 }

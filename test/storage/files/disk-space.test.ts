@@ -83,7 +83,7 @@ test('the certain spare space assumes that checks in quick succession have not s
     await check(125)
   }
   t.strictSame([space.spareBytes, space.certainSpareBytes], [100 * MIB, 50 * MIB])
-  await clock.advance(1000)
+  clock.advance(1000)
   await check(75)
   t.strictSame([space.spareBytes, space.certainSpareBytes], [50 * MIB, 50 * MIB])
 })
