@@ -426,6 +426,9 @@ export class Registration {
       this.#o.logger.warn({ error: errorName(response.errorCode) }, 'heartbeat-refused')
       return false
     }
+    // A controller on an old copy of its disk has forgotten this broker too. An epoch from there could exceed the real
+    // one, which the leaders would then take for that of an earlier process. So the metadata has to confirm the loss.
+    if (this.#metadata?.image.brokers.get(this.#o.nodeId)?.brokerEpoch === this.#brokerEpoch) return false
     await this.register()
     return this.#beat()
   }

@@ -176,6 +176,21 @@ test('a broker registers again if the controller does not know it, has fenced it
   t.strictSame(story.asked.length, 5, 'heartbeats are at the interval again')
 })
 
+test('a broker does not register again while its metadata has its registration', async t => {
+  const story = new Story()
+  await story.start()
+  const { image } = cluster([1])
+  image.brokers.set(1, { ...image.brokers.get(1)!, brokerEpoch: 11 })
+  story.registration.followMetadata({ image, onChange: () => () => {} })
+  story.beats = [{ errorCode: BROKER_ID_NOT_REGISTERED }]
+  await story.pass(600)
+  t.strictSame(story.stored, [11])
+  image.brokers.delete(1)
+  story.beats = [{ errorCode: BROKER_ID_NOT_REGISTERED }]
+  await story.pass(600)
+  t.strictSame(story.stored, [11, 12])
+})
+
 test('when a broker registers again, it still reports the stored epoch of its previous run', async t => {
   const story = new Story()
   await story.start()
