@@ -24,6 +24,8 @@ export interface Caller {
 }
 
 export interface BrokerSessionsOptions {
+  /** The controller's own node. */
+  readonly nodeId: BrokerId
   readonly clock: Clock
   readonly stalls: Stalls
   readonly logger: Logger
@@ -146,7 +148,10 @@ export class BrokerSessions {
   mayLeave(brokerId: BrokerId): boolean {
     const isNews = !this.#dead.has(brokerId)
     this.#dead.add(brokerId)
-    const waits = this.#o.mustDelayDeparture(brokerId, id => !this.#heard.has(id) && !this.#reachable.has(id))
+    // If this node has restarted, all may have. What responds at an address may then be a node that runs on an old disk.
+    const trustsAddresses = brokerId !== this.#o.nodeId
+    const isRunning = (id: BrokerId): boolean => this.#heard.has(id) || (trustsAddresses && this.#reachable.has(id))
+    const waits = this.#o.mustDelayDeparture(brokerId, id => !isRunning(id))
     if (waits && isNews) this.#o.logger.info({ brokerId }, 'broker-waits-for-others')
     return !waits
   }

@@ -127,6 +127,7 @@ export class Controller implements MachineState<MetadataRecord> {
     this.metadata = metadataLog.cache
     this.#newest = this.metadata.image
     this.#sessions = new BrokerSessions({
+      nodeId: o.nodeId,
       clock,
       stalls,
       logger,

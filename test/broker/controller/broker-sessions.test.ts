@@ -26,6 +26,7 @@ class Watch {
   /** The in-sync replicas of one partition. A broker that is fenced is removed from this list. */
   isr: number[] = []
   readonly sessions: BrokerSessions = new BrokerSessions({
+    nodeId: 1,
     clock: this.clock,
     stalls: this.stalls,
     logger: createLogger({ level: 'silent' }),
@@ -304,6 +305,16 @@ test('a dead broker is fenced as soon as another in-sync replica is reachable', 
   watch.sessions.begin([3])
   await watch.pass(100)
   t.strictSame(watch.fenced, ['2 gone'])
+})
+
+test("the controller's own restarted broker waits for a request of another in-sync replica", async t => {
+  const watch = new Watch()
+  watch.isr = [1, 2]
+  watch.sessions.begin([2])
+  await watch.pass(200)
+  t.notOk(watch.sessions.mayLeave(1), 'another process may respond at the address of broker 2')
+  watch.beat()
+  t.ok(watch.sessions.mayLeave(1))
 })
 
 test('brokers that all refuse connections do not wait for each other', async t => {
