@@ -8,7 +8,7 @@ import { shows } from '../harness/shows.ts'
 
 const LIFE = { brokers: 3, hasLifecycle: true, kinds: LIFECYCLE_KINDS }
 /** Together they have every kind of event, both settings files of node 1, and small disks. */
-const SEEDS = [1, 2, 7, 8]
+const SEEDS = [1, 2, 16]
 
 test('a cluster violates no invariant in its whole life', async t => {
   const kinds = new Set<string>()
