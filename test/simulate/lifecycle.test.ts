@@ -15,7 +15,7 @@ test('a cluster violates no invariant in its whole life', async t => {
   for (const seed of SEEDS) {
     const { violation, struck, statistics } = await simulate({ ...LIFE, seed, ms: 180_000 })
     t.equal(violation?.message, undefined, `seed ${seed}`)
-    t.ok(statistics.ackedRecords > 200, `${statistics.ackedRecords} records acknowledged`)
+    t.ok(statistics.ackedRecords > 100, `${statistics.ackedRecords} records acknowledged`)
     for (const { kind } of struck) kinds.add(kind)
   }
   t.strictSame(

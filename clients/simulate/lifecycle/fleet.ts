@@ -2,16 +2,13 @@
 
 import type { MetadataLog } from '../../../broker/quorum/metadata-log.ts'
 import { DEFAULT_REPLICAS } from '../../../protocol/constants.ts'
-import type { BrokerId } from '../../../protocol/types.ts'
-import type { MetadataImage } from '../../../replication/metadata/image.ts'
-import type { Partition } from '../../../replication/metadata/partition.ts'
-import { findVoter } from '../../../replication/quorum/voters.ts'
-import type { Membership } from '../checkers/lifecycle/growth.ts'
+import { type BrokerId, ZERO_UUID } from '../../../protocol/types.ts'
+import type { Membership, PlacedPartition } from '../checkers/lifecycle/growth.ts'
 import type { SimulatedCluster } from '../world/world.ts'
 import { Machine } from './machine.ts'
 
-export interface NamedPartition extends Partition {
-  readonly name: string
+export interface NamedPartition extends PlacedPartition {
+  readonly leader: BrokerId
   readonly topic: string
   readonly index: number
 }
@@ -102,7 +99,7 @@ export class Fleet {
     return leaders.sort((one, other) => other.leaderEpoch - one.leaderEpoch)[0] ?? null
   }
 
-  get image(): MetadataImage | null {
+  get image(): MetadataLog['cache']['image'] | null {
     return this.quorum?.cache.image ?? null
   }
 
@@ -135,10 +132,11 @@ export class Fleet {
   }
 
   #lackOfVoters(): string | null {
-    const { voters, voterSet } = this.quorum!
-    const outdated = this.present.find(
-      ({ id, node }) => voters.includes(id) && !findVoter(voterSet.voters, node.services!.controller.metadataLog.quorum)
-    )
+    const { voters } = this.quorum!.voterSet
+    const outdated = this.present.find(({ id, node }) => {
+      const { directoryId } = node.services!.controller.metadataLog.quorum
+      return voters.some(each => each.nodeId === id && ![ZERO_UUID, directoryId].includes(each.directoryId))
+    })
     return outdated ? `node ${outdated.id} is a voter with a directory that it has lost` : null
   }
 

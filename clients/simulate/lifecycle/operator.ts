@@ -78,7 +78,8 @@ export class Operator {
     for (const machine of survivors) {
       const options = await this.#accessTo(machine)
       const preview = await previewRecovery(options).catch(ignoreFailure)
-      if (preview !== null && (newest === null || isNewer(preview.end, newest.preview.end))) newest = { options, preview }
+      if (preview !== null && (newest === null || isNewer(preview.end, newest.preview.end)))
+        newest = { options, preview }
     }
     if (newest !== null) {
       const { image, voters } = newest.preview

@@ -101,7 +101,7 @@ export class Recovery {
     }
   }
 
-  /** A quorum whose voters an operator has changed does not grow by itself. */
+  /** A quorum does not add a former voter by itself, as one that a recovery has removed. */
   async #addVoters(): Promise<void> {
     const { frame, fleet, operator } = this.#life
     const { quorum, present } = fleet

@@ -140,7 +140,11 @@ export class LifecycleRun {
   #ended(machine: Machine, failure: Error): void {
     const { fleet } = this.#life
     const mayExit = machine === fleet.damaged || (fleet.damaged !== null && !fleet.isMajority(fleet.intact))
-    demand(mayExit && isFailure(failure, 'ERR_WRONG_DIRECTORY'), 'healthy-broker', () => `node ${machine.id} has exited: ${failure.message}`)
+    demand(
+      mayExit && isFailure(failure, 'ERR_WRONG_DIRECTORY'),
+      'healthy-broker',
+      () => `node ${machine.id} has exited: ${failure.message}`
+    )
     machine.restartSoon()
   }
 

@@ -233,7 +233,7 @@ test('a broker has replicas to fetch while one that it had is out of sync, but n
   const fetching = (): number[] => [1, 2, 3].filter(id => hasReplicasToFetch(on.image, id))
   join(on, 3)
   grow(on)
-  t.strictSame([partition(on, 'a').addingReplicas, fetching()], [[3], []])
+  t.strictSame([partition(on).addingReplicas, fetching()], [[3], []])
   setIsr(on, () => [1])
   t.strictSame(fetching(), [2])
 })
