@@ -198,6 +198,7 @@ test("a restarted controller fences dead brokers and its own node's stale regist
   await life.controller.start()
   const partitions = () => life.image.topicsByName.get('a')?.partitions ?? []
   t.equal(partitions()[0]?.leader, 1, 'the earlier registration still leads until the new one is there')
+  await signOfLife(life, { brokerId: 3, brokerEpoch: life.image.brokers.get(3)!.brokerEpoch })
   for (let ms = 0; ms < 200; ms += 20) {
     node.clock.advance(20)
     await turns(2)
