@@ -35,7 +35,11 @@ import {
 import { type Decision, isActive, type Outcome, type Rules } from '../../replication/controller/decision.ts'
 import type { SoftDeletion } from '../../replication/controller/deletions/soft-deleted-entries.ts'
 import { mustDelayDeparture, WAITS_FOR_OTHERS } from '../../replication/controller/elections/isr-departure.ts'
-import { decideAllocateProducerIds, type ElectionRequest } from '../../replication/controller/elections/leaders.ts'
+import {
+  decideAllocateProducerIds,
+  type ElectionRequest,
+  producerIdsToSkip
+} from '../../replication/controller/elections/leaders.ts'
 import { decideDemotions } from '../../replication/controller/health/demotions.ts'
 import { isFull } from '../../replication/controller/health/sick-replicas.ts'
 import { decideAlterPartition } from '../../replication/controller/partitions/alter-partition.ts'
@@ -116,6 +120,7 @@ export class Controller implements MachineState<MetadataRecord> {
   #growth: ReplicaGrowth | null = null
   #demotedFor = ''
   #activatedMs = 0
+  #hasAllocatedProducerIds = false
   /** The processes of old releases whose refusal is in the log. They repeat their requests many times a second. */
   readonly #refusedProcesses = new Map<string, Uuid>()
 
@@ -416,8 +421,13 @@ export class Controller implements MachineState<MetadataRecord> {
     return await this.decideAndShow(await this.#leaderless.decisionFor(request))
   }
 
-  allocateProducerIds(brokerId: BrokerId, brokerEpoch: number) {
-    return this.decide(image => decideAllocateProducerIds(image, brokerId, brokerEpoch))
+  async allocateProducerIds(brokerId: BrokerId, brokerEpoch: number) {
+    const block = await this.decide((image, { random }) => {
+      const skipped = this.#hasAllocatedProducerIds ? 0 : producerIdsToSkip(image, random)
+      return decideAllocateProducerIds(image, brokerId, brokerEpoch, skipped)
+    })
+    this.#hasAllocatedProducerIds ||= block.producerIdLen > 0
+    return block
   }
 
   // Brokers.

@@ -9,8 +9,8 @@ import type { MetadataImage } from './image.ts'
 export const OF_MIRRORS = 'mirrors'
 const TOPIC_PREFIX = 'topic/'
 
-/** A cluster that has had a mirror gives out only producer ids above this, and so none that a running producer of the
- *  source could have. */
+/** A cluster that has had a mirror gives out only producer ids above this, and so none that a running producer of
+ *  Apache Kafka could have. Those of a moldau source are random. */
 export const OWN_PRODUCER_IDS = 2 ** 40
 
 export interface MirroredTopic {

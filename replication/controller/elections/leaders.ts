@@ -8,7 +8,16 @@ import type { BrokerId } from '../../../protocol/types.ts'
 import type { MetadataImage } from '../../metadata/image.ts'
 import { NO_LEADER, type Topic } from '../../metadata/partition.ts'
 import type { MetadataRecord } from '../../metadata/records.ts'
-import { brokerEpochRefusal, type Decision, DONE, type Outcome, type Rules, recordFor, refused } from '../decision.ts'
+import {
+  brokerEpochRefusal,
+  type Chance,
+  type Decision,
+  DONE,
+  type Outcome,
+  type Rules,
+  recordFor,
+  refused
+} from '../decision.ts'
 import { partitionChange } from '../partitions/partition-change.ts'
 import type { Answers } from './best-log.ts'
 import { decideLeaderless } from './leaderless.ts'
@@ -118,6 +127,18 @@ export function decideBalance(image: MetadataImage, rules: Rules): Decision<bool
 /** ProducerIdsBlock.PRODUCER_ID_BLOCK_SIZE */
 export const PRODUCER_ID_BLOCK_SIZE = 1000
 
+const SKIPPED_BLOCKS_MAX = 2 ** 24
+/** Half of MIRRORED_PRODUCER_IDS, which a cluster's own ids must never reach. It takes 16,000 starts to get here. */
+const SKIPS_BELOW = 2 ** 47
+
+/** How many ids a controller process leaves out before its first block. Its directory may be new or an old copy, while
+ *  producers with ids of the previous one still run. If they shared an id with new producers, their batches would be
+ *  dropped as duplicates. A clock would not do: it can be set back, and a mirror's source has the same one. */
+export function producerIdsToSkip(image: MetadataImage, random: Chance): number {
+  if (image.nextProducerId >= SKIPS_BELOW) return 0
+  return (1 + random.below(SKIPPED_BLOCKS_MAX)) * PRODUCER_ID_BLOCK_SIZE
+}
+
 export interface ProducerIdBlock extends Outcome {
   readonly producerIdStart: number
   readonly producerIdLen: number
@@ -126,12 +147,13 @@ export interface ProducerIdBlock extends Outcome {
 export function decideAllocateProducerIds(
   image: MetadataImage,
   brokerId: BrokerId,
-  brokerEpoch: number
+  brokerEpoch: number,
+  skipped = 0
 ): Decision<ProducerIdBlock> {
   const none = { producerIdStart: -1, producerIdLen: 0 }
   const stale = brokerEpochRefusal(image, brokerId, brokerEpoch)
   if (stale) return { records: [], response: { ...stale, ...none } }
-  const producerIdStart = image.nextProducerId
+  const producerIdStart = image.nextProducerId + skipped
   const nextProducerId = producerIdStart + PRODUCER_ID_BLOCK_SIZE
   const records = [recordFor(image)('ProducerIdsRecord', { brokerId, brokerEpoch, nextProducerId })]
   return { records, response: { ...DONE, producerIdStart, producerIdLen: PRODUCER_ID_BLOCK_SIZE } }

@@ -369,6 +369,27 @@ test('the controller never allocates a producer id twice', async t => {
   }
 })
 
+test('a new directory, or an old copy of one, does not repeat the producer ids of its predecessor', async t => {
+  const firstTwoBlocks = async (node: Node): Promise<number[]> => {
+    const life = await node.start()
+    const allocate = () => life.controller.allocateProducerIds(1, life.registration.brokerEpoch)
+    const blocks = [await allocate(), await allocate()]
+    await life.stop()
+    return blocks.map(each => each.producerIdStart)
+  }
+  // Equal seeds give equal directories.
+  const original = new Node({ seed: 1 })
+  const copy = new Node({ seed: 1 })
+  const [start, next] = await firstTwoBlocks(original)
+  t.equal(next, start! + 1000, 'only the first block of a process skips ids')
+  t.strictSame(await firstTwoBlocks(copy), [start, next])
+  t.not((await firstTwoBlocks(new Node({ seed: 2 })))[0], start)
+
+  const restored = new Node({ seed: 3 })
+  restored.files = copy.files
+  t.not((await firstTwoBlocks(restored))[0], (await firstTwoBlocks(original))[0])
+})
+
 test("missing topics are created automatically with the broker's defaults, and only once", async t => {
   const node = new Node()
   const life = await node.start()

@@ -1,11 +1,12 @@
 // Changes of settings by request, blocks of producer ids, and broker sessions.
 import { type Test, test } from 'tap'
+import { MIRRORED_PRODUCER_IDS } from '../../../protocol/calls/mirror-description.ts'
 import { errorName } from '../../../protocol/errors.ts'
 import { clusterIdOf, decideActivation } from '../../../replication/controller/activation.ts'
 import { decideFence } from '../../../replication/controller/brokers/brokers.ts'
 import { Sessions } from '../../../replication/controller/brokers/sessions.ts'
 import { decideAlterConfigs, decideIncrementalAlterConfigs } from '../../../replication/controller/configs/configs.ts'
-import { decideAllocateProducerIds } from '../../../replication/controller/elections/leaders.ts'
+import { decideAllocateProducerIds, producerIdsToSkip } from '../../../replication/controller/elections/leaders.ts'
 import { METADATA_VERSION } from '../../../replication/controller/features/features.ts'
 import { decideUpdateFeatures } from '../../../replication/controller/features/update-features.ts'
 import { MetadataImage } from '../../../replication/metadata/image.ts'
@@ -28,6 +29,13 @@ test('the controller allocates blocks of producer ids that never overlap', async
   })
   t.equal(errorName(run(on, decideAllocateProducerIds(on.image, 1, epoch - 1)).errorCode), 'STALE_BROKER_EPOCH')
   t.equal(errorName(run(on, decideAllocateProducerIds(on.image, 5, 1)).errorCode), 'BROKER_ID_NOT_REGISTERED')
+})
+
+test('skipped producer ids stay far below those of mirrored batches', async t => {
+  const image = new MetadataImage()
+  const highest = { below: (limit: number) => limit - 1 }
+  for (let start = 0; start < 100_000; start++) image.nextProducerId += producerIdsToSkip(image, highest)
+  t.ok(image.nextProducerId < 0.6 * MIRRORED_PRODUCER_IDS)
 })
 
 test('settings can be set, deleted, appended to and subtracted from; an invalid change has no effect', async t => {

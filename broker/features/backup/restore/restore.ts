@@ -173,9 +173,7 @@ class Restore {
     const restore = {
       from: this.#source.url,
       generation: version.epoch + 1,
-      firstProducerId:
-        Math.max(cluster.nextProducerId, saved.cluster.nextProducerId, metadata.image.nextProducerId) +
-        PRODUCER_ID_MARGIN,
+      firstProducerId: firstProducerIdOf(saved, metadata.image.nextProducerId),
       firstLeaderEpoch: firstEpochAfter(cluster),
       acceptsLosses: this.#options.acceptsLosses,
       cut: snapshot && snapshotKey(snapshot.name)
@@ -318,4 +316,10 @@ export function openingRefusal(
 function failureText(error: unknown): string {
   if (isFailure(error)) return error.message
   throw error
+}
+
+/** `ownNextId` is random if this cluster has given out ids. Its remainder keeps two restores of one backup apart. */
+function firstProducerIdOf({ newest, cluster }: SavedState, ownNextId: number): number {
+  const highest = Math.max(newest.nextProducerId, cluster.nextProducerId, ownNextId)
+  return highest + PRODUCER_ID_MARGIN + (ownNextId % PRODUCER_ID_MARGIN)
 }

@@ -129,10 +129,10 @@ test('topics, records, offsets, settings, users, ACLs and quotas come back, and 
   t.equal(await site.setting(ofGroup('workers'), 'share.auto.offset.reset'), 'earliest')
   t.strictSame(image.scramCredentials, before.image.scramCredentials)
   t.strictSame([await listAcls(site.remote), await listQuotas(site.remote)], [[READER], before.quotas])
-  t.ok(early.producerId < before.image.nextProducerId)
   t.ok(
-    (await site.services.producerIds.next()).producerId > before.image.nextProducerId,
-    'the block from before is dropped'
+    (await site.services.producerIds.next()).producerId >
+      Math.max(before.image.nextProducerId, early.producerId) + 1_000_000_000 + (early.producerId % 1_000_000_000),
+    "the block from before is dropped, and this cluster's random start moves the new ones"
   )
 
   await site.write('table', 'f=6')
