@@ -1,6 +1,7 @@
 // The connections to one address. A connection that has ended is replaced when it is next needed.
 import type { Backoff } from './backoff.ts'
 import { Connection } from './connection.ts'
+import type { ClusterIdentity } from './identity.ts'
 import { type Address, ConnectionFailure, type Transport } from './transport.ts'
 import { afterRunning, ignore, Latch, Shared, SILENCE_MS, within } from './waiting.ts'
 
@@ -10,20 +11,27 @@ export type Purpose = 'main' | 'fetch' | 'direct'
 
 type Probed = 'responds' | 'fails' | 'silent'
 
+interface BrokerOptions {
+  readonly transport: Transport
+  readonly identity: ClusterIdentity
+}
+
 export class Broker {
   readonly address: Address
   readonly backoff: Backoff
   readonly #transport: Transport
+  readonly #identity: ClusterIdentity
   readonly #onLost: () => void
   readonly #connections = new Map<Purpose, Connection>()
   readonly #probing = new Shared<number, Probed>()
   readonly #probes = new Set<Connection>()
   #isClosed = false
 
-  constructor({ host, port }: Address, transport: Transport, onLost: () => void, backoff: Backoff) {
+  constructor({ host, port }: Address, { transport, identity }: BrokerOptions, onLost: () => void, backoff: Backoff) {
     this.address = { host, port }
     this.backoff = backoff
     this.#transport = transport
+    this.#identity = identity
     this.#onLost = onLost
   }
 
@@ -36,9 +44,16 @@ export class Broker {
   async connection(purpose: Purpose = 'main'): Promise<Connection> {
     if (this.#isClosed)
       throw new ConnectionFailure('ERR_DISCONNECTED', 'the broker was given up', this.address, { stage: 'abandoned' })
-    if (this.#connections.get(purpose)?.hasEnded !== false)
-      this.#connections.set(purpose, new Connection(this.address, this.#transport, this.#onLost, this.backoff))
+    if (this.#connections.get(purpose)?.hasEnded !== false) this.#connections.set(purpose, this.#connect())
     return await this.#connections.get(purpose)!.ready()
+  }
+
+  #connect(): Connection {
+    const expected = {
+      identity: this.#identity,
+      isReconnection: this.#connections.values().some(each => each.hasEnded)
+    }
+    return new Connection(this.address, this.#transport, this.#onLost, this.backoff, expected)
   }
 
   abandon(purpose: Purpose = 'main'): void {

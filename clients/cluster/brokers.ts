@@ -3,6 +3,7 @@ import { MoldauError } from '../../protocol/failure.ts'
 import { Backoff, reconnectMsAfter } from './backoff.ts'
 import { Broker } from './broker.ts'
 import type { Connection } from './connection.ts'
+import type { ClusterIdentity } from './identity.ts'
 import { type Address, nameOf, type Transport } from './transport.ts'
 import { firstOf, SILENCE_MS, within } from './waiting.ts'
 
@@ -14,6 +15,7 @@ export interface Node extends Address {
 
 export interface BrokersOptions {
   readonly transport: Transport
+  readonly identity: ClusterIdentity
   /** The bootstrap addresses. */
   seeds(): Promise<readonly Address[]>
 }
@@ -118,7 +120,7 @@ export class Brokers {
     const name = nameOf(address)
     const known = this.#byAddress.get(name)
     if (known !== undefined) return known
-    const broker = new Broker(address, this.#options.transport, this.#onLost, this.#backoffs.get(name) ?? new Backoff())
+    const broker = new Broker(address, this.#options, this.#onLost, this.#backoffs.get(name) ?? new Backoff())
     this.#backoffs.set(name, broker.backoff)
     this.#byAddress.set(name, broker)
     this.#askedMs.set(broker, 0)

@@ -9,7 +9,7 @@ import { type TopicPartition, type Uuid, ZERO_UUID } from '../../protocol/types.
 import type { Backoff } from './backoff.ts'
 import type { Broker, Purpose } from './broker.ts'
 import { Brokers, type BrokersOptions, closedError } from './brokers.ts'
-import type { Connection, SendOptions } from './connection.ts'
+import { type Connection, METADATA_VERSIONS, type SendOptions } from './connection.ts'
 import { mayPass, ResponseError } from './errors.ts'
 import { type ClusterMetadata, Topics } from './topics.ts'
 import type { Transport } from './transport.ts'
@@ -29,7 +29,6 @@ export interface RouteOptions extends SendOptions {
   readonly waitMs?: number
 }
 
-const METADATA = { upTo: 12 }
 /** Older brokers do not propagate every change of an epoch (KAFKA-9212). */
 const RELIABLE_EPOCHS_FROM = 9
 
@@ -232,9 +231,10 @@ export async function askForMetadata(
   allowAutoTopicCreation = false
 ): Promise<ClusterMetadata> {
   const request = { topics: names?.map(name => ({ name })) ?? null, allowAutoTopicCreation }
-  const response = await connection.send(metadata, request, METADATA)
+  const response = await connection.send(metadata, request, METADATA_VERSIONS)
   if (response.brokers.length === 0) throw new MoldauError('ERR_DISCONNECTED', 'the broker knows no cluster yet')
-  if (connection.versionOf(metadata, METADATA) < RELIABLE_EPOCHS_FROM) {
+  connection.admit(response)
+  if (connection.versionOf(metadata, METADATA_VERSIONS) < RELIABLE_EPOCHS_FROM) {
     for (const each of response.topics.flatMap(topic => topic.partitions)) each.leaderEpoch = -1
   }
   return response

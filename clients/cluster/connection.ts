@@ -1,14 +1,17 @@
-// A connection to a broker: its versions, its login, and the requests that wait for their turn. It is never reopened.
+// A connection to a broker: its versions, its login, its cluster, and the requests that wait for their turn.
+// It is never reopened.
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
 import { decodeResponse, encodeRequest } from '../../protocol/frame.ts'
 import { apiVersions } from '../../protocol/messages/api-versions.ts'
+import { metadata } from '../../protocol/messages/metadata.ts'
 import { saslAuthenticate } from '../../protocol/messages/sasl-authenticate.ts'
 import { commonVersion, type Offers, offersOf } from '../../protocol/offers.ts'
 import type { Api, RequestDraft, ResponseOf } from '../../protocol/schema.ts'
 import { Backoff } from './backoff.ts'
 import { ResponseError } from './errors.ts'
 import { withSize } from './frames.ts'
+import type { ClusterDescription, ClusterIdentity } from './identity.ts'
 import {
   type Address,
   ConnectionFailure,
@@ -29,6 +32,16 @@ export interface SendOptions {
   readonly timeoutMs?: number
 }
 
+/** The cluster to which a connection must lead. */
+export interface Expectation {
+  readonly identity: ClusterIdentity
+  /** True if an earlier connection to the address has ended. */
+  readonly isReconnection: boolean
+}
+
+export const METADATA_VERSIONS = { upTo: 12 }
+/** The first version of Metadata with the cluster id. */
+const CLUSTER_ID_VERSION = 2
 /** The first version of ApiVersions with the client's name and the cluster's features. */
 const NAMED_VERSION = 3
 /** In a response to ApiVersions of any version. */
@@ -67,23 +80,32 @@ export class Connection {
   readonly #attempt = { startMs: performance.now(), hasBegunLogin: false, hasServed: false }
   readonly #wire: Wire
   readonly #login: Login | undefined
-  /** Opens when the first login has succeeded, or the connection has ended. */
+  readonly #expected: Expectation | undefined
+  /** Opens when the first login and the check of the cluster have succeeded, or the connection has ended. */
   readonly #settled = new Latch()
   readonly #queued: Call[] = []
   #idle: Latch | undefined
   #correlationId = 0
+  #hasLoggedIn = false
   /** Set during a login. */
   #cancelLoginTimeout: (() => void) | undefined
   /** Set while a quota delays the requests (KIP-219). */
   #throttle: NodeJS.Timeout | undefined
 
   /** `onLost` is called if the connection fails after it was ready. Throws the last failure during a backoff. */
-  constructor(address: Address, transport: Transport, onLost: () => void = ignore, backoff = new Backoff()) {
+  constructor(
+    address: Address,
+    transport: Transport,
+    onLost: () => void = ignore,
+    backoff = new Backoff(),
+    expected?: Expectation
+  ) {
     backoff.check(this.#attempt.startMs)
     this.#backoff = backoff
     this.address = address
     this.#transport = transport
     this.#onLost = onLost
+    this.#expected = expected
     this.#login = transport.loginAt?.(address)
     this.#wire = new Wire(address, transport, {
       onConnect: () => void this.#greet().catch(error => this.#failLogin(error)),
@@ -152,6 +174,14 @@ export class Connection {
     if (this.#attempt.hasServed) return
     this.#attempt.hasServed = true
     this.#backoff.reset()
+  }
+
+  /** Takes a Metadata response of this connection. Ends the connection, and throws, if the client refuses that cluster. */
+  admit(response: ClusterDescription): void {
+    const refusal = this.#expected?.identity.admit(this.address, response, performance.now())
+    if (refusal === undefined) return
+    this.#wire.end(refusal)
+    throw refusal
   }
 
   /** Resolves when the requests that matter have ended. */
@@ -289,7 +319,16 @@ export class Connection {
     this.offers = offersOf(apiKeys)
     this.features = new Map(finalizedFeatures.map(each => [each.name, each.maxVersionLevel]))
     if (this.#login !== undefined && !this.hasEnded) await this.#logIn(this.#login)
+    this.#hasLoggedIn = true
+    const expected = this.#expected
+    if (expected?.identity.needsCheck(expected.isReconnection)) await this.#checkCluster()
     this.#settled.open()
+  }
+
+  /** Other requests name no cluster, so a broker of any cluster would serve them. */
+  async #checkCluster(): Promise<void> {
+    const version = commonVersion(metadata, CLUSTER_ID_VERSION, METADATA_VERSIONS.upTo, this.offers)
+    if (version !== null) this.admit(await this.#sendAtOnce(metadata, version, { topics: [] }))
   }
 
   async #logIn(login: Login): Promise<void> {
@@ -316,7 +355,7 @@ export class Connection {
 
   #onEnd(cause: MoldauError): MoldauError {
     const wasReady = this.#settled.isOpen
-    const failure = wasReady ? cause : (this.#login?.explain?.(cause) ?? cause)
+    const failure = this.#hasLoggedIn ? cause : (this.#login?.explain?.(cause) ?? cause)
     const queued = this.#queued.splice(0)
     this.#cancelLoginTimeout?.()
     clearTimeout(this.#throttle)

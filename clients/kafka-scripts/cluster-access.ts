@@ -1,8 +1,10 @@
 // Connects a script to its cluster. Like Kafka's clients, it waits for a broker that is still starting.
+
 import { jaasFileVariable } from '../../broker/config/sources/environment.ts'
 import { readSettingsFile } from '../../broker/config/sources/file-text.ts'
 import { jaasText, type LoginModule, parseJaasFile } from '../../broker/security/sasl/jaas.ts'
 import { isFailure } from '../../protocol/failure.ts'
+import { ClusterIdentity } from '../cluster/identity.ts'
 import { pause } from '../cluster/pause.ts'
 import { networkOf, readClientProperties } from '../commands/base/connection-flags.ts'
 import { note } from '../commands/base/print.ts'
@@ -51,6 +53,7 @@ export async function withCluster<T>(
     addresses: parseAddresses(list, '--bootstrap-server'),
     network: await networkOf(properties, origin),
     clientId: properties.get('client.id') ?? 'moldau',
+    identity: new ClusterIdentity(note),
     onWait: (reason: string) => note(`still trying: ${reason}`),
     securityOrigin: SECURITY_ORIGIN,
     ...(waitMs ? { apiTimeoutMs: waitMs } : {}),

@@ -1,5 +1,6 @@
 // The client: kafkajs's class, whose producers, consumers and admins work on the cluster of this folder.
 import type { Admin, AdminConfig, Consumer, KafkaConfig, Producer } from 'kafkajs'
+import { ClusterIdentity } from '../cluster/identity.ts'
 import { createAdmin } from './admin/admin.ts'
 import { Cluster } from './cluster.ts'
 import { createConsumer } from './consumer/consumer.ts'
@@ -24,6 +25,8 @@ const CONSUMER_RETRY = { retries: 5 }
 export class Kafka extends kafkajs.Kafka {
   readonly #config: KafkaConfig
   readonly #siblings = new Siblings()
+  /** Shared, because an application may create a producer for each send. */
+  readonly #identity = new ClusterIdentity(message => this.logger().warn(`The cluster has changed: ${message}`))
 
   constructor(config: KafkaConfig) {
     super(config)
@@ -84,7 +87,8 @@ export class Kafka extends kafkajs.Kafka {
       ...common,
       allowAutoTopicCreation: own.allowAutoTopicCreation,
       maxInFlightRequests: own.maxInFlightRequests,
-      siblings: this.#siblings
+      siblings: this.#siblings,
+      identity: this.#identity
     }
     return { ...common, cluster: new Cluster(options), retry: { ...this.#config.retry, ...own.retry } }
   }

@@ -11,6 +11,7 @@ import { shareFetch, WITHDRAWN_FETCHES_MAX } from '../../protocol/messages/share
 import type { ResponseOf } from '../../protocol/schema.ts'
 import { Backoff } from '../cluster/backoff.ts'
 import { Connection } from '../cluster/connection.ts'
+import type { ClusterIdentity } from '../cluster/identity.ts'
 import { SILENCE_MS } from '../cluster/waiting.ts'
 import { addressText } from '../operations/requests/addresses.ts'
 import { isDenied } from '../operations/requests/denied.ts'
@@ -37,6 +38,7 @@ export interface SessionOptions {
   readonly memberId: string
   readonly clientId: string
   readonly network: Network
+  readonly identity: ClusterIdentity
   readonly clock: Clock
   readonly requestTimeoutMs: number
   readonly requiresOrder: boolean
@@ -285,7 +287,9 @@ export class Session implements LeaderState {
       this.disconnect(`the connection to ${this.#title} has ended`)
       this.#o.onChange()
     }
-    this.#link = new Connection(this.#address, transportOf(this.#o), onLost, this.#backoff)
+    // The worker's other connections notice if a single broker is replaced.
+    const expected = { identity: this.#o.identity, isReconnection: false }
+    this.#link = new Connection(this.#address, transportOf(this.#o), onLost, this.#backoff, expected)
     this.#isConnecting = true
     this.#expectResponse()
     await this.#link.ready().finally(() => {

@@ -1,8 +1,9 @@
 // One member of a share group, from its start to its stop. It passes jobs to a loop or a handler, and lets the sessions
 // fetch only while that loop or handler is ready for another job.
+
 import { type Clock, keepingAlive, systemClock, systemRandom } from '../../broker/runtime/clock.ts'
-import { escapeControls } from '../../protocol/control-characters.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { ClusterIdentity } from '../cluster/identity.ts'
 import { pause } from '../cluster/pause.ts'
 import { isDenied } from '../operations/requests/denied.ts'
 import { Remote } from '../operations/requests/remote.ts'
@@ -19,6 +20,7 @@ import { usageError, type WorkerOptions } from './options.ts'
 import { prepareGroup, startRecreated } from './preparation.ts'
 import { rulesReader } from './rules.ts'
 import { Sessions } from './sessions.ts'
+import { warn } from './warn.ts'
 
 const STOP_TIMEOUT_MS = 10_000
 /** How long a stopping worker waits for the responses to its last acknowledgements. The same timeout applies to leaving
@@ -215,7 +217,8 @@ export class Worker {
   }
 
   async #start(): Promise<void> {
-    const connection = await connectionOf(this.#o)
+    const identity = new ClusterIdentity(message => this.#warn(new Error(message)))
+    const connection = { ...(await connectionOf(this.#o)), identity }
     const remote = await Remote.connect({
       ...connection,
       signal: this.#closed.signal,
@@ -301,8 +304,7 @@ export class Worker {
 
   #warn(warning: Error): void {
     try {
-      if (this.#o.onWarning === undefined) process.stderr.write(`moldau: ${escapeControls(warning.message)}\n`)
-      else this.#o.onWarning(warning)
+      warn(this.#o, warning)
     } catch (error) {
       this.#fail(error as Error)
     }

@@ -8,6 +8,7 @@ import { clientNetwork } from '../../../broker/security/client-network.ts'
 import { editDistance } from '../../../protocol/edit-distance.ts'
 import { isFailure, MoldauError } from '../../../protocol/failure.ts'
 import { readProperties } from '../../../protocol/properties.ts'
+import { ClusterIdentity } from '../../cluster/identity.ts'
 import { readInputFile } from '../../operations/input-file.ts'
 import {
   addressText,
@@ -127,6 +128,7 @@ export async function withAnyBroker<T>(flags: ConnectionFlags, action: Action<T>
     addresses,
     network: await networkOf(new Map(properties).set('client.id', clientId), origin),
     clientId,
+    identity: new ClusterIdentity(message => note(`moldau: ${message}`)),
     onWait: reason => note(`moldau: still trying: ${reason} ('moldau doctor' looks for the cause)`),
     ...limits,
     ...timeLimits(properties, origin)

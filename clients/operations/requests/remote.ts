@@ -10,6 +10,7 @@ import { closedError } from '../../cluster/brokers.ts'
 import { Cluster, type RouteOptions } from '../../cluster/cluster.ts'
 import type { SendOptions } from '../../cluster/connection.ts'
 import { isLost, mayPass } from '../../cluster/errors.ts'
+import { ClusterIdentity, ForeignBroker } from '../../cluster/identity.ts'
 import { pause } from '../../cluster/pause.ts'
 import { Requests as ClusterRequests } from '../../cluster/requests.ts'
 import type { ClusterMetadata } from '../../cluster/topics.ts'
@@ -25,6 +26,8 @@ export interface RemoteOptions extends TransportOptions {
   readonly addresses: readonly Address[]
   /** Asks a discovery service for further addresses, whenever `addresses` are needed. It may fail. */
   readonly findAddresses?: () => Promise<readonly Address[]>
+  /** For clients that must stay with one cluster, and report a change of it. */
+  readonly identity?: ClusterIdentity | undefined
   /** The timeout for a request including all its retries. */
   readonly apiTimeoutMs?: number
   /** Called when an operation has been retried for WAIT_NOTED_MS. It is called only once for each distinct reason. */
@@ -67,6 +70,7 @@ export class Remote extends ClusterRequests {
     const seeds = async () => [...((await options.findAddresses?.().catch(ignore)) ?? []), ...options.addresses]
     const cluster = new Cluster({
       transport,
+      identity: options.identity ?? new ClusterIdentity(),
       seeds,
       metadataMaxAgeMs: Number.POSITIVE_INFINITY,
       mayCreateTopics: false
@@ -90,9 +94,11 @@ export class Remote extends ClusterRequests {
     }
   }
 
-  /** Creates a second client with connections of its own, for requests that must not wait behind long fetches. */
+  /** Creates a second client with connections of its own, for requests that must not wait behind long fetches. With
+   *  other addresses, it accepts whichever cluster responds there. */
   async another(changes: Partial<RemoteOptions> = {}): Promise<Remote> {
-    return await Remote.connect({ ...this.#o, ...changes })
+    const identity = changes.addresses === undefined ? this.#o.identity : undefined
+    return await Remote.connect({ ...this.#o, identity, ...changes })
   }
 
   close(): void {
@@ -159,7 +165,7 @@ export class Remote extends ClusterRequests {
     return response
   }
 
-  /** Rejects with NoBrokerError, ERR_AUTHENTICATION or ERR_CLOSED. */
+  /** Rejects with ERR_DISCONNECTED, usually as a NoBrokerError, or with ERR_AUTHENTICATION or ERR_CLOSED. */
   protected override async findBroker(): Promise<Broker> {
     const tokenFailure = () => this.addresses.map(each => this.#failureAt(each)).find(lacksToken)
     const search = () => super.findBroker().catch(error => Promise.reject((isLost(error) && tokenFailure()) || error))
@@ -172,6 +178,8 @@ export class Remote extends ClusterRequests {
         throw new MoldauError('ERR_AUTHENTICATION', message, { cause })
       }
       if (!isLost(cause)) throw cause
+      const foreign = this.addresses.map(each => this.#failureAt(each)).find(each => each instanceof ForeignBroker)
+      if (foreign !== undefined) throw this.explain(foreign)
       throw new NoBrokerError(await Promise.all(this.addresses.map(each => this.#missAt(each))), this.#o.securityOrigin)
     }
   }

@@ -4,6 +4,7 @@ import type { Socket } from 'node:net'
 import type { Address, Network } from '../../../broker/net/network.ts'
 import { keepingAlive } from '../../../broker/runtime/clock.ts'
 import { hasMeaning } from '../../cluster/errors.ts'
+import { ClusterIdentity } from '../../cluster/identity.ts'
 import { ignore } from '../../cluster/waiting.ts'
 import { type PlacedRecord, type Recipient, RecordSender } from '../../operations/requests/record-sender.ts'
 import { Remote } from '../../operations/requests/remote.ts'
@@ -12,6 +13,7 @@ import { connectionOf } from '../connection.ts'
 import { topicsOnFirstUse } from '../first-use.ts'
 import type { JobPosition } from '../job.ts'
 import type { QueueOptions } from '../options.ts'
+import { warn } from '../warn.ts'
 import { DelayCheck, hasDelay } from './delay-check.ts'
 import type { JobRecord } from './new-job.ts'
 
@@ -68,6 +70,7 @@ class Call implements Recipient {
 
 export class JobWriter {
   readonly #o: QueueOptions
+  readonly #identity: ClusterIdentity
   /** When the partitions of each topic were last asked for. Only a topic that was never found is created, so that a
    *  running application does not undo a deletion. */
   readonly #askedMs = new Map<string, number>()
@@ -82,6 +85,7 @@ export class JobWriter {
 
   constructor(options: QueueOptions) {
     this.#o = options
+    this.#identity = new ClusterIdentity(message => warn(options, new Error(message)))
   }
 
   add(records: readonly JobRecord[]): Promise<JobPosition[]> {
@@ -179,7 +183,8 @@ export class JobWriter {
   async #connect(): Promise<Client> {
     const connection = await connectionOf(this.#o)
     const addresses = [...connection.addresses, ...this.#knownAddresses]
-    const remote = await Remote.connect({ ...connection, addresses, network: unreferenced(connection.network) })
+    const network = unreferenced(connection.network)
+    const remote = await Remote.connect({ ...connection, addresses, network, identity: this.#identity })
     try {
       const sender = await RecordSender.open(remote, { batchBytes: BATCH_BYTES, skipsTooLarge: true })
       return { remote, sender, delays: new DelayCheck(remote, this.#o) }

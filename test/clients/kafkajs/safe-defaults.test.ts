@@ -149,7 +149,6 @@ test('a producer gets another id from another cluster at the same address', asyn
   await first.stop()
   const second = await startBroker({ settings: { listeners: `PLAINTEXT://${first.bootstrap}` }, topics: ['orders:1'] })
   t.teardown(() => second.stop())
-  // This one gets the id that the old producer has, and uses the sequence number that is next there.
   const other = await stage.producer()
   for (const value of numbers(2)) await put(other, value)
   await put(old, '2')
