@@ -384,5 +384,6 @@ test('with acks 0, a closed connection makes the next send load the metadata', a
   const requests: string[] = []
   on('producer.network.request', ({ payload }) => requests.push(payload.apiName))
   await send(record)
-  t.strictSame(requests, ['ApiVersions', 'Metadata', 'Produce'])
+  // The first Metadata request only checks the cluster id.
+  t.strictSame(requests, ['ApiVersions', 'Metadata', 'Metadata', 'Produce'])
 })
