@@ -4,14 +4,10 @@ import { Backoff, reconnectMsAfter } from './backoff.ts'
 import { Broker } from './broker.ts'
 import type { Connection } from './connection.ts'
 import type { ClusterIdentity } from './identity.ts'
-import { type Address, nameOf, type Transport } from './transport.ts'
+import { type Address, type Node, nameOf, type Transport } from './transport.ts'
 import { firstOf, SILENCE_MS, within } from './waiting.ts'
 
 export type Question<T> = (connection: Connection, broker: Broker) => Promise<T>
-
-export interface Node extends Address {
-  readonly nodeId: number
-}
 
 export interface BrokersOptions {
   readonly transport: Transport

@@ -3,10 +3,11 @@
 import { ErrorCode } from '../../protocol/errors.ts'
 import { findCoordinator } from '../../protocol/messages/find-coordinator.ts'
 import type { Broker } from './broker.ts'
-import { closedError, type Node } from './brokers.ts'
+import { closedError } from './brokers.ts'
 import type { Cluster } from './cluster.ts'
 import type { Connection } from './connection.ts'
 import { hasMeaning, mayPass, ResponseError } from './errors.ts'
+import type { Node } from './transport.ts'
 import { afterRunning, Shared, SILENCE_MS, whileSilent } from './waiting.ts'
 
 const KEY_TYPES = { group: 0, 'transactional id': 1 }

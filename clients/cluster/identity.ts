@@ -3,9 +3,8 @@
 // A node that has lost its disk can start a cluster of its own while the other nodes are down. Records that are written
 // there are lost to the real cluster. A recreated broker, a restored cluster or a promoted mirror has another id too, but
 // it replaces the whole cluster. So the client counts how many of its brokers the other cluster has replaced.
-import type { Node } from './brokers.ts'
 import type { ClusterMetadata } from './topics.ts'
-import { type Address, ConnectionFailure, nameOf } from './transport.ts'
+import { type Address, ConnectionFailure, type Node, nameOf } from './transport.ts'
 
 /** A broker that the metadata has not listed for this long has left the cluster. */
 export const DEPARTURE_MS = 3_600_000

@@ -8,6 +8,10 @@ export interface Address {
   readonly port: number
 }
 
+export interface Node extends Address {
+  readonly nodeId: number
+}
+
 /** The part of net.Socket that is used. The sockets of applications and tests may lack the optional members. */
 export interface Stream {
   readonly writableLength?: number

@@ -6,7 +6,7 @@ import type { TopicPartition } from '../../protocol/types.ts'
 import { closedError } from '../cluster/brokers.ts'
 import { Cluster as BaseCluster } from '../cluster/cluster.ts'
 import { decisiveCode } from '../cluster/errors.ts'
-import type { ClusterIdentity } from '../cluster/identity.ts'
+import { ClusterIdentity } from '../cluster/identity.ts'
 import { pause } from '../cluster/pause.ts'
 import { Requests } from '../cluster/requests.ts'
 import type { ClusterMetadata, TopicMetadata } from '../cluster/topics.ts'
@@ -24,7 +24,7 @@ interface ClusterOptions extends TransportOptions {
   readonly allowAutoTopicCreation?: boolean | undefined
   readonly isolationLevel?: number | undefined
   readonly siblings?: Siblings
-  readonly identity: ClusterIdentity
+  readonly identity?: ClusterIdentity
 }
 
 /** Apache Kafka reports a topic as unknown until it has created it, and until the responding broker has heard of it. */
@@ -44,7 +44,7 @@ export class Cluster extends BaseCluster implements HookedCluster {
     const options = withDefaults(given)
     super({
       transport: transportOf(options),
-      identity: options.identity,
+      identity: options.identity ?? new ClusterIdentity(),
       seeds: () => seedsOf(options.brokers),
       metadataMaxAgeMs: options.metadataMaxAge ?? 0,
       mayCreateTopics: options.allowAutoTopicCreation ?? true

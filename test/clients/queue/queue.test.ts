@@ -1,8 +1,10 @@
 // queue() on real brokers: the scenarios that also run on Apache Kafka, lost locks, faults, and usage errors.
+
 import { once } from 'node:events'
 import { test } from 'tap'
 import { nodeNetwork } from '../../../broker/net/network.ts'
 import { systemClock } from '../../../broker/runtime/clock.ts'
+import { ClusterIdentity } from '../../../clients/cluster/identity.ts'
 import { type Job, queue } from '../../../clients/index.ts'
 import { MovingClock } from '../../../clients/launch/in-process/moving-clock.ts'
 import { GroupMember } from '../../../clients/operations/requests/group-member.ts'
@@ -167,6 +169,7 @@ test("a worker's share session requests no records from a broker until that brok
   const session = new Session(
     { host: '127.0.0.1', port: broker.port },
     {
+      identity: new ClusterIdentity(),
       groupId: 'billing',
       memberId: 'one',
       clientId: 'test',

@@ -1,7 +1,7 @@
 // The topics of a consumer. Brokers do not announce new topics or partitions, so their metadata is polled.
 import { INTERNAL_TOPICS } from '../../../../protocol/constants.ts'
-import type { Node } from '../../../cluster/brokers.ts'
 import { askForCoordinator } from '../../../cluster/coordinator.ts'
+import type { Node } from '../../../cluster/transport.ts'
 import { ignore, SILENCE_MS } from '../../../cluster/waiting.ts'
 import { kafkajs } from '../../hooks/stock.ts'
 import type { Settings } from '../settings.ts'
