@@ -82,9 +82,9 @@ external:
   allowWithoutLogins: false
 
 # Lets only the release's own pods reach the ports between nodes, and everyone the other ports. Kubernetes adds policies
-# together, so disable this one if your own policies restrict the clients.
+# together, so enable this one only if no other policy restricts the clients.
 networkPolicy:
-  enabled: true
+  enabled: false
 
 # The schema registry, at port 8081 of the Service for clients. It uses the same authentication and TLS as the clients.
 schemaRegistry:

@@ -1,5 +1,5 @@
 {{- /* The values of an earlier version of the chart lack the key. */}}
-{{- if dig "enabled" true (.Values.networkPolicy | default dict) }}
+{{- if dig "enabled" false (.Values.networkPolicy | default dict) }}
 # Whoever reaches the ports between nodes can control a cluster without security.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -56,10 +56,10 @@ test('the values of 0.3.0 take effect', needsTool('helm'), async t => {
   for (const object of OBJECTS) t.ok(objects.includes(object), object)
 })
 
-test('only the pods of the release may reach the ports between nodes', needsTool('helm'), async t => {
+test('the optional NetworkPolicy lets only the release reach the ports between nodes', needsTool('helm'), async t => {
   const env = { ...process.env, KUBECONFIG: join(temporaryDirectory(), 'none') }
   const render = (...flags: string[]) => outputOf(['helm', 'template', 'shop', CHART, '-f', VALUES, ...flags], { env })
-  const manifests = (await render()).split(/^---$/m)
+  const manifests = (await render('--set', 'networkPolicy.enabled=true')).split(/^---$/m)
   const policy = manifests.find(each => identityOf(each) === 'NetworkPolicy shop-moldau') ?? ''
   const portsIn = (text: string, key: string): string[] =>
     [...new Set(Array.from(text.matchAll(new RegExp(`${key}: (\\d+)`, 'g')), ([, port = '']) => port))].sort()
@@ -68,5 +68,5 @@ test('only the pods of the release may reach the ports between nodes', needsTool
   t.strictSame(portsIn(ofRelease, 'port'), ['9091', '9093'])
   t.strictSame(portsIn(ofAll, 'port'), ['8080', '8081', '9092', '9094'])
   t.strictSame(portsIn(policy, 'port'), portsIn(manifests.join(), 'containerPort'), 'no port is forgotten')
-  t.notMatch(await render('--set', 'networkPolicy.enabled=false'), 'NetworkPolicy')
+  t.notMatch(await render(), 'NetworkPolicy', "by default, it would open ports that the namespace's own policies close")
 })
