@@ -150,6 +150,8 @@ A single node has these defaults, with or without a file:
 
 ${asLines(Object.entries(WITHOUT_FILE))}
 
+With a file, \`moldau-data\` lies in the file's folder. A relative path that you set starts at the working directory. A node does not start empty while its data is in the other of these two places.
+
 Beside a file that specifies another node, only \`log.dirs\` remains. A controller listener turns the HTTP default off. A file that advertises a network address listens on all addresses.
 `
 

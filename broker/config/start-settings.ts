@@ -4,19 +4,19 @@
 import path from 'node:path'
 import { META_PROPERTIES, parseMetaProperties } from '../../storage/catalog/directory/checkpoints.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
-import { type BrokerConfig, type LoadedConfig, loadConfig } from './config.ts'
+import { type LoadedConfig, loadConfig } from './config.ts'
 import { completeSources } from './images/complete.ts'
-import { type Disk, exists } from './images/draft.ts'
-import { failSetting } from './security-properties.ts'
+import type { Disk } from './images/draft.ts'
+import { checkOtherFolder, refuseDataInTmp } from './misplaced-data.ts'
 import { clusterIdVariable, withoutClusterId } from './sources/environment.ts'
 import type { Sources } from './sources/sources.ts'
 
 const KEY = 'moldau.cluster.id'
 
 export async function loadStartSettings(named: Sources, disk: Disk = new NodeFiles()): Promise<LoadedConfig> {
-  const loaded = await loadRunningSettings(named, disk)
-  await refuseDataInTmp(loaded.config, disk)
-  return loaded
+  const { config, warnings } = await loadRunningSettings(named, disk)
+  await refuseDataInTmp(config, disk)
+  return { config, warnings: [...warnings, ...(await checkOtherFolder(config, named.file, disk))] }
 }
 
 /** For a node that may already run, which data in /tmp does not concern. */
@@ -24,26 +24,6 @@ export async function loadRunningSettings(named: Sources, disk: Disk = new NodeF
   const completed = await completeSources(named, disk)
   const { config, warnings } = await loadForDirectory(completed.sources, disk)
   return { config, warnings: [...completed.warnings, ...warnings] }
-}
-
-/** Whether the node stores data in the default directory, because its settings file names none. */
-function hasUnnamedDirectory(config: BrokerConfig): boolean {
-  return config.isLeftByFile('log.dirs') && (config.isBroker || !config.get('metadata.log.dir'))
-}
-
-/** With a file that names no directory, Apache Kafka and releases up to 0.7.0 store their data in /tmp. Throws
- *  ERR_CONFIG if there may be such data. */
-export async function refuseDataInTmp(config: BrokerConfig, disk: Disk): Promise<void> {
-  const [former = ''] = config.get('log.dir')
-  if (!hasUnnamedDirectory(config) || !(await exists(disk, former))) return
-  // Any entry counts, because cleaners of /tmp delete old files such as meta.properties first.
-  const names = await disk.readdir(former).catch(() => null)
-  if (names?.length === 0) return
-  const own = path.resolve(config.logDirectories[0] as string)
-  failSetting(
-    `the settings name no log.dirs, and ${former} has data that a reboot may delete; ` +
-      `move it to a new directory and set log.dirs to that, or leave it behind with log.dirs=${own}`
-  )
 }
 
 async function loadForDirectory(sources: Sources, disk: Disk): Promise<LoadedConfig> {

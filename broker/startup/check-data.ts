@@ -20,9 +20,9 @@ import { SHUTDOWN_RECORD } from '../../storage/catalog/directory/shutdown-record
 import type { Files } from '../../storage/files/files.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
 import { type BrokerConfig, dynamicRefusals, loadConfig } from '../config/config.ts'
+import { checkOtherFolder, refuseDataInTmp } from '../config/misplaced-data.ts'
 import { settingOf } from '../config/settings/table.ts'
 import type { Sources } from '../config/sources/sources.ts'
-import { refuseDataInTmp } from '../config/start-settings.ts'
 import { isTieredByKafka } from '../features/tiering/access/access.ts'
 import { readStoredMetadata } from './stored-metadata.ts'
 
@@ -71,8 +71,9 @@ export async function describeData(sources: Sources): Promise<string> {
   const { config, warnings } = loadConfig(sources)
   const files = new NodeFiles()
   await refuseDataInTmp(config, files)
+  const ofFolders = await checkOtherFolder(config, sources.file, files)
   const { summary, notes } = await checkData(config, files)
-  return [summary, ...[...warnings, ...notes].map(note => `note: ${note}`)].join('\n')
+  return [summary, ...[...warnings, ...ofFolders, ...notes].map(note => `note: ${note}`)].join('\n')
 }
 
 /** Kafka's controller does not know which brokers share a machine, and would put copies of one partition there. Throws

@@ -7,6 +7,7 @@ import { formatDirectories } from '../../storage/catalog/directory/directory-set
 import type { Files } from '../../storage/files/files.ts'
 import { NodeFiles } from '../../storage/files/files-node.ts'
 import { type BrokerConfig, loadConfig } from '../config/config.ts'
+import { checkOtherFolder } from '../config/misplaced-data.ts'
 import { CLUSTER_ID_FORM } from '../config/settings/moldau.ts'
 import type { Sources } from '../config/sources/sources.ts'
 import { bootstrapCheckpoint } from '../controller/open.ts'
@@ -30,7 +31,9 @@ interface System {
 
 /** Returns one line for each directory, saying what was done there. Throws MoldauError. */
 export async function format(options: FormatOptions, system?: System): Promise<string> {
-  return await formatNode(loadConfig(options).config, options, system)
+  const { config } = loadConfig(options)
+  await checkOtherFolder(config, options.file, system?.files ?? new NodeFiles())
+  return await formatNode(config, options, system)
 }
 
 export async function formatNode(

@@ -1,6 +1,7 @@
 // Reads settings from a properties file, the environment, and flags. Flags take precedence over the environment, and
 // the environment over the file. An unknown key in a file or in the environment causes a warning, because the key may
 // belong to a plug-in; ../unhonoured.ts refuses those that protect the broker. An unknown key in `--set` is an error.
+import path from 'node:path'
 import { MoldauError } from '../../../protocol/failure.ts'
 import { readProperties } from '../../../protocol/properties.ts'
 import { differsByListener } from '../settings/of-listener.ts'
@@ -110,11 +111,26 @@ export function gather(sources: Sources): Gathered {
   replacePlaceholders(values, { ...process.env, ...env }, warnings)
   const isBesideFile = file !== undefined && !sources.isFileFound
   for (const key of isBesideFile ? keysBesideFile(values) : Object.keys(WITHOUT_FILE)) {
-    if (!values.has(key)) values.set(key, { text: WITHOUT_FILE[key] as string, origin: BUILT_IN, isBesideFile })
+    if (values.has(key)) continue
+    const text = isBesideFile && key === 'log.dirs' ? defaultDirectoryOf(file) : (WITHOUT_FILE[key] as string)
+    values.set(key, { text, origin: BUILT_IN, isBesideFile })
   }
   for (const [key, given] of derived) values.set(key, given)
   warnings.push(...ignoredOnes(values))
   return found
+}
+
+/** The default data directory lies beside the file, so that a start from any working directory finds it. */
+function defaultDirectoryOf(file: SettingsFile): string {
+  const usual = WITHOUT_FILE['log.dirs'] as string
+  const folder = path.dirname(file.path)
+  // A pipe, such as /dev/stdin, has no folder of its own.
+  if (path.relative('.', folder) === '' || /^\/(dev(\/fd)?|proc\/.*)$/.test(folder)) return usual
+  if (!folder.includes(',')) return path.join(folder, usual)
+  throw new MoldauError(
+    'ERR_CONFIG',
+    `settings file ${file.path}: set log.dirs; the default cannot be in a folder with a comma`
+  )
 }
 
 /** The keys of WITHOUT_FILE that apply beside a file with these values. */

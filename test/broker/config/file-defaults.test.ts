@@ -1,4 +1,5 @@
-// A settings file changes only what it names, and data in Kafka's default directory is never left behind silently.
+// A settings file changes only what it names, and data in another directory is never left behind silently.
+import { dirname, join, resolve } from 'node:path'
 import { test } from 'tap'
 import { loadConfig } from '../../../broker/config/config.ts'
 import type { Disk } from '../../../broker/config/images/draft.ts'
@@ -64,4 +65,46 @@ test("a file without a directory does not start while Kafka's default directory 
   t.equal(await outcomeOf(data, ['node.id=1'], { MOLDAU_IMAGE_DATA: '/data' }), '/data')
   const controller = ['process.roles=controller', 'controller.listener.names=C', 'listeners=C://:9093']
   t.equal(await outcomeOf(data, [...controller, 'metadata.log.dir=/metadata']), '/metadata')
+})
+
+test('a node finds its data beside its file, and does not start empty while its data is in the other place', async t => {
+  const path = resolve('elsewhere', 'server.properties')
+  const beside = join(dirname(path), 'moldau-data')
+  const here = resolve('moldau-data')
+  /** `nodeIds` has the owner of each directory with data. */
+  const outcomeOf = (nodeIds: Record<string, number>, line = 'node.id=1', set: string[] = []): Promise<string> => {
+    const metaOf = (file: string) => {
+      const nodeId = nodeIds[dirname(resolve(file))]
+      return nodeId === undefined ? null : `version=1\nnode.id=${nodeId}\ncluster.id=q1Sh-9_ISia_zwGINzRvyQ\n`
+    }
+    const disk: Disk = {
+      readFile: async file => (metaOf(file) === null ? null : Buffer.from(metaOf(file)!)),
+      stat: async file => (metaOf(file) === null ? null : { isDirectory: false, sizeInBytes: 1, modifiedMs: 0 }),
+      readdir: async () => []
+    }
+    return loadStartSettings({ file: { path, text: line }, set }, disk).then(
+      ({ config, warnings }) => [resolve(config.dataDirectory), ...warnings].join('\n'),
+      error => error.message
+    )
+  }
+  const refusal = /^node 1 has data in .*, which has none; set log\.dirs? to the absolute path/
+  t.equal(await outcomeOf({}), beside)
+  t.equal(await outcomeOf({ [beside]: 1 }), beside)
+  t.equal(await outcomeOf({ [here]: 2 }), beside, "another node's data")
+  t.match(await outcomeOf({ [here]: 1 }), refusal)
+  t.match(await outcomeOf({ [here]: 1, [beside]: 1 }), /\nnode 1 has data in .*, which has data too/)
+
+  const named = 'log.dirs=./moldau-data'
+  t.equal(await outcomeOf({}, named), here)
+  t.equal(await outcomeOf({ [here]: 1, [beside]: 1 }, named), here)
+  t.equal(await outcomeOf({ [beside]: 2 }, named), here, 'nodes that share a file')
+  t.equal(await outcomeOf({ [beside]: 1 }, 'node.id=1', [named]), here, 'a flag')
+  t.match(await outcomeOf({ [beside]: 1 }, named), refusal)
+  t.match(await outcomeOf({ [beside]: 1 }, 'log.dir=moldau-data'), refusal)
+})
+
+test('a file that is a pipe has no folder for the data, and nor has one whose path a list would split', async t => {
+  const directoryFor = (path: string) => loadConfig({ file: { path, text: 'node.id=1' } }).config.dataDirectory
+  t.equal(directoryFor('/dev/fd/63'), './moldau-data')
+  t.throws(() => directoryFor('one, two/server.properties'), /set log\.dirs/)
 })
