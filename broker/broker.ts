@@ -4,11 +4,11 @@
 // The broker stops in the reverse order, after it has answered all accepted requests.
 
 import { MoldauError } from '../protocol/failure.ts'
+import { closeLogDirectory } from '../storage/catalog/directory/ownership.ts'
 import { type OpenKeyStore, openLevelStore } from '../storage/catalog/directory/snapshot-cache.ts'
 import type { Files } from '../storage/files/files.ts'
 import { NodeFiles } from '../storage/files/files-node.ts'
 import { withUnixRules } from '../storage/files/files-windows.ts'
-import { closeToOthers } from '../storage/files/private-directory.ts'
 import { ReservingFiles } from '../storage/files/reserving-files.ts'
 import type { BoundListener } from './config/broker-settings.ts'
 import type { BrokerConfig } from './config/config.ts'
@@ -274,7 +274,7 @@ async function enter(
   const isDone = (waiting: Promise<void>): Promise<boolean> =>
     Promise.race([waiting.then(() => true), cancelled.then(() => false)])
   if (guardsDirectory) {
-    await Promise.all([catalog, ...catalog.online].map(each => closeToOthers(each.directory)))
+    await Promise.all([catalog, ...catalog.online].map(each => closeLogDirectory(files, each.directory)))
     await recordSecurity(config, files, logger)
   }
   progress.stage = 'quorum'

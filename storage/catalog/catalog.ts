@@ -23,6 +23,7 @@ import { type CatalogParts, catalogParts } from './catalog-parts.ts'
 import { withMetadataAdvice } from './damaged-metadata.ts'
 import { endUse } from './directory/in-use.ts'
 import { type LogDirectory, markCleanShutdown } from './directory/log-directory.ts'
+import { holdsLog } from './directory/ownership.ts'
 import {
   type DirectoryFate,
   fateName,
@@ -337,6 +338,7 @@ export class Catalog {
     for (const name of [...this.#unclaimed]) {
       const stray = parseDirectoryName(name) as TopicPartition
       if (stray.topic === METADATA_TOPIC || isNeeded(name)) continue
+      if (!(await holdsLog(this.parts.files, path.join(this.directory, name)))) continue
       await this.#inTurn(name, async () => {
         this.#checkOpen()
         if (this.#unclaimed.has(name) && !this.#wanted.has(name)) await this.#retire(stray, 'stray')

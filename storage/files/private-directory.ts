@@ -27,6 +27,12 @@ export function makePrivateDirectory(directory: string): boolean {
   return mkdirSync(directory, { recursive: true, mode: privateMode(directory) }) !== undefined
 }
 
+export async function isOpenToOthers(directory: string): Promise<boolean> {
+  if (process.platform === 'win32') return false
+  const found = await stat(directory).catch(() => null)
+  return found !== null && (found.mode & OF_OTHERS) !== 0
+}
+
 /**
  * Makes an existing directory private if `top`, which is that directory or its parent, is open to everyone, as mkdir
  * leaves it. With any other mode, someone has chosen who has access. Never fails, because the directory may belong to

@@ -1,6 +1,6 @@
 // The permissions of a broker's data directory.
 import { chmodSync, chownSync, mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { test } from 'tap'
 import { closeToOthers, makePrivateDirectory, returnToOwner } from '../../storage/files/private-directory.ts'
 import { BrokerProcess } from '../harness/broker-process.ts'
@@ -71,6 +71,24 @@ test(
     )
   }
 )
+
+test('a start changes nothing of other programs in a shared directory', needsUnix('file modes'), async t => {
+  for (const foreign of ['www/index.html', 'postgres-15/PG_VERSION', 'notes.txt']) {
+    const directory = temporaryDirectory()
+    await (await startBroker({ dataDirectory: directory })).stop()
+    const file = join(directory, foreign)
+    mkdirSync(dirname(file), { recursive: true })
+    writeFileSync(file, '')
+    for (const each of [directory, dirname(file)]) chmodSync(each, 0o755)
+    const broker = new BrokerProcess({ directory })
+    t.teardown(() => broker.child.kill('SIGKILL'))
+    await broker.ready()
+    broker.child.kill('SIGTERM')
+    await broker.ended
+    const modes = [directory, dirname(file), join(directory, '__cluster_metadata-0')].map(modeOf)
+    t.strictSame(modes, [0o755, 0o755, 0o700], foreign)
+  }
+})
 
 test('only a directory that is open to everyone is closed', needsLinux('file modes'), async t => {
   const directory = temporaryDirectory()
