@@ -261,7 +261,11 @@ function readOne(pass: Pass, target: FetchTarget): Result | Promise<Result> {
   if (diverging !== null && diverging !== 'unknown')
     return resultOf(partition, leaderId, upto, nothingFrom(upto), diverging)
   const isOutside = fetchOffset < partition.logStartOffset || fetchOffset > partition.logEndOffset
-  if (isOutside || diverging) return failed(ErrorCode.OFFSET_OUT_OF_RANGE, leaderId, leaderEpoch)
+  if (isOutside || diverging) {
+    const deletedTime = plan.replicaId >= 0 ? partition.log.deletedTime() : null
+    const result = failed(ErrorCode.OFFSET_OUT_OF_RANGE, leaderId, leaderEpoch)
+    return deletedTime === null ? result : { ...result, deletedTime }
+  }
   const isInStore = fetchOffset < partition.log.localStartOffset
   if (isInStore && plan.replicaId >= 0) return movedToStore(partition)
   // Before the read, because records that are appended during the read would make the follower appear to lag.

@@ -1,9 +1,10 @@
 // The result of a fetch for one partition: records, nothing, or an error.
+
 import { ErrorCode } from '../../protocol/errors.ts'
 import { isFailure } from '../../protocol/failure.ts'
 import type { Offset } from '../../protocol/types.ts'
 import type { LogVersion } from '../../replication/gap-rule.ts'
-import type { AbortedTransaction, DamagedRange, ReadResult } from '../../storage/log/log.ts'
+import type { AbortedTransaction, DamagedRange, DeletedTime, ReadResult } from '../../storage/log/log.ts'
 import type { FileSpan } from '../../storage/log/read/file-span.ts'
 import { errorCodeOf } from '../net/error-code.ts'
 import type { Partition } from '../partitions/partition/partition.ts'
@@ -35,6 +36,8 @@ export interface Result extends FetchedPartition {
   readonly logVersion: LogVersion | undefined
   /** Set if the error is that the records at the fetch offset are damaged. */
   readonly damage?: DamagedRange
+  /** For a follower that may have to begin at this log's start. */
+  readonly deletedTime?: DeletedTime
   /** Set if records were held back until the follower has synced earlier ones. */
   readonly isWindowFull?: boolean
 }

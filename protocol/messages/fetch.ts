@@ -94,7 +94,12 @@ export const fetch = api({
           removalEndOffset: i64.default(-1),
           firstLedEpoch: i32.default(-1),
           removalCount: i64.default(-1)
-        }).tag(1007, 18)
+        }).tag(1007, 18),
+        /** moldau's own. With OFFSET_OUT_OF_RANGE for a follower: how new the leader's deleted records were. */
+        deletedTime: struct({
+          endOffset: i64.default(-1),
+          maxTimestamp: i64.default(-1)
+        }).tag(1008, 18)
       })
     }),
     nodeEndpoints: array({

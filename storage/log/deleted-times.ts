@@ -16,6 +16,12 @@ const OFFSET_AT = 4
 const TIMESTAMP_AT = 12
 const FILE_BYTES = 20
 
+/** No record below `endOffset` had a timestamp above `maxTimestamp`. */
+export interface DeletedTime {
+  readonly endOffset: Offset
+  readonly maxTimestamp: TimestampMs
+}
+
 /** The largest timestamp that the topic can have accepted until `timeMs`. */
 export function newestAcceptedAt(timeMs: TimestampMs, config: LogConfig): TimestampMs {
   if (timeMs <= 0) return Number.MAX_SAFE_INTEGER
@@ -51,11 +57,38 @@ function newestRemoved(
 /** Called before the segments below `offset` leave the log. A failure must not keep retention from freeing space. */
 export function recordDeletedTime(log: LogState, offset: Offset): void {
   try {
-    const bytes = Buffer.alloc(FILE_BYTES)
-    bytes.writeDoubleBE(offset, OFFSET_AT)
-    bytes.writeDoubleBE(newestBelow(log, offset), TIMESTAMP_AT)
-    bytes.writeUInt32BE(crc32(bytes.subarray(OFFSET_AT)))
-    overwriteSideFile(log, DELETED_TIME_FILE, bytes)
+    write(log, { endOffset: offset, maxTimestamp: newestBelow(log, offset) })
+  } catch (error) {
+    ignoreFailure(error)
+  }
+}
+
+function write(log: LogState, { endOffset, maxTimestamp }: DeletedTime): void {
+  const bytes = Buffer.alloc(FILE_BYTES)
+  bytes.writeDoubleBE(endOffset, OFFSET_AT)
+  bytes.writeDoubleBE(maxTimestamp, TIMESTAMP_AT)
+  bytes.writeUInt32BE(crc32(bytes.subarray(OFFSET_AT)))
+  overwriteSideFile(log, DELETED_TIME_FILE, bytes)
+}
+
+/** For a replica that begins at this log's start. Null if the timestamp could be that of a remaining record. */
+export function deletedTimeOf(log: LogState): DeletedTime | null {
+  const endOffset = log.logStartOffset
+  const isBetweenSegments = endOffset === log.logEndOffset || endOffset === log.segments.first.baseOffset
+  if (!isBetweenSegments) return null
+  try {
+    return { endOffset, maxTimestamp: newestBelow(log, endOffset) }
+  } catch (error) {
+    ignoreFailure(error)
+    return null
+  }
+}
+
+/** Called when the log has begun anew at its leader's start. Otherwise it would assume that it has just deleted records. */
+export function adoptDeletedTime(log: LogState, ofLeader: DeletedTime): void {
+  if (ofLeader.endOffset !== log.logStartOffset) return
+  try {
+    write(log, ofLeader)
   } catch (error) {
     ignoreFailure(error)
   }

@@ -11,7 +11,14 @@ import type { LeaderEpoch, Offset, TimestampMs, TopicPartition } from '../../pro
 import { type AppendOptions, type AppendResult, appendAsFollower, appendAsLeader } from './append.ts'
 import { checkpoint } from './checkpoint.ts'
 import { close } from './close.ts'
-import { deletedTimestamps, mayHaveDeleted, newestBelow } from './deleted-times.ts'
+import {
+  adoptDeletedTime,
+  type DeletedTime,
+  deletedTimeOf,
+  deletedTimestamps,
+  mayHaveDeleted,
+  newestBelow
+} from './deleted-times.ts'
 import type { ProducerStates } from './producers/producers.ts'
 import { AbortFinder, abortedBetween, abortedIn, type Fetched, lastStableOffset } from './read/committed-read.ts'
 import { bytesBetween, isSegmentBehind, maxTimestampOffset, offsetForTimestamp, read } from './read/reader.ts'
@@ -36,7 +43,7 @@ import { Truncation } from './truncation.ts'
 import { writeChecksums } from './write-checksums.ts'
 
 export type { AppendResult } from './append.ts'
-export { newestAcceptedAt } from './deleted-times.ts'
+export { type DeletedTime, newestAcceptedAt } from './deleted-times.ts'
 export { hasSequences, type ProducerBatch, type ProducerState } from './producers/producers.ts'
 export { AbortFinder, inOrderOfRecords } from './read/committed-read.ts'
 export type { SpanRead } from './read/span-read.ts'
@@ -360,6 +367,14 @@ export class Log {
   }
 
   /** A timestamp that no record below `offset` has exceeded, including the deleted ones. */
+  deletedTime(): DeletedTime | null {
+    return deletedTimeOf(this.state)
+  }
+
+  adoptDeletedTime(ofLeader: DeletedTime): void {
+    adoptDeletedTime(this.state, ofLeader)
+  }
+
   newestBelow(offset: Offset): TimestampMs {
     return newestBelow(this.state, offset)
   }

@@ -242,6 +242,7 @@ function partitionResponse(
   }
   if (result.damage)
     return { ...response, damageStartOffset: result.damage.start.offset, damageEndOffset: result.damage.endOffset }
+  if (result.deletedTime) return { ...response, deletedTime: result.deletedTime }
   if (!hasMoved && result.divergingEpoch === null) return response
   return {
     ...response,

@@ -27,7 +27,7 @@ import {
   step
 } from '../../../replication/follower.ts'
 import { type Continuation, type CopySource, continuationOf, sourceOf } from '../../../replication/gap-rule.ts'
-import type { Log, RemoteEnd } from '../../../storage/log/log.ts'
+import type { DeletedTime, Log, RemoteEnd } from '../../../storage/log/log.ts'
 import type { Logger } from '../../runtime/logger.ts'
 
 /** The leader's response for one partition. */
@@ -72,6 +72,8 @@ export class Following {
   #continuation: Continuation | null = null
   #hasEnded = false
   #hasWrongEpoch = false
+  /** From the leader's last OFFSET_OUT_OF_RANGE. */
+  #deletedTime: DeletedTime | null = null
   /** The size of the last fetched records if they did not fit on the disk, and otherwise 0. */
   #awaitedBytes = 0
   #truncating: Promise<void> | null = null
@@ -149,7 +151,10 @@ export class Following {
     const { log } = this.#o
     const { records, errorCode, highWatermark, logStartOffset, divergingEpoch } = answer
     const diverges = divergingEpoch.epoch >= 0
-    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) this.#checkLastEpoch(position)
+    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
+      this.#checkLastEpoch(position)
+      this.#deletedTime = answer.deletedTime
+    }
     this.#records = records
     this.#continuation = this.#continuationWith(answer)
     this.#step({
@@ -249,7 +254,7 @@ export class Following {
         return
       }
       case 'restart':
-        this.#truncate(() => log.truncateFullyAndStartAt(effect.at), { restartAt: effect.at })
+        this.#truncate(() => this.#restartAt(effect.at), { restartAt: effect.at })
         return
       case 'replace':
         this.#o.onOutdated()
@@ -281,6 +286,13 @@ export class Following {
       default:
         effect satisfies never
     }
+  }
+
+  async #restartAt(offset: Offset): Promise<Offset> {
+    const { log } = this.#o
+    const endOffset = await log.truncateFullyAndStartAt(offset)
+    if (this.#deletedTime !== null && !this.#hasEnded) log.adoptDeletedTime(this.#deletedTime)
+    return endOffset
   }
 
   #append(): void {
