@@ -134,6 +134,8 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
       protocolName: null,
       assignment: NO_ASSIGNMENT
     })
+    // A rebalance does not survive a change of the coordinator, and Java's consumer fails if SyncGroup reports a load.
+    if (shard === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) return refused(ErrorCode.REBALANCE_IN_PROGRESS)
     if (typeof shard === 'number') return refused(shard)
     if (!shard.group(request.groupId)) {
       const synced = this.ask(ConsumerGroup, request.groupId, false, (group, context) =>

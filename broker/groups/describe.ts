@@ -66,7 +66,7 @@ export function describeGroup(
       clientId: member.clientId,
       clientHost: member.clientHost,
       memberMetadata: isStable ? metadataOf(member, group.protocolName) : NO_ASSIGNMENT,
-      memberAssignment: member.assignment
+      memberAssignment: isStable ? member.assignment : NO_ASSIGNMENT
     }))
   }
 }

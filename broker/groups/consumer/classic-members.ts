@@ -77,11 +77,10 @@ export function classicSync(group: ConsumerState, context: Context, request: Syn
   const current = currentOf(group, request)
   const member = group.members.get(memberId) as Member
   const protocolType = 'consumer'
-  const protocolName = member.classicMemberMetadata?.supportedProtocols[0]?.name ?? ''
-  if (
-    (request.protocolType ?? protocolType) !== protocolType ||
-    (request.protocolName ?? protocolName) !== protocolName
-  ) {
+  // A member that joined before the group was upgraded names the protocol of the classic group, which need not be its first.
+  const supported = member.classicMemberMetadata?.supportedProtocols.map(each => each.name) ?? []
+  const protocolName = request.protocolName ?? supported[0] ?? ''
+  if ((request.protocolType ?? protocolType) !== protocolType || !supported.includes(protocolName)) {
     throw new Refusal(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
   }
   renewSession(group, context, memberId)

@@ -170,6 +170,11 @@ test('a new coordinator answers when the end of its log is committed, and return
     'requests that wait for the load are answered at once'
   )
   for (const groupId of ['g', 'h']) t.equal(await fetched(on, 1, groupId), 'COORDINATOR_LOAD_IN_PROGRESS')
+  const member = { groupId: 'g', memberId: 'a', generationId: 1, groupInstanceId: null }
+  const synced = await on
+    .coordinator(1)
+    .syncGroup({ ...member, protocolType: null, protocolName: null, assignments: [] })
+  t.equal(errorName(synced.errorCode), 'REBALANCE_IN_PROGRESS', "Java's consumer does not retry a load in SyncGroup")
   on.fetch(2)
   on.commit([1, 2])
   t.equal(await fetched(on, 1, 'g'), '0=2', 'the offset is there once the earlier record is committed')

@@ -159,6 +159,8 @@ export class ClassicConsumer {
   partitions: number[] = []
   groupInstanceId: string | null = null
   userData: Buffer | null = null
+  /** A protocol that this member prefers to the one that it joins with. */
+  preferred: string | null = null
   readonly #scene: Scene
 
   constructor(scene: Scene) {
@@ -177,7 +179,7 @@ export class ClassicConsumer {
       ...this.#identity(),
       ...timeouts,
       protocolType: 'consumer',
-      protocols: [{ name: protocol, metadata }],
+      protocols: [this.preferred ?? [], protocol].flat().map(name => ({ name, metadata })),
       reason: null
     }
     const joined = await scene.done(scene.coordinator.joinGroup(request, CLIENT))

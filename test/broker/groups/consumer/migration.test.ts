@@ -108,3 +108,28 @@ test('a consumer group is not converted to classic if it is too large for a clas
   await old.beat()
   t.strictSame([scene.listed, old.partitions], ['consumer Stable', [0, 1, 2, 3]])
 })
+
+test("SyncGroup after a conversion may name any of the member's protocols", async t => {
+  const { scene, old } = await mixed('bidirectional', { preferred: 'range' })
+  await old.join()
+  const sync = async (protocolName: string) => {
+    const member = { groupId: 'g', memberId: old.memberId, generationId: old.generationId, groupInstanceId: null }
+    const request = { ...member, protocolType: 'consumer', protocolName, assignments: [] }
+    const response = await scene.done(scene.coordinator.syncGroup(request))
+    return [response.errorCode, response.protocolName]
+  }
+  t.strictSame(await sync('sticky'), [E.NONE, 'sticky'])
+  t.strictSame(await sync('other'), [E.INCONSISTENT_GROUP_PROTOCOL, null])
+})
+
+test('DescribeGroups shows no assignment while a classic group rebalances', async t => {
+  const scene = await Scene.open({})
+  await new ClassicConsumer(scene).join()
+  const shown = () => {
+    const [group] = scene.coordinator.describeGroups(['g'], 6)
+    return [group!.groupState, group!.members.some(each => each.memberAssignment.length > 0)]
+  }
+  t.strictSame(shown(), ['Stable', true])
+  void new ClassicConsumer(scene).join()
+  t.strictSame(shown(), ['PreparingRebalance', false])
+})
