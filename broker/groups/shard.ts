@@ -316,8 +316,9 @@ export class GroupShard extends Shard<GroupChange> {
     return describeGroup(this.#state, this.#live.get(groupId), groupId, apiVersion)
   }
 
-  /** Null if there is no such group, or if it does not read topics with committed offsets. */
+  /** Null if there is no such group, if it is idle, or if it does not read topics with committed offsets. */
   examine(groupId: string): Examination | null {
+    if (this.isIdle(groupId)) return null
     const group = this.assigned.all.get(groupId) ?? this.#live.get(groupId)
     const exists = group !== undefined || this.#state.hasOffsets(groupId)
     return exists && readsTopics(group) ? new Examination(groupId, group, this.watch, this.idleTopicsOf(groupId)) : null

@@ -6,8 +6,12 @@ import type { Verdict } from '../../groups/troubles/facts.ts'
 
 export type Excuses = Required<Pick<Verdict, 'isExcused' | 'ignoredTopics'>>
 
+const NO_EXCUSES: Excuses = { isExcused: false, ignoredTopics: [] }
+
 export function excusesOf(groupId: string, { config, metadata }: Pick<GroupParts, 'config' | 'metadata'>): Excuses {
-  const settings = groupConfigOf(config, metadata.image.configs(ResourceType.GROUP, groupId))
+  const own = metadata.image.configs(ResourceType.GROUP, groupId)
+  if (own.size === 0) return NO_EXCUSES
+  const settings = groupConfigOf(config, own)
   return {
     isExcused: !settings.get('moldau.alerts.enable'),
     ignoredTopics: settings.get('moldau.alerts.ignored.topics')

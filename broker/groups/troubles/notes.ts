@@ -1,4 +1,4 @@
-// A table of notes about groups with a fixed capacity. When it is full, the group that was noted first is forgotten.
+// A table of notes about groups with a fixed capacity. When it is full, the groups that were noted first are forgotten.
 
 const NONE: ReadonlyMap<string, never> = new Map<string, never>()
 /** Clients choose the ids of groups and members, so a long id counts as several notes. */
@@ -6,10 +6,13 @@ const weightOf = (id: string): number => 1 + (id.length >> 7)
 
 export class Notes<T> {
   readonly #groups = new Map<string, Map<string, T>>()
+  /** Freed ahead, because a Map steps over its deleted entries each time that it looks for its first one. */
+  readonly #spareRoom: number
   #room: number
 
   constructor(capacity: number) {
     this.#room = capacity
+    this.#spareRoom = Math.floor(capacity / 100)
   }
 
   of(groupId: string): ReadonlyMap<string, T> {
@@ -20,7 +23,7 @@ export class Notes<T> {
   set(groupId: string, key: string, note: T): void {
     const notes = this.#groups.get(groupId) ?? new Map<string, T>()
     const weight = notes.has(key) ? 0 : weightOf(key) + (notes.size === 0 ? weightOf(groupId) : 0)
-    if (weight > this.#room) this.#makeRoom(weight, groupId)
+    if (weight > this.#room) this.#makeRoom(weight + this.#spareRoom, groupId)
     if (weight > this.#room) return
     this.#room -= weight
     this.#groups.set(groupId, notes.set(key, note))

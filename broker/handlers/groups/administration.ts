@@ -6,12 +6,14 @@ import { deleteGroups } from '../../../protocol/messages/delete-groups.ts'
 import { describeGroups } from '../../../protocol/messages/describe-groups.ts'
 import { listGroups } from '../../../protocol/messages/list-groups.ts'
 import { verdictsOf } from '../../features/group-checks/verdicts.ts'
-import { type DescribedGroup, undescribed } from '../../groups/describe.ts'
+import { type DescribedGroup, type ListedGroup, undescribed } from '../../groups/describe.ts'
 import { historyResponse } from '../../groups/state/history.ts'
 import type { Verdict } from '../../groups/troubles/facts.ts'
 import { ResponseEntries } from '../../limits/response-entries.ts'
+import { inSlices } from '../../runtime/slices.ts'
 import { divide, on } from '../base/check.ts'
 import { handler } from '../base/handler.ts'
+import type { Services } from '../base/services.ts'
 import { entriesIn, NO_TROUBLES, withVisibleTopics } from './troubles.ts'
 
 /** DescribeGroups, versions 0-6. */
@@ -69,8 +71,20 @@ export const onListGroups = handler({
     if (check.has('all')) return response
     return { ...response, groups: response.groups?.filter(({ groupId = '' }) => check.has('group', groupId)) }
   },
-  handle: (request, _context, { groups }) => groups.listGroups(request)
+  handle: (request, _context, services) => {
+    const response = services.groups.listGroups(request)
+    return request.marksIdle ? withIdleMarks(response, services) : response
+  }
 })
+
+async function withIdleMarks(
+  response: { readonly errorCode: number; readonly groups: readonly ListedGroup[] },
+  { groups, clock }: Pick<Services, 'groups' | 'clock'>
+) {
+  const marked: (ListedGroup & { isIdle: boolean })[] = []
+  await inSlices(clock, response.groups, each => marked.push({ ...each, isIdle: groups.isIdle(each.groupId) }))
+  return { errorCode: response.errorCode, groups: marked }
+}
 
 /** DeleteGroups, versions 0-3: deletes empty groups with their offsets (KIP-229). Version 3 adds an error message
  *  for failures of plug-ins. This broker has no plug-ins, so the message is always null. */

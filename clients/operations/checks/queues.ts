@@ -2,6 +2,7 @@
 
 import { CONSUMER_OFFSETS, SHARE_GROUP_STATE } from '../../../protocol/constants.ts'
 import { ignoreFailure } from '../../../protocol/failure.ts'
+import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import { foundDeadLetterTopics } from '../dead-letter-search.ts'
 import { deadLetterTopicOf, expiredCount, offsetCount, pendingSpans } from '../dead-letters.ts'
 import { isExcused } from '../group-troubles/verdicts.ts'
@@ -10,7 +11,7 @@ import { plural } from '../quantities.ts'
 import { configuredQueue } from '../queue-settings.ts'
 import type { QueueStatus } from '../queue-status.ts'
 import { unlessDenied } from '../requests/denied.ts'
-import { groupNames } from '../requests/groups.ts'
+import { groupNames, QUEUES_AT_ONCE } from '../requests/groups.ts'
 import type { Remote } from '../requests/remote.ts'
 import { shareOffsets } from '../requests/share-offsets.ts'
 import { type TopicInfo, topicsOf } from '../requests/topics.ts'
@@ -25,7 +26,7 @@ export async function checkQueues(remote: Remote): Promise<readonly Finding[]> {
   const queues = has(SHARE_GROUP_STATE) ? await groupNames(remote, 'share') : []
   const groups = queues.filter(group => !isProgressGroup({ group, type: 'share' }))
   const findings = (has(CONSUMER_OFFSETS) && (await ofConsumers(remote, queues, topics).catch(ignoreFailure))) || []
-  for (const group of groups.toSorted()) {
+  const ofQueues = await severalAtOnce(QUEUES_AT_ONCE, groups.toSorted(), async group => {
     const queue = await configuredQueue(remote, group, await unlessDenied(shareOffsets(remote, group), []))
     const warnings = [
       ...queueFindings(group, queue, Date.now(), 'lasting'),
@@ -35,9 +36,9 @@ export async function checkQueues(remote: Remote): Promise<readonly Finding[]> {
       ...unwritten(group, queue),
       ...(warnings.length > 0 && (await isExcused(remote, group)) ? [] : warnings)
     ]
-    findings.push(...aboutGroup(group, ofGroup))
-  }
-  return findings
+    return aboutGroup(group, ofGroup)
+  })
+  return [...findings, ...ofQueues.flat()]
 }
 
 async function ofConsumers(

@@ -7,6 +7,7 @@ import { listGroups } from '../../../protocol/messages/list-groups.ts'
 import { offsetFetch } from '../../../protocol/messages/offset-fetch.ts'
 import type { ResponseOf } from '../../../protocol/schema.ts'
 import type { BrokerId, Offset, TopicPartition } from '../../../protocol/types.ts'
+import { severalAtOnce } from '../../../storage/files/limiter.ts'
 import { flattenNamed } from '../../cluster/by-topic.ts'
 import { Coordinator } from '../../cluster/coordinator.ts'
 import { isTransient, throwIfError } from '../../cluster/errors.ts'
@@ -46,6 +47,10 @@ export interface ListedGroup {
 /** OffsetFetch takes several groups since version 8, and topic ids instead of names since version 10. */
 const OFFSETS_BY_NAME = { from: 8, upTo: 9 }
 const NOT_OF_THIS_TYPE: readonly number[] = [ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION]
+/** Keeps a request and its response within the broker's limits of time and size. */
+export const GROUPS_AT_ONCE = 200
+/** For requests that name one share group each. */
+export const QUEUES_AT_ONCE = 32
 const NONE = { groups: [] }
 
 export async function committedOffsets(remote: Requests, groupId: string): Promise<readonly CommittedOffset[]> {
@@ -96,11 +101,46 @@ export async function knownGroup(
 
 /** Returns the groups of all brokers, ordered by name. */
 export async function listedGroups(remote: Requests): Promise<readonly ListedGroup[]> {
-  return await remote.persist(async () => {
-    const lists = (await groupsByBroker(remote)).filter(each => each.groups.length > 0)
-    const found = await Promise.all(lists.map(({ broker, groups }) => detailsOf(remote, broker, groups)))
-    return found.flat().sort((a, b) => (a.group < b.group ? -1 : 1))
+  return await remote.persist(async () => (await detailedGroups(remote, await groupsByBroker(remote))).sort(byName))
+}
+
+export const byName = (a: Pick<ListedGroup, 'group'>, b: Pick<ListedGroup, 'group'>): number =>
+  a.group < b.group ? -1 : 1
+
+/** One attempt. */
+export function detailedGroups(remote: Requests, lists: readonly BrokerGroups[]): Promise<ListedGroup[]> {
+  return askInSlices(lists, (broker, groups) => detailsOf(remote, broker, groups))
+}
+
+/** What the list alone says about a group without members. */
+export function withoutDetails(listed: Listed): ListedGroup {
+  return {
+    group: listed.groupId,
+    state: listed.groupState,
+    type: typeOf(listed),
+    members: 0,
+    assigned: [],
+    committed: []
+  }
+}
+
+/** Asks all brokers at once, and each about one slice of its groups after the other. */
+export async function askInSlices<T>(
+  lists: readonly BrokerGroups[],
+  ask: (broker: BrokerId, groups: readonly Listed[]) => Promise<readonly T[]>,
+  size = GROUPS_AT_ONCE
+): Promise<T[]> {
+  const answers: T[] = []
+  const asking = lists.map(async ({ broker, groups }) => {
+    for (let at = 0; at < groups.length; at += size) answers.push(...(await ask(broker, groups.slice(at, at + size))))
   })
+  await Promise.all(asking)
+  return answers
+}
+
+export interface BrokerGroups {
+  readonly broker: BrokerId
+  readonly groups: readonly Listed[]
 }
 
 type Listed = ResponseOf<typeof listGroups>['groups'][number]
@@ -112,14 +152,12 @@ export async function groupNames(remote: Requests, type?: GroupType): Promise<re
   return groups.filter(each => type === undefined || typeOf(each) === type).map(each => each.groupId)
 }
 
-export async function groupsByBroker(
-  remote: Requests
-): Promise<readonly { readonly broker: BrokerId; readonly groups: readonly Listed[] }[]> {
+export async function groupsByBroker(remote: Requests, { marksIdle = false } = {}): Promise<readonly BrokerGroups[]> {
   return await remote.persist(async () => {
     const { brokers } = await remote.metadata([])
     return await Promise.all(
       brokers.map(async ({ nodeId: broker }) => {
-        const { errorCode, groups } = await remote.to(broker, listGroups, {})
+        const { errorCode, groups } = await remote.to(broker, listGroups, { marksIdle })
         throwIfError(errorCode, `the groups of broker ${broker}`)
         return { broker, groups }
       })
@@ -145,9 +183,9 @@ async function detailsOf(
   const known = described.flat().filter(each => each.errorCode === ErrorCode.NONE)
   const members = new Map(known.map(({ info }) => [info.group, info.members]))
   const committed = new Map<string, readonly Position[]>(fetched.groups.map(each => [each.groupId, offsetsIn(each)]))
-  for (const group of idsOf('share')) {
+  await severalAtOnce(QUEUES_AT_ONCE, idsOf('share'), async group => {
     committed.set(group, await unlessDenied(positionsOf(remote, { group, type: 'share' }), []))
-  }
+  })
   return groups.map(each => ({
     group: each.groupId,
     state: each.groupState,

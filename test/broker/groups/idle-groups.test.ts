@@ -37,7 +37,7 @@ test('a stopped group keeps its offsets, and is not examined after seven days un
   t.strictSame(state(), [false, 4])
   await scene.clock.advance(20 * DAY_MS)
   await scene.restart('crash')
-  t.strictSame([state(), await scene.offsets()], [[true, 0], [1]])
+  t.strictSame([state(), await scene.offsets()], [[true, undefined], [1]])
   await scene.joined('b')
   t.strictSame(state(), [false, 4])
 })

@@ -11,7 +11,7 @@ const REPORTED_MAX = 5
 
 export function groupFindings(lags: Pick<Lags, 'groups' | 'trendOf'>): readonly Finding[] {
   const late = lags.groups
-    .filter(each => !each.troubles?.length && !each.isExcused && !each.isPaused)
+    .filter(each => !each.troubles?.length && !each.isExcused && !each.isPaused && !each.isIdle)
     .filter(each => !isProgressGroup(each) && (each.behindMs ?? 0) > TOLERATED_MS && (each.lag ?? 0) > 0)
     .sort((a, b) => (b.behindMs ?? 0) - (a.behindMs ?? 0))
   const behind = late

@@ -1,6 +1,8 @@
 // How far the groups are behind, and whether they catch up. The positions of all groups are read only while a page is
 // open.
+
 import type { Offset, TimestampMs, TopicPartition } from '../../../../protocol/types.ts'
+import { severalAtOnce } from '../../../../storage/files/limiter.ts'
 import { ledBounds, timesAt } from '../../../operations/group-positions.ts'
 import { type ExaminedGroup, examinedGroups } from '../../../operations/group-troubles/verdicts.ts'
 import { isProgressGroup } from '../../../operations/internal.ts'
@@ -8,7 +10,7 @@ import { type ConfiguredQueue, configuredQueue } from '../../../operations/queue
 import { isOnSchedule } from '../../../operations/queue-status.ts'
 import type { Bounds } from '../../../operations/ranges.ts'
 import { unlessDenied } from '../../../operations/requests/denied.ts'
-import { lagOf } from '../../../operations/requests/groups.ts'
+import { lagOf, QUEUES_AT_ONCE } from '../../../operations/requests/groups.ts'
 import type { Remote } from '../../../operations/requests/remote.ts'
 import { allPartitions, keyOf, topicsOf } from '../../../operations/requests/topics.ts'
 import type { Group } from '../../contract/groups.ts'
@@ -30,6 +32,8 @@ interface Behind extends TopicPartition {
 }
 
 const POINTS_MAX = 720
+/** For all groups together. With many groups, each has a shorter history, down to the two points of a trend. */
+const ALL_POINTS_MAX = 500_000
 /** The maximum number of partitions whose time lag is measured in one pass, because each measurement fetches a batch.
  *  The partitions with the most unread records come first. */
 const TIMES_MAX = 200
@@ -104,11 +108,13 @@ export class Lags {
       const isPaused = this.#queues.get(group.group)?.isPaused
       return { ...group, lag, behindMs, withoutLeader, topics, ...(isPaused && { isPaused }) }
     })
+    const measured = this.#groups.filter(each => each.lag !== null).length
+    const pointsMax = Math.max(2, Math.min(POINTS_MAX, Math.floor(ALL_POINTS_MAX / measured)))
     for (const { group, lag, behindMs } of this.#groups) {
       if (lag === null) continue
       const points = this.#points.get(group) ?? []
       points.push({ atMs: nowMs, lag, behindMs })
-      if (points.length > POINTS_MAX) points.shift()
+      points.splice(0, points.length - pointsMax)
       this.#points.set(group, points)
     }
     const names = new Set(listed.map(each => each.group))
@@ -183,13 +189,12 @@ function isSteady(points: readonly LagPoint[]): boolean {
 
 /** The state of each queue, limited to the partitions in which it has a lag. */
 async function queuesAmong(remote: Remote, groups: readonly ExaminedGroup[], behind: readonly Behind[]) {
-  const reads = groups
-    .filter(each => each.type === 'share' && !isProgressGroup(each))
-    .map(async ({ group }) => {
-      const own = behind.filter(each => each.group === group)
-      return [group, await unlessDenied(configuredQueue(remote, group, own), undefined)] as const
-    })
-  return new Map(await Promise.all(reads))
+  const queues = groups.filter(each => each.type === 'share' && !isProgressGroup(each))
+  const byGroup = Map.groupBy(behind, each => each.group)
+  const read = await severalAtOnce(QUEUES_AT_ONCE, queues, async ({ group }) => {
+    return [group, await unlessDenied(configuredQueue(remote, group, byGroup.get(group) ?? []), undefined)] as const
+  })
+  return new Map(read)
 }
 
 async function leaderlessPartitions(remote: Remote): Promise<ReadonlySet<string>> {

@@ -170,7 +170,7 @@ function largestOf({ topics, sizes, mayDescribeCluster }: ClusterAccess): Overvi
 
 function behindOf({ lags }: ClusterAccess): Overview['behind'] {
   return lags.groups
-    .filter(each => !isProgressGroup(each))
+    .filter(each => !isProgressGroup(each) && !each.isIdle)
     .filter(each => !each.isExcused && (each.lag ?? 0) > 0 && (each.behindMs ?? LISTED_MS) >= LISTED_MS)
     .map(({ group, lag, behindMs }) => ({ group, lag: lag ?? 0, behindMs }))
     .sort((a, b) => (b.behindMs ?? 0) - (a.behindMs ?? 0) || b.lag - a.lag)

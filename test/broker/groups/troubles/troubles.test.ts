@@ -279,3 +279,13 @@ test('a full table of notes forgets the oldest group, and then takes no more', a
   for (const key of 'abcde') notes.set('new', key, 0)
   t.strictSame([notes.of('old').size, notes.of('new').size], [0, 3])
 })
+
+test('a full table of notes makes room for several groups at once', async t => {
+  const notes = new Notes<number>(1000)
+  const ids = Array.from({ length: 501 }, (_, index) => `group-${index}`)
+  for (const id of ids) notes.set(id, '', 0)
+  t.strictSame(
+    ids.filter(id => notes.of(id).size === 0),
+    ids.slice(0, 6)
+  )
+})
