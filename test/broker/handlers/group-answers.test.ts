@@ -39,8 +39,8 @@ const APIS = new Map<string, Api>(
 )
 const MEMBER_ID = /[\w.]*-[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}/g
 
-/** Response fields that are not compared. Only moldau has the fields `history`, `verdict` and `metadataVersion`. */
-const LEFT_OUT = ['throttleTimeMs', 'history', 'verdict', 'metadataVersion']
+/** Response fields that are not compared. Only moldau has the fields `history`, `verdict`, `isIdle` and `metadataVersion`. */
+const LEFT_OUT = ['throttleTimeMs', 'history', 'verdict', 'isIdle', 'metadataVersion']
 
 type Json = null | boolean | number | string | Json[] | { [key: string]: Json }
 
@@ -54,6 +54,12 @@ interface Line {
   readonly parked?: number
   readonly until?: { readonly groupId: string; readonly groupState: string }
   readonly answer?: number
+}
+
+/** Apache Kafka 4.4.0, which was recorded, has a bug that shows the previous assignments during a rebalance. */
+function withoutOldAssignments(_key: string, value: { groupState?: string; members?: object[] } | null): unknown {
+  if (!value?.members || !value.groupState?.endsWith('Rebalance')) return value
+  return { ...value, members: value.members.map(each => ({ ...each, memberAssignment: 'b:' })) }
 }
 
 /** Maps generated ids to the names that stand for them in the file. */
@@ -175,7 +181,7 @@ test("the broker's responses to group requests equal the recorded responses of A
   const lines = readFileSync('test/golden/group-answers.jsonl', 'utf8').trim().split('\n')
   let about = ''
   for (const [i, text] of lines.entries()) {
-    const line: Line = JSON.parse(text)
+    const line: Line = JSON.parse(text, withoutOldAssignments)
     about = line.about ?? about
     if (line.about !== undefined) continue
     const response = await conversation.hold(line)
