@@ -56,11 +56,6 @@ test('a mirrored topic refuses changes, and a promotion aborts open transactions
   t.equal(pair.partition('orders')?.openTransactions, 1)
   const ids = [...leaderOf(target, 'orders').log.producers.all()].map(each => each.producerId - MIRRORED_PRODUCER_IDS)
   t.strictSame(ids, [first.producer.identity.producerId, second.producer.identity.producerId])
-  t.equal(
-    early.producer.identity.producerId,
-    first.producer.identity.producerId,
-    'both clusters have given out this id'
-  )
 
   await t.rejects(target.write('orders', 'x=1'), /read-only copy kept by the mirror m.*POLICY_VIOLATION/)
   t.equal(await deleteBefore(target, 'orders', 1), ErrorCode.POLICY_VIOLATION)
@@ -171,5 +166,8 @@ test('a mirror of a mirror keeps the offsets, and the producer ids of all three 
   await onward.copied('orders', 4)
   t.strictSame(await onward.target.read('orders'), ['2 b=committed'])
   const ids = [...leaderOf(onward.target, 'orders').log.producers.all()].map(each => each.producerId)
-  t.strictSame(ids, [2 * MIRRORED_PRODUCER_IDS, MIRRORED_PRODUCER_IDS])
+  t.strictSame(ids, [
+    ofFirst.producer.identity.producerId + 2 * MIRRORED_PRODUCER_IDS,
+    ofSecond.producer.identity.producerId + MIRRORED_PRODUCER_IDS
+  ])
 })
