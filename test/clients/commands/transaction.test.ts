@@ -27,13 +27,14 @@ test('moldau transaction lists and aborts open and hanging transactions, and mol
   await run(broker, ['produce', 'orders'], 'plain\n')
   shows(t, await committedOffsets(remote, 'g'), [{ offset: 0 }], 'a group shows its last committed offset meanwhile')
 
+  const id = String(faulty.identity.producerId)
   t.match(
     await said('transaction', 'list'),
-    /\nfaulty +1 +Hanging .* orders-0 at offset 1\nslow +0 +Ongoing .* 10m .*orders-0 at offset 0\n$/
+    /\nfaulty +\d+ +Hanging .* orders-0 at offset 1\nslow +\d+ +Ongoing .* 10m .*orders-0 at offset 0\n$/
   )
   t.match(
     await said('doctor'),
-    /^1 .*problem a transaction of faulty \(producer 1\) is hanging.*transaction abort --producer 1/s
+    new RegExp(`^1 .*problem a transaction of faulty \\(producer ${id}\\) is hanging.*abort --producer ${id}`, 's')
   )
   const ongoing = (await openTransactions(remote)).filter(({ state }) => state === 'Ongoing')
   const sinceMs = ongoing[0]?.sinceMs ?? 0
@@ -44,7 +45,7 @@ test('moldau transaction lists and aborts open and hanging transactions, and mol
 
   t.match(await said('transaction', 'abort'), /^2 .*name either a transactional id or --producer/)
   t.match(await said('transaction', 'abort', 'other'), /^1 .*'other' has no open transaction/)
-  t.match(await said('transaction', 'abort', '--producer', '1'), /^0 aborted the hanging transaction of faulty/)
+  t.match(await said('transaction', 'abort', '--producer', id), /^0 aborted the hanging transaction of faulty/)
   t.match(await said('transaction', 'abort', 'slow'), /^0 aborted the transaction of slow/)
   t.equal(await slow.endTxn(true), 'PRODUCER_FENCED')
   t.equal(await said('consume', 'orders', '--from', 'start', '--exit'), '0 plain\n')
