@@ -120,6 +120,8 @@ export class Fleet {
       if (clusterId !== this.clusterId) return `node ${id} belongs to another cluster`
       if (own.leaderId !== quorum.leaderId || metadata.endOffset < quorum.logEndOffset)
         return `node ${id} lacks the metadata of node ${quorum.leaderId}`
+      // A node that has not noticed a restart of the leader may have a longer log than the leader's restored one.
+      if (!hasFetchedFrom(quorum, id)) return `node ${id} has not fetched from node ${quorum.leaderId}`
       if (metadata.image.brokers.get(id)?.fenced !== false) return `node ${id} is fenced`
     }
     const unnoticed = this.departed.find(each => !this.image!.brokers.get(each.id)!.fenced)
@@ -151,4 +153,9 @@ export class Fleet {
     }
     return null
   }
+}
+
+function hasFetchedFrom(leader: MetadataLog, id: BrokerId): boolean {
+  const { currentVoters = [], observers = [] } = leader.describe() ?? {}
+  return [...currentVoters, ...observers].some(each => each.replicaId === id && each.logEndOffset >= 0)
 }

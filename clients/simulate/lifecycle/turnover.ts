@@ -83,7 +83,9 @@ export class Turnover {
     const voters = fleet.quorum!.voters.filter(id => id !== old.id)
     const keepsMajority = others.filter(each => voters.includes(each.id)).length > voters.length / 2
     if (!keepsMajority || !others.every(each => each.hasLargeDisk)) return null
-    const goal: Goal = { kind: 'drain', nodes: [old.id] }
+    // With two of three replicas gone, a drain of only one would wait for the other, to keep two in sync.
+    const leaving = fleet.departed.includes(old) ? fleet.departed : [old]
+    const goal: Goal = { kind: 'drain', nodes: leaving.map(each => each.id) }
     return { nodeId: old.id, perform: () => this.#remove(old, goal, dice.pick(others)) }
   }
 
