@@ -31,15 +31,20 @@ export const voters: Suite = {
 
 async function checkTools(nodes: RoleNodes, tools: Tools, checks: Checks): Promise<void> {
   const ids = [1, 2, 3, 4]
-  for (const id of ids)
+  const configure = (id: number, bootstrap: readonly number[]): void =>
     nodes.configure(
       id,
       id === 4 ? 'broker' : 'controller',
-      [1],
+      bootstrap,
       SNAPSHOTS,
       'controller.quorum.auto.join.enable=false',
       `moldau.http.listener=${nodes.address(id, 'http')}`
     )
+  // Node 1 starts the cluster alone, and names the other controllers before they come.
+  configure(1, [1])
+  await nodes.start(1)
+  await nodes.end(1, 'SIGTERM')
+  for (const id of ids) configure(id, [1, 2, 3])
   await Promise.all(ids.map(id => nodes.start(id)))
   const broker = `--bootstrap-server ${nodes.address(4, 'broker')}`
   const controller = `--bootstrap-controller ${nodes.address(2, 'controller')}`
