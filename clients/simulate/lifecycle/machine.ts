@@ -16,7 +16,7 @@ const RESTART_MS = { least: 100, most: 3000 }
 export class Machine {
   readonly id: BrokerId
   readonly node: SimNode
-  readonly diskBytes: number
+  diskBytes: number
   readonly #agenda: Agenda
   readonly #dice: Dice
   /** The first node gets its controller listener just before the second one joins. */
@@ -51,6 +51,7 @@ export class Machine {
 
   /** Called after the broker has exited by itself. */
   restartSoon(): void {
+    this.#makeRoomForQuarantine()
     if (this.#restart !== null) this.#agenda.cancel(this.#restart)
     this.#restart = this.#agenda.after(1000 * this.#dice.between(RESTART_MS.least, RESTART_MS.most), () => {
       if (this.onSinceMs !== null) this.#start()
@@ -105,6 +106,14 @@ export class Machine {
     if (this.peers.length > 0)
       settings['controller.quorum.bootstrap.servers'] = this.peers.map(id => `${hostOf(id)}:${CONTROLLER_PORT}`).join()
     return settings
+  }
+
+  /** The guide says that the disk of a superseded node needs room for its old logs beside the new replicas. */
+  #makeRoomForQuarantine(): void {
+    const { disk } = this.node
+    if (this.hasLargeDisk || !disk.filesUnder('/').some(file => file.endsWith('moldau-superseded'))) return
+    this.diskBytes += 2 * disk.usedBytes
+    disk.resize(this.diskBytes)
   }
 
   #start(): void {
