@@ -68,6 +68,18 @@ export class RoleNodes {
    * `ready`. `preload` is the URL of a module that moldau loads first.
    */
   async start(nodeId: number, { kafka = '', program = CLI, preload = '', ready = /is ready/ } = {}): Promise<string> {
+    const node = this.#launch(nodeId, { kafka, program, preload })
+    await until(() => node.hasPrinted(ready), `node ${nodeId} is ready`)
+    return node.output
+  }
+
+  /** Starts a node that is expected to exit by itself, and returns its output. */
+  refusedStart(nodeId: number): Promise<string> {
+    this.#launch(nodeId, { kafka: '', program: CLI, preload: '' })
+    return this.exit(nodeId)
+  }
+
+  #launch(nodeId: number, { kafka, program, preload }: Record<'kafka' | 'program' | 'preload', string>): ServerProcess {
     const file = this.file(nodeId)
     const output = `${file}.out`
     rmSync(output, { force: true })
@@ -76,8 +88,7 @@ export class RoleNodes {
     const node = new ServerProcess(command, { env, output })
     node.child.once('exit', () => keepLog(`node ${nodeId}`, node.output))
     this.#running.set(nodeId, node)
-    await until(() => node.hasPrinted(ready), `node ${nodeId} is ready`)
-    return node.output
+    return node
   }
 
   /** Waits until the node has exited by itself, and returns its output. */
