@@ -13,7 +13,7 @@ export interface CommittedMetadata {
   readonly endOffset: Offset
   /** Of the batch that ends at `endOffset`. */
   readonly checksum: number
-  /** Empty at kraft.version 0, where the log does not name them. */
+  /** At kraft.version 0, where the log does not name them, only a single voter reports itself. */
   readonly voters: BrokerId[]
   /** Those that have registered. */
   readonly controllers: BrokerId[]

@@ -73,11 +73,13 @@ export class CommittedEnd {
   }
 
   async current(): Promise<CommittedMetadata[]> {
-    const { log } = this.#o
+    const { log, self } = this.#o
     const known = this.#known
     if (known.endOffset === 0) return []
     const set = log.voters.at(known.endOffset)
-    const voters = set.kraftVersion === 1 ? set.voters.map(each => each.nodeId) : []
+    // A single voter names itself, or another single voter would take it for its own observer.
+    const areKnown = set.kraftVersion === 1 || isOnlyVoter(set, self)
+    const voters = areKnown ? set.voters.map(each => each.nodeId) : []
     return [{ ...known, voters, checksum: await checksumBefore(log, known.endOffset) }]
   }
 

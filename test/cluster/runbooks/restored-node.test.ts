@@ -114,6 +114,19 @@ test('the restored first node finds a cluster that no longer has it as a voter',
   t.match(await nodes.exit(1), SUPERSEDED)
 })
 
+test('a restored first node does not keep its replacement from starting', async t => {
+  const { nodes, at, read, restore, write } = await firstNode(t, ALL)
+  await nodes.start(2)
+  await must('cluster', 'replace', '1', '2', ...at(2))
+  await write(2, 'new')
+  await nodes.killAll()
+  restore()
+  await nodes.start(1)
+  await nodes.start(2)
+  t.match(await nodes.exit(1), SUPERSEDED)
+  t.strictSame(await read(2), ['old', 'new'])
+})
+
 for (const kept of ['the newer data', 'the old copy']) {
   test(`of two machines, the only voter is restored, and the operator keeps ${kept}`, async t => {
     const { nodes, write, read, replicated, restore, wipe } = await firstNode(t, ALL)
