@@ -92,11 +92,11 @@ export function shortPartitionsOf(image: MetadataImage, leader: BrokerId): Short
   return found
 }
 
-/** Whether the broker has yet to catch up on replicas that it already had, as after the loss of its disk. Nobody has
- *  reserved the room for these, so its free space says nothing. */
+/** Whether the broker has yet to catch up on any replica. Its free space then says nothing, because the controller may
+ *  not know what is still to come: only a running leader reports a partition's size, and only while it is copied. */
 export function hasReplicasToFetch(image: MetadataImage, id: BrokerId): boolean {
-  const isBehind = ({ replicas, addingReplicas, isr, elr }: Partition): boolean =>
-    !isr.includes(id) && replicas.includes(id) && !addingReplicas.includes(id) && !elr.includes(id)
+  const isBehind = ({ replicas, isr, elr }: Partition): boolean =>
+    replicas.includes(id) && !isr.includes(id) && !elr.includes(id)
   return image.topicsById.values().some(({ partitions }) => partitions.some(isBehind))
 }
 

@@ -228,12 +228,12 @@ test('leaders that someone has chosen stay, and none goes to a full or degraded 
   for (const [name, [found, expected]] of Object.entries(cases)) t.strictSame(found, expected, name)
 })
 
-test('a broker has replicas to fetch while one that it had is out of sync, but not for one that is being added', async t => {
+test('a broker has replicas to fetch while one is out of sync, whether it had it or is being given it', async t => {
   const on = pair()
   const fetching = (): number[] => [1, 2, 3].filter(id => hasReplicasToFetch(on.image, id))
   join(on, 3)
   grow(on)
-  t.strictSame([partition(on).addingReplicas, fetching()], [[3], []])
-  setIsr(on, () => [1])
+  t.strictSame([partition(on).addingReplicas, fetching()], [[3], [3]])
+  setIsr(on, () => [1, 3])
   t.strictSame(fetching(), [2])
 })
