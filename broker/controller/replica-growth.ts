@@ -60,7 +60,7 @@ export function growthReporter({ config, metadata, catalog, partitions }: Report
 
 function spaceOf(directory: Catalog): DirectorySpace {
   // The free space is infinite until it has been measured, which the first look at it starts.
-  const spareBytes = directory.diskSpace.certainSpareBytes
+  const { spareBytes } = directory.diskSpace
   let storedBytes = 0
   for (const log of directory.all()) storedBytes += log.sizeInBytes
   return { spareBytes: Number.isFinite(spareBytes) ? spareBytes : 0, storedBytes }

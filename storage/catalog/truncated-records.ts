@@ -198,9 +198,11 @@ class SavedTruncation {
       await diskSpace.check()
       if (!diskSpace.takeRoom(bytes)) throw new MoldauError('ERR_NO_SPACE', 'the disk has no free space for a copy')
       const fd = openFiles.pin(segment.file)
+      diskSpace.beginWrite(bytes)
       try {
         await copyBytes(files, fd, range, filePath(this.directory, offset, 'log'))
       } finally {
+        diskSpace.endWrite(bytes)
         openFiles.unpin(segment.file)
       }
     })

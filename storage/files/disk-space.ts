@@ -3,6 +3,7 @@
 // data (rule 8 in storage/README.md). Free space is queried at most once a second and only while clients append, so an
 // idle broker makes no system calls. The next query is made earlier if appends have used a large part of the free
 // space, because a fast client can fill more than the reserve within a second.
+import assert from 'node:assert/strict'
 import type { DiskUsage, Files } from './files.ts'
 import type { ReserveFile } from './reserve-file.ts'
 import type { StorageClock } from './storage-clock.ts'
@@ -54,8 +55,9 @@ export class DiskSpace {
   /** Free space above the reserve at the last check. */
   #roomBytes = Number.POSITIVE_INFINITY
   #bytesSinceCheck = 0
-  /** Counted before the last check, and since the last one that followed a pause. Their writes may have been queued. */
-  #bytesBeforeCheck = 0
+  /** Counted, but not in a file yet, so a check cannot see them. Example: 10 MB for new logs stay queued until their
+   *  directories exist. A check in between finds those 10 MB free, and must not offer them again. */
+  #unwrittenBytes = 0
   /** True after an append was refused because of an estimate: the last query had found enough space, but the bytes
    *  appended since then seemed to exceed that space. The next check uses the higher threshold (CLEARANCE). */
   #isFeared = false
@@ -99,14 +101,20 @@ export class DiskSpace {
     return Math.max(0, Math.floor(usage.freeBytes - this.#bytesSinceCheck - usage.reserveBytes - marginOf(usage) / 2))
   }
 
-  /** A lower bound of `spareBytes`, for deciding on large copies. It is exact after two checks without writes. */
-  get certainSpareBytes(): number {
-    return Math.max(0, this.spareBytes - this.#bytesBeforeCheck)
-  }
-
   /** Counts bytes that are about to be written. */
   note(bytes: number): void {
     this.#bytesSinceCheck += bytes
+  }
+
+  /** Keeps bytes counted across checks, until `endWrite` is called for them. */
+  beginWrite(bytes: number): void {
+    this.#unwrittenBytes += bytes
+  }
+
+  /** The bytes of `beginWrite` are in their file, or will never be. */
+  endWrite(bytes: number): void {
+    this.#unwrittenBytes -= bytes
+    assert(this.#unwrittenBytes >= 0, 'only writes that have begun end')
   }
 
   /** Whether these bytes would leave the part of the reserve that is for metadata and group commits. */
@@ -157,14 +165,12 @@ export class DiskSpace {
   /** Returns false if the query failed. */
   async #check(): Promise<boolean> {
     const { files, directory, clock, reserveBytes, reserveFile, onChange } = this.#o
-    const isAfterPause = clock.monotonicMs() - this.#checkedMs >= CHECK_INTERVAL_MS
     this.#checkedMs = clock.monotonicMs()
-    const counted = this.#bytesSinceCheck
+    const writtenBytes = Math.max(0, this.#bytesSinceCheck - this.#unwrittenBytes)
     const wasFeared = this.#isFeared
     this.#isFeared = false
     const usage = await files.diskUsage(directory).catch(() => null)
-    this.#bytesSinceCheck -= counted
-    this.#bytesBeforeCheck = counted + (isAfterPause ? 0 : this.#bytesBeforeCheck)
+    this.#bytesSinceCheck -= writtenBytes
     if (usage === null) return false
     const reserve = reserveBytes() ?? Math.min(RESERVE_MAX_BYTES, Math.floor(usage.totalBytes * RESERVE_SHARE))
     this.#roomBytes = reserve === 0 ? Number.POSITIVE_INFINITY : Math.max(0, usage.freeBytes - reserve)

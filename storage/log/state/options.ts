@@ -35,6 +35,8 @@ export interface SharedStorage {
     readonly isLow: boolean
     readonly spareBytes?: number
     note?(bytes: number): void
+    beginWrite?(bytes: number): void
+    endWrite?(bytes: number): void
     hasRoom?(bytes: number): boolean
     takeRoom?(bytes: number): boolean
   }

@@ -3,7 +3,10 @@
 import assert from 'node:assert/strict'
 import { Holds, memoryPool } from '../../../protocol/memory-pool.ts'
 import type { Offset } from '../../../protocol/types.ts'
+import type { DiskSpace } from '../../files/disk-space.ts'
 import type { Segment } from '../segments/segment.ts'
+
+export type QueuedSpace = Partial<Pick<DiskSpace, 'beginWrite' | 'endWrite'>>
 
 /** Queued batches that are contiguous in one segment file, and are written with one `writev`. */
 export interface Run {
@@ -15,6 +18,8 @@ export interface Run {
   end: Offset
   /** Prevents the memory of the batches from being reused before they are written. */
   readonly holds: Holds
+  /** Counts the batches until they are written. The log may have moved to another directory by then. */
+  readonly space: QueuedSpace
   next: Run | null
 }
 
@@ -30,7 +35,7 @@ export class WriteQueue {
     return this.#first === null
   }
 
-  add(segment: Segment, position: number, batch: Buffer, end: Offset): void {
+  add(segment: Segment, position: number, batch: Buffer, end: Offset, space: QueuedSpace): void {
     let run = this.#last
     if (run?.segment === segment) {
       assert(run.position + run.sizeInBytes === position)
@@ -38,11 +43,21 @@ export class WriteQueue {
       run.sizeInBytes += batch.length
       run.end = end
     } else {
-      run = { segment, position, buffers: [batch], sizeInBytes: batch.length, end, holds: new Holds(), next: null }
+      run = {
+        segment,
+        position,
+        buffers: [batch],
+        sizeInBytes: batch.length,
+        end,
+        holds: new Holds(),
+        space,
+        next: null
+      }
       if (this.#last === null) this.#first = run
       else this.#last.next = run
       this.#last = run
     }
+    run.space.beginWrite?.(batch.length)
     memoryPool.hold(batch, run.holds)
   }
 
@@ -52,6 +67,7 @@ export class WriteQueue {
     if (run === null) return
     this.#first = run.next
     if (run.next === null) this.#last = null
+    run.space.endWrite?.(run.sizeInBytes)
     run.holds.letGo()
   }
 

@@ -16,7 +16,7 @@ import type { Journal } from '../../journal/journal.ts'
 import type { Segment } from '../segments/segment.ts'
 import { FlushWaiters } from './flush-waiters.ts'
 import { SyncRound } from './sync-round.ts'
-import { type Run, WriteQueue } from './write-queue.ts'
+import { type QueuedSpace, type Run, WriteQueue } from './write-queue.ts'
 
 /** If a write fails because no descriptor is left, it is retried after this delay. */
 const SHORTAGE_MS = 10
@@ -46,7 +46,11 @@ export interface WriterOptions {
   /** The parts of the log's state that can change: with a move to another directory, or with the topic's settings. */
   readonly log: {
     readonly directory: string
-    readonly options: { readonly journal?: Journal | undefined; readonly topicId: Uuid | null }
+    readonly options: {
+      readonly journal?: Journal | undefined
+      readonly topicId: Uuid | null
+      readonly diskSpace: QueuedSpace
+    }
     readonly config: { readonly flushMessages: number; readonly flushMs: number }
   }
   /** The name of the log in the journal. */
@@ -160,7 +164,7 @@ export class LogWriter {
    *  turn. */
   queue(segment: Segment, position: number, buffer: Buffer, end: Offset): void {
     assert(!this.#failure)
-    this.#queue.add(segment, position, buffer, end)
+    this.#queue.add(segment, position, buffer, end, this.#o.log.options.diskSpace)
     this.#queuedEnd = end
     if (this.#isTurnScheduled) return
     this.#isTurnScheduled = true

@@ -174,6 +174,30 @@ test('client appends are refused while the free space is below the disk reserve'
   await catalog.close({ brokerEpoch: 1 })
 })
 
+test('a free-space check does not forget appends that are still queued', async t => {
+  const life = new Life()
+  const catalog = await life.begin()
+  const { diskSpace } = catalog
+  const log = await catalog.getOrCreate(orders(0), topicId(1), config)
+  await append(log)
+  life.files.diskUsage = async () => ({ freeBytes: 10_000_000, totalBytes: 10_000_000 })
+  await diskSpace.check()
+  const before = diskSpace.spareBytes
+  const pause = Promise.withResolvers<void>()
+  const held = log.state.writer.hold(() => pause.promise)
+  const batch = batchOf({ valueBytes: 300_000 })
+  log.noteDiskUse(batch.length)
+  log.appendAsLeader(batch, { origin: 'coordinator', leaderEpoch: 0, nowMs: 0 })
+  await diskSpace.check()
+  t.equal(diskSpace.spareBytes, before - batch.length)
+  pause.resolve()
+  await held
+  await log.flush()
+  await diskSpace.check()
+  t.equal(diskSpace.spareBytes, before, 'only the check counts what is written')
+  await catalog.close({ brokerEpoch: 1 })
+})
+
 test('heavy writes between two free-space checks are refused before they use up the disk reserve', async t => {
   const life = new Life()
   let free = 100_000_000

@@ -71,19 +71,19 @@ test('a warning about free space is logged once, well before the disk reserve is
   shows(t, space.usage, { freeBytes: 95 * MIB, reserveBytes: 10 * MIB })
 })
 
-test('the certain spare space assumes that checks in quick succession have not seen the latest writes', async t => {
-  const { space, clock, answer } = diskOf(0)
-  const check = async (freeMiB: number): Promise<void> => {
+test('bytes stay counted across checks until they are written', async t => {
+  const { space, answer } = diskOf(0)
+  const spareAfterCheck = async (freeMiB: number): Promise<number> => {
     void space.check()
     await answer(freeMiB)
+    return space.spareBytes / MIB
   }
-  await check(125)
-  for (const mebibytes of [30, 20]) {
-    space.note(mebibytes * MIB)
-    await check(125)
-  }
-  t.strictSame([space.spareBytes, space.certainSpareBytes], [100 * MIB, 50 * MIB])
-  clock.advance(1000)
-  await check(75)
-  t.strictSame([space.spareBytes, space.certainSpareBytes], [50 * MIB, 50 * MIB])
+  t.equal(await spareAfterCheck(125), 100)
+  space.note(50 * MIB)
+  space.beginWrite(50 * MIB)
+  t.strictSame([await spareAfterCheck(125), await spareAfterCheck(125)], [50, 50])
+  space.endWrite(30 * MIB)
+  t.equal(await spareAfterCheck(95), 50)
+  space.endWrite(20 * MIB)
+  t.equal(await spareAfterCheck(75), 50)
 })
