@@ -93,10 +93,10 @@ export function shortPartitionsOf(image: MetadataImage, leader: BrokerId): Short
 }
 
 /** Whether the broker has yet to catch up on any replica. Its free space then says nothing, because the controller may
- *  not know what is still to come: only a running leader reports a partition's size, and only while it is copied. */
+ *  not know what is still to come: only a running leader reports a partition's size, and only while it is copied.
+ *  An eligible leader replica counts too, because after an outage it stays eligible until the logs are compared. */
 export function hasReplicasToFetch(image: MetadataImage, id: BrokerId): boolean {
-  const isBehind = ({ replicas, isr, elr }: Partition): boolean =>
-    replicas.includes(id) && !isr.includes(id) && !elr.includes(id)
+  const isBehind = ({ replicas, isr }: Partition): boolean => replicas.includes(id) && !isr.includes(id)
   return image.topicsById.values().some(({ partitions }) => partitions.some(isBehind))
 }
 

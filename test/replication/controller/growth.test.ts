@@ -236,4 +236,6 @@ test('a broker has replicas to fetch while one is out of sync, whether it had it
   t.strictSame([partition(on).addingReplicas, fetching()], [[3], [3]])
   setIsr(on, () => [1, 3])
   t.strictSame(fetching(), [2])
+  setIsr(on, () => [])
+  t.strictSame([partition(on).elr.includes(1), fetching()], [true, [1, 2, 3]])
 })
