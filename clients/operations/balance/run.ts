@@ -163,9 +163,11 @@ async function planOf(remote: Requests, { goal, previewed }: RebalanceOptions, l
   const planned = (previewed?.planner ?? planMoves)(layoutAt('to'), goal)
   const targets = new Map([...begun.values(), ...planned].map(each => [nameOf(each), each.to]))
   const layout = layoutAt('from')
+  // A partition without a leader is not planned again, and its earlier move may wait for ever for a broker that leaves.
+  const leaving = leavingOf(goal)
   const moves = layout.partitions.flatMap(each => {
     const to = targets.get(nameOf(each))
-    return to === undefined ? [] : moveOf(each, to)
+    return to === undefined || to.some(id => leaving.includes(id)) ? [] : moveOf(each, to)
   })
   return { layout, moves, resumed: moves.filter(each => begun.has(nameOf(each))) }
 }

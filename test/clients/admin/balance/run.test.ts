@@ -200,6 +200,12 @@ test('a dead node cannot be removed while it has the only replica of a partition
   await reassign(remote, [{ topic: 'foreign', partition: 0, to: null }])
   await t.rejects(start({ goal: { kind: 'drain', nodes: [3] } }), /without a leader cannot be moved: single:0/)
   await untilState(NO_STATE)
+  // The command does not wait for an earlier move that keeps the replica on that node.
+  await beginRun(remote, 'earlier', Number.POSITIVE_INFINITY)
+  await addPartitions(remote, ['single:0'])
+  await reassign(remote, [{ topic: 'single', partition: 0, to: [3, 2] }])
+  await untilState({ ...NO_STATE, runId: 'earlier', partitions: ['single:0'] })
+  await t.rejects(start({ goal: { kind: 'drain', nodes: [3] } }), /without a leader cannot be moved: single:0/)
   await run(cluster, ['topic', 'delete', 'single'])
   const removed = await run(cluster, ['cluster', 'drain', '3', '--remove', '--measure', '0s'])
   t.match(`${removed.out}${removed.err}`, /node 3 is no longer a voter\nnode 3 is unregistered/)
