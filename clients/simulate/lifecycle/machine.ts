@@ -80,6 +80,12 @@ export class Machine {
     if (index < COPIES_KEPT) this.copies[index] = this.node.disk.snapshot()
   }
 
+  /** After an unclean election, growth has used the room of the lost records, which an older copy has again. */
+  putBack(copy: MemoryFiles, { bringsLostRecords }: { readonly bringsLostRecords: boolean }): void {
+    this.node.disk.replaceBy(copy)
+    if (bringsLostRecords) this.#enlarge()
+  }
+
   /** The marks of the ledger's entries in the files of the disk. */
   marks(isRead: (file: string) => boolean = () => true): Set<string> {
     const { disk } = this.node
@@ -111,7 +117,12 @@ export class Machine {
   /** The guide says that the disk of a superseded node needs room for its old logs beside the new replicas. */
   #makeRoomForQuarantine(): void {
     const { disk } = this.node
-    if (this.hasLargeDisk || !disk.filesUnder('/').some(file => file.endsWith('moldau-superseded'))) return
+    if (disk.filesUnder('/').some(file => file.endsWith('moldau-superseded'))) this.#enlarge()
+  }
+
+  #enlarge(): void {
+    const { disk } = this.node
+    if (this.hasLargeDisk) return
     this.diskBytes += 2 * disk.usedBytes
     disk.resize(this.diskBytes)
   }

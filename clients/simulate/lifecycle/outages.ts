@@ -63,7 +63,7 @@ export class Outages {
     const late = how === 'wipe' ? [] : this.#lateMachines(machine, boots)
     ledger.excuse(this.#survivors(partitions, exposed, late))
     if (how === 'wipe') machine.node.wipe()
-    else machine.node.disk.replaceBy(dice.pick(machine.copies))
+    else machine.putBack(dice.pick(machine.copies), { bringsLostRecords: this.#recovery.hasElectedUncleanly })
     await this.#boot(boots)
     if (dice.isOneIn(3)) await this.#interruptStart(machine, dice)
     await this.#recovery.complete(exposed)

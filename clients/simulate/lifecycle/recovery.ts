@@ -13,6 +13,7 @@ const LOOK_MS = 100
 const READ_ATTEMPTS = 20
 
 export class Recovery {
+  hasElectedUncleanly = false
   readonly #life: Life
   quorumRecoveries = 0
 
@@ -40,8 +41,10 @@ export class Recovery {
       await this.#recoverQuorum()
     await this.expectNodes()
     const leaderless = () => fleet.partitions.filter(each => each.leader < 0 && exposed.has(each.name))
-    if (!(await this.waitFor(() => leaderless().length === 0, PATIENCE_MS)))
+    if (!(await this.waitFor(() => leaderless().length === 0, PATIENCE_MS))) {
+      this.hasElectedUncleanly = true
       await frame.finish('the leaders are elected', operator.electUnclean(leaderless(), fleet.present[0]!))
+    }
     await this.#expect(() => fleet.lack)
     fleet.damaged = null
     await this.#checkWrites()
