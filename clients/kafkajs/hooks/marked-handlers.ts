@@ -1,7 +1,7 @@
 // dd-trace adds a second listener to the promise of a handler, which ends the asynchronous stack trace before the marker
 // of awaiters.ts. So the marker is repeated between the tracer and the application's handler.
 import type { Consumer } from 'kafkajs'
-import { markerByHeartbeat } from './awaiters.ts'
+import { markerByHeartbeat } from '../../cluster/awaiters.ts'
 
 export function markHandlers(consumer: Consumer): void {
   const { run } = consumer

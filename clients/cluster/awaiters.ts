@@ -2,7 +2,7 @@
 // wait for itself. V8's asynchronous stack trace lists the functions that await a call. Unlike AsyncLocalStorage, it
 // costs nothing until it is read, and it does not report a handler that only starts the call.
 
-import { afterIo } from '../../cluster/waiting.ts'
+import { afterIo } from './waiting.ts'
 
 /** Awaits `work` under a unique name. */
 export type Marker = (work: () => Promise<void>) => Promise<void>
