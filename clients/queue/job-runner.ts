@@ -35,7 +35,7 @@ export class JobRunner {
     const key =
       lock.rules.isOrdered && job.key !== null ? `${job.topic}:${job.partition}:${job.key.toString('latin1')}` : null
     if (key !== null && this.#runningByKey.has(key)) await this.#awaitEarlierHandler(key, delivery)
-    if (lock.isOpen) {
+    if (lock.isValid) {
       if (key !== null) this.#runningByKey.set(key, job)
       const returned = this.#call(delivery, handler).then(() => {
         if (key === null || this.#runningByKey.get(key) !== job) return

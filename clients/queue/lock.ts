@@ -128,6 +128,11 @@ export class Lock {
     return this.#outcome === null && this.#abortReason === null
   }
 
+  /** Whether the job may start. An expired lock is open until its session next looks at the time. */
+  get isValid(): boolean {
+    return this.isOpen && this.#context.nowMs() < this.expiresMs
+  }
+
   get signal(): AbortSignal {
     this.#controller ??= new AbortController()
     if (this.#abortReason !== null) this.#controller.abort(this.#abortReason)
@@ -146,10 +151,12 @@ export class Lock {
     return `topic ${this.source.topic}, partition ${this.source.partition}, offset ${this.range.firstOffset}`
   }
 
-  /** Called when the leader has granted or renewed the lock. */
-  extend(nowMs: number, durationMs: number): void {
-    this.expiresMs = nowMs + durationMs
-    if (this.acknowledgement === 'renew') this.dueMs = nowMs + durationMs * RENEW_AFTER
+  /** Called when the leader has granted or renewed the lock. The duration counts from when the request was sent, because
+   *  a response can be read much later than it arrived: a process asks at 0 s, is frozen until 40 s, and then reads of a
+   *  lock of 30 s that another worker has had since 30 s. */
+  extend(sentMs: number, durationMs: number): void {
+    this.expiresMs = sentMs + durationMs
+    if (this.acknowledgement === 'renew') this.dueMs = sentMs + durationMs * RENEW_AFTER
   }
 
   /** Sets the outcome. Does nothing if the lock already has an outcome or is lost. */

@@ -75,6 +75,7 @@ interface Unconfirmed {
   readonly locks: readonly Lock[]
   readonly isRenewal: boolean
   readonly isAwaited: boolean
+  readonly sentMs: number
   /** A result that nobody waits for comes with a later response. At this time, a request is sent if there is none. */
   readonly askMs: number
 }
@@ -82,7 +83,7 @@ interface Unconfirmed {
 /** What applies to all records of a response. */
 interface Grant {
   readonly rules: Rules
-  readonly receivedMs: number
+  readonly sentMs: number
   readonly lockMs: number
 }
 
@@ -331,7 +332,7 @@ export class Session implements LeaderState {
     const askMs = nowMs + RETRY_MS
     this.locks.sent(due, nowMs + this.#lockMs)
     for (const { source, locks } of due.partitions)
-      this.#unconfirmed.push({ epoch, source, locks, isRenewal, isAwaited, askMs })
+      this.#unconfirmed.push({ epoch, source, locks, isRenewal, isAwaited, sentMs: nowMs, askMs })
     // A leader may delay its response while the share coordinator is unavailable. A timeout closes the session and
     // releases all its locks, so it gains nothing before those locks expire. A renewal does not need the coordinator.
     return { epoch, timeoutMs: Math.max(timeoutMs, isRenewal ? 0 : this.#lockMs) }
@@ -389,7 +390,7 @@ export class Session implements LeaderState {
     if (this.#lacksOrder)
       throw new MoldauError('ERR_CONFIG', `it does not order group ${groupId} by key, so its jobs are not run`)
     this.emptyFetches++
-    const grant = { rules, receivedMs, lockMs: response.acquisitionLockTimeoutMs }
+    const grant = { rules, sentMs: startMs, lockMs: response.acquisitionLockTimeoutMs }
     for (const [key, each] of fetched) {
       const source = sources.get(key)
       if (source !== undefined) this.#receive(source, each, inFlight.isWithdrawn ? null : grant)
@@ -436,7 +437,7 @@ export class Session implements LeaderState {
     }
     if (fetched.deletedRecords > 0) this.#o.onWarning(deletionWarning(source, fetched.deletedRecords))
     if (grant === null) return
-    const { rules, receivedMs, lockMs } = grant
+    const { rules, sentMs, lockMs } = grant
     const context = {
       rules,
       backoff: this.#o.backoff,
@@ -447,7 +448,7 @@ export class Session implements LeaderState {
       this.emptyFetches = 0
       this.#lockMs = lockMs
       const lock = new Lock(source, { firstOffset: part.firstOffset, lastOffset: part.lastOffset }, context)
-      lock.extend(receivedMs, lockMs)
+      lock.extend(sentMs, lockMs)
       this.locks.add(lock)
       if (part.kind === 'record') {
         const isIsolated = rules.derived ? part.deliveryCount >= ISOLATED_FROM_DELIVERY : fetched.isIsolated
@@ -493,7 +494,7 @@ export class Session implements LeaderState {
         const error = partitionError(source, result)
         if (isDenied(error)) this.#o.onFailure(error)
       } else if (isRenewal) {
-        for (const lock of locks) lock.extend(nowMs, lockMs)
+        for (const lock of locks) lock.extend(sent.sentMs, lockMs)
       } else {
         this.locks.confirm(locks)
       }

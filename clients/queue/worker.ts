@@ -124,7 +124,7 @@ export class Worker {
           this.#turnMs = performance.now()
         }
         this.#fetched.shift()
-        if (next.lock.isOpen) yield next
+        if (next.lock.isValid) yield next
       }
     } finally {
       this.#isLoopLeft = !this.#isStopping

@@ -8,6 +8,7 @@ import { alterSettings, ofGroup, ofTopic, settingsOf } from '../../../clients/op
 import { setShareOffsets, shareOffsets } from '../../../clients/operations/requests/share-offsets.ts'
 import { END, listedOffsets } from '../../../clients/operations/requests/topics.ts'
 import { recordOf } from '../../../clients/queue/adding/new-job.ts'
+import { Lock } from '../../../clients/queue/lock.ts'
 import { Worker } from '../../../clients/queue/worker.ts'
 import { startBroker } from '../../harness/brokers.ts'
 import { shows } from '../../harness/shows.ts'
@@ -116,6 +117,31 @@ test('a failing job has a backoff by default, and its last attempts do not keep 
     await stage.write(['b'])
     t.equal(titleOf(await next()), 'b#1')
     await jobs.return()
+  })
+})
+
+test('a worker that was frozen starts no job whose lock has expired since it asked', async t => {
+  const broker = await startBroker({ settings: QUEUE_SETTINGS })
+  t.teardown(() => broker.stop())
+  await Stage.use(broker.bootstrap, 'orders', async stage => {
+    await stage.fill(['first'])
+    await stage.set('share.record.lock.duration.ms', '1000')
+    const clock = new MovingClock()
+    const worker = new Worker(['orders'], stage.options(), clock)
+    t.teardown(() => worker.stop())
+    const started: string[] = []
+    void worker.run(job => started.push(titleOf(job)))
+    await stage.finished()
+    const { prototype } = Lock
+    const { jobFor } = prototype
+    const frozen = t.capture(prototype, 'jobFor', function (this: Lock, record, deliveryCount) {
+      if (deliveryCount === 1) clock.advance(1000)
+      return jobFor.call(this, record, deliveryCount)
+    })
+    await stage.write(['late'])
+    await until(async () => started.length === 2, 'the job')
+    t.strictSame([started, frozen.calls.length], [['first#1', 'late#2'], 2])
+    await worker.stop()
   })
 })
 
