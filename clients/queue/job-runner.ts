@@ -1,6 +1,7 @@
 // Runs the application's handler for a job, and settles the job when the handler returns, throws or times out.
 import type { Clock } from '../../broker/runtime/clock.ts'
 import { MoldauError } from '../../protocol/failure.ts'
+import { createMarker, type Marker } from '../cluster/awaiters.ts'
 import type { Job } from './job.ts'
 import { type Delivery, errorText } from './lock.ts'
 import type { WorkerOptions } from './options.ts'
@@ -19,6 +20,9 @@ interface WorkerParts {
 }
 
 export class JobRunner {
+  /** The jobs whose handlers have not returned. */
+  readonly markers = new Map<Delivery, Marker>()
+  readonly #unusedMarkers: Marker[] = []
   readonly #o: WorkerOptions
   readonly #worker: WorkerParts
   /** In an ordered queue, the latest job of each key whose handler has not returned. */
@@ -59,8 +63,11 @@ export class JobRunner {
 
   async #call(delivery: Delivery, handler: (job: Job) => unknown): Promise<void> {
     const { job, lock } = delivery
+    const marker = this.#unusedMarkers.pop() ?? createMarker('queue')
+    this.markers.set(delivery, marker)
     try {
-      await runTraced(handler, job, this.#o.group)
+      // Inside the span, because a tracer's listener ends the stack trace.
+      await runTraced(() => marker(() => handler(job)), job, this.#o.group)
       lock.settle('accept')
     } catch (cause) {
       lock.retry(cause)
@@ -68,6 +75,8 @@ export class JobRunner {
       // A lost lock or a timeout has its own warning, and is usually why the handler has failed.
       if (!job.signal.aborted) this.#worker.warn(new Error(message, { cause }))
     }
+    this.markers.delete(delivery)
+    this.#unusedMarkers.push(marker)
   }
 
   /** Resolves when `work` has ended or the job has timed out. */

@@ -43,8 +43,8 @@ export interface QueueOptions {
   readonly jobTimeoutMs?: number | undefined
   /** Stops the queue: the worker requests no further records, finishes its jobs and leaves the group. */
   readonly signal?: AbortSignal | undefined
-  /** How long shutdown waits for unsettled jobs before it releases them. The default is `jobTimeoutMs`, and at
-   *  least 10 seconds. After `break` or an exception in the loop, it is 10 seconds. */
+  /** How long shutdown waits for unsettled jobs before it releases them. By default there is no limit.
+   *  After `break` or an exception in the loop, it is 10 seconds. */
   readonly stopTimeoutMs?: number | undefined
   /** Kafka client properties: security.protocol, ssl.*, sasl.*, client.id, request.timeout.ms. */
   readonly properties?: Readonly<Record<string, string | number | boolean>> | undefined

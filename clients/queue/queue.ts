@@ -1,6 +1,7 @@
 // queue(): the records of topics as jobs, for a loop or for a handler. The worker is loaded at the first use, so that
 // an application that only adds jobs does not pay for it.
 
+import { type Mark, markerOfCaller } from '../cluster/awaiters.ts'
 import { JobWriter } from './adding/job-writer.ts'
 import { recordOf, recordsOf } from './adding/new-job.ts'
 import { brokerNowMs } from './broker-clocks.ts'
@@ -31,9 +32,12 @@ export function queue(topics: string | readonly string[], options: QueueOptions 
     isUsed = true
     return loaded
   }
+  async function* jobsOf(loop: Mark): AsyncGenerator<Job, void, undefined> {
+    yield* (await use()).jobs(loop)
+  }
   return {
-    async *[Symbol.asyncIterator](): AsyncGenerator<Job, void, undefined> {
-      yield* (await use()).jobs()
+    [Symbol.asyncIterator]() {
+      return jobsOf(markerOfCaller())
     },
     async run(handler) {
       if (typeof handler !== 'function') throw usageError('run() needs a function that handles one job')
@@ -46,7 +50,7 @@ export function queue(topics: string | readonly string[], options: QueueOptions 
       return await writer.add(recordsOf(jobs, names, now))
     },
     async close() {
-      if (options.group !== undefined) await (await load()).stop()
+      if (options.group !== undefined) await (await load()).close()
       await writer.close()
     }
   }

@@ -3,6 +3,7 @@
 
 import { type Clock, keepingAlive, systemClock, systemRandom } from '../../broker/runtime/clock.ts'
 import { isFailure, MoldauError } from '../../protocol/failure.ts'
+import { findAwaiters, type Mark } from '../cluster/awaiters.ts'
 import { ClusterIdentity } from '../cluster/identity.ts'
 import { pause } from '../cluster/pause.ts'
 import { isDenied } from '../operations/requests/denied.ts'
@@ -22,6 +23,8 @@ import { rulesReader } from './rules.ts'
 import { Sessions } from './sessions.ts'
 import { warn } from './warn.ts'
 
+/** How long a stop waits for the brokers, and for the jobs of a loop that the application has left. A longer wait for
+ *  running jobs gets a warning. */
 const STOP_TIMEOUT_MS = 10_000
 /** How long a stopping worker waits for the responses to its last acknowledgements. The same timeout applies to leaving
  *  the group. */
@@ -47,8 +50,12 @@ export class Worker {
   #membership: Membership | null = null
   /** Fetched jobs that the application has not received yet. */
   readonly #fetched: Delivery[] = []
-  /** The number of jobs that the application has received and not finished. */
-  #inWork = 0
+  /** The jobs that the application has received and not finished. */
+  readonly #inWork = new Set<Delivery>()
+  /** The jobs whose own code awaits `close()`. */
+  readonly #closing = new Set<Delivery>()
+  /** Set while the body of a loop has a job. */
+  #loopBody: { readonly loop: Mark; readonly delivery: Delivery } | null = null
   /** The number of jobs that may have crashed earlier workers. The worker does not fetch while there are any, because
    *  a crash would also use up deliveries of the other records. */
   #isolated = 0
@@ -59,6 +66,8 @@ export class Worker {
   #hasReportedPostponing = false
   #wantsJob = false
   #isStopping = false
+  /** True once the application has left its loop, whether or not that has begun the stop. */
+  #hasLoopEnded = false
   /** True if the stop began because the application left its loop, perhaps by an exception. */
   #isLoopLeft = false
   #failure: Error | null = null
@@ -78,12 +87,14 @@ export class Worker {
     })
   }
 
-  async *jobs(): AsyncGenerator<Job, void, undefined> {
+  async *jobs(loop?: Mark): AsyncGenerator<Job, void, undefined> {
     const isSequential = this.#o.concurrency === undefined
     for await (const delivery of this.#deliveries(isSequential)) {
       const { job, lock } = delivery
-      this.#countUntil(this.#runner.withTimeout(delivery, lock.closed()))
+      this.#countUntil(delivery, this.#runner.withTimeout(delivery, lock.closed()))
+      this.#loopBody = loop === undefined ? null : { loop, delivery }
       yield job
+      this.#loopBody = null
       // Throws if a sequential loop has not settled its job. Waiting for the job would block forever, and releasing it
       // automatically would use up the deliveries of every record.
       if (isSequential && lock.isOpen) {
@@ -94,7 +105,8 @@ export class Worker {
   }
 
   async run(handler: (job: Job) => unknown): Promise<void> {
-    for await (const delivery of this.#deliveries(false)) this.#countUntil(this.#runner.run(delivery, handler))
+    for await (const delivery of this.#deliveries(false))
+      this.#countUntil(delivery, this.#runner.run(delivery, handler))
   }
 
   stop(): Promise<void> {
@@ -103,10 +115,27 @@ export class Worker {
     return this.#lifetime
   }
 
-  #countUntil(finished: Promise<unknown>): void {
-    this.#inWork++
+  /** Like `stop`, but a job whose code awaits this call is not waited for. It gets its outcome when that code has
+   *  continued, and the stop ends after that. */
+  async close(): Promise<void> {
+    const stopped = this.stop()
+    const isAwaiting = this.#inWork.size === 0 ? () => false : await findAwaiters()
+    const callers = [...this.#inWork].filter(each => {
+      const marker = each === this.#loopBody?.delivery ? this.#loopBody.loop : this.#runner.markers.get(each)
+      return marker !== undefined && isAwaiting(marker)
+    })
+    if (callers.length === 0) return await stopped
+    for (const each of callers) this.#closing.add(each)
+    this.#changed()
+    // The application may exit next, so the outcomes of the other jobs have to be stored.
+    await this.#until(() => this.#inWork.isSubsetOf(this.#closing) || this.#closed.signal.aborted)
+    await this.#until(() => this.#sessions!.isSettled, LAST_REQUESTS_MS)
+  }
+
+  #countUntil(delivery: Delivery, finished: Promise<unknown>): void {
+    this.#inWork.add(delivery)
     void finished.then(() => {
-      this.#inWork--
+      this.#inWork.delete(delivery)
       this.#changed()
     })
   }
@@ -127,6 +156,7 @@ export class Worker {
         if (next.lock.isValid) yield next
       }
     } finally {
+      this.#hasLoopEnded = true
       this.#isLoopLeft = !this.#isStopping
       // The loop may have called close() before it threw, so its job counts as failed during a stop too.
       if (isSequential) this.#sessions?.releaseOpen(true)
@@ -200,7 +230,7 @@ export class Worker {
 
   #places(): number {
     if (this.#isHurried) return 0
-    return (this.#o.concurrency ?? 1) - this.#inWork - this.#fetched.length
+    return (this.#o.concurrency ?? 1) - this.#inWork.size - this.#fetched.length
   }
 
   async #live(): Promise<void> {
@@ -259,16 +289,7 @@ export class Worker {
   }
 
   async #finish(sessions: Sessions): Promise<void> {
-    // Nobody settles a job whose code has thrown, and the exception reaches the application only after this wait.
-    const usualMs = Math.max(STOP_TIMEOUT_MS, this.#isLoopLeft ? 0 : (this.#o.jobTimeoutMs ?? 0))
-    const { stopTimeoutMs = usualMs } = this.#o
-    const isDone = (): boolean => sessions.hasNoWork && this.#inWork === 0
-    await this.#until(isDone, Math.min(stopTimeoutMs, STOP_TIMEOUT_MS))
-    if (!isDone() && stopTimeoutMs > STOP_TIMEOUT_MS) {
-      const message = `the worker is stopping, and waits up to ${stopTimeoutMs} ms for its unsettled jobs (stopTimeoutMs)`
-      this.#warn(new MoldauError('ERR_TIMEOUT', message))
-      await this.#until(isDone, stopTimeoutMs - STOP_TIMEOUT_MS)
-    }
+    await this.#awaitJobs(sessions)
     sessions.releaseOpen(this.#isLoopLeft)
     sessions.releasePostponed()
     await this.#until(() => sessions.isIdle, LAST_REQUESTS_MS)
@@ -279,6 +300,20 @@ export class Worker {
     })
     await this.#until(() => hasLeft, LAST_REQUESTS_MS)
     sessions.disconnect()
+  }
+
+  async #awaitJobs(sessions: Sessions): Promise<void> {
+    const { stopTimeoutMs } = this.#o
+    const isDone = (): boolean => sessions.hasNoWork && this.#inWork.size === 0
+    // Nobody settles a job whose code has thrown, and the exception reaches the application only after this wait.
+    const isWorking = (): boolean =>
+      this.#inWork.size + this.#fetched.length > 0 && !(this.#hasLoopEnded && stopTimeoutMs === undefined)
+    const restMs = (stopTimeoutMs ?? Number.POSITIVE_INFINITY) - STOP_TIMEOUT_MS
+    await this.#until(isDone, STOP_TIMEOUT_MS + Math.min(0, restMs))
+    if (!isWorking() || restMs <= 0) return
+    const titles = [...this.#inWork].map(each => each.lock.title).slice(0, 3)
+    this.#warn(new MoldauError('ERR_TIMEOUT', `the worker is stopping, and waits for its jobs: ${titles.join('; ')}`))
+    await this.#until(() => !isWorking(), Number.isFinite(restMs) ? restMs : undefined)
   }
 
   #requestFailed(error: Error): void {

@@ -59,15 +59,15 @@ test('add() follows added partitions', t =>
     )
   }))
 
-test('a shutdown waits as long as a job may take, and says so', t =>
+test('a shutdown waits for a job without a limit, and says so', t =>
   withJobs(t, 1, async stage => {
     const clock = new MovingClock()
-    const worker = new Worker(['orders'], stage.options({ jobTimeoutMs: HOUR_MS }), clock)
+    const worker = new Worker(['orders'], stage.options(), clock)
     const { value: job } = await worker.jobs().next()
     const stopped = worker.stop()
     await until(() => {
       clock.advance(1000)
-      return stage.warnings.some(each => /waits up to 3600000 ms/.test(each.message))
+      return stage.warnings.some(each => /waits for its jobs: topic orders, partition 0, offset 0/.test(each.message))
     })
     await t.resolves(job!.accept())
     await stopped

@@ -1,6 +1,7 @@
 // What queue() must do on moldau and on Apache Kafka. queue.test.ts runs these scenarios on moldau, and the
 // interoperability suite on Apache Kafka.
 import assert from 'node:assert/strict'
+import { once } from 'node:events'
 import kafkajs from 'kafkajs'
 import { shareOffsets } from '../../../clients/operations/requests/share-offsets.ts'
 import { outputOf } from '../../harness/processes.ts'
@@ -164,12 +165,57 @@ export const SCENARIOS: Readonly<Record<string, (stage: Stage) => Promise<void>>
     assert.deepEqual(await stage.take(1), ['a#2'])
   },
 
+  async 'handlers may await close(), which waits for the other jobs, and their own jobs are accepted'(stage) {
+    await stage.fill(['closes', 'closes too', 'works'])
+    const jobs = stage.queue({ concurrency: 3 })
+    const started = Promise.withResolvers<void>()
+    const events: string[] = []
+    await jobs.run(async job => {
+      if (events.push('start') === 3) started.resolve()
+      await started.promise
+      await (job.text === 'works' ? stage.finished(3) : jobs.close())
+      events.push(job.text === 'works' ? 'worked' : 'closed')
+    })
+    assert.deepEqual(events.slice(3), ['worked', 'closed', 'closed'])
+    await stage.finished()
+  },
+
+  async 'the body of a loop may await close() before it settles its job'(stage) {
+    await stage.fill(['a'])
+    const jobs = stage.queue()
+    for await (const job of jobs) {
+      await jobs.close()
+      await job.accept()
+    }
+    await stage.finished()
+  },
+
+  async 'close() from outside waits for the job of a loop'(stage) {
+    await stage.fill(['a'])
+    const jobs = stage.queue()
+    const started = Promise.withResolvers<void>()
+    const events: string[] = []
+    const work = async (): Promise<void> => {
+      for await (const job of jobs) {
+        started.resolve()
+        await stage.finished(1)
+        await job.accept()
+        events.push('accepted')
+      }
+    }
+    const working = work()
+    await started.promise
+    await jobs.close()
+    assert.deepEqual(events, ['accepted'])
+    await working
+  },
+
   async 'a stop releases a job that is not settled in time, and aborts its signal'(stage) {
     await stage.fill(['a'])
     const jobs = stage.queue({ stopTimeoutMs: 0 })
     for await (const job of jobs) {
-      await jobs.close()
-      assert.ok(job.signal.aborted)
+      void jobs.close()
+      await once(job.signal, 'abort')
       await assert.rejects(job.accept(), { code: 'ERR_LOCK_LOST', message: /the queue has stopped/ })
     }
     assert.deepEqual(await stage.take(1), ['a#2'])

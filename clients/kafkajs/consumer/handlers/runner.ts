@@ -142,7 +142,12 @@ export class Runner implements TaskOwner {
 
   async #execute(task: Task): Promise<void> {
     const { partition, generation } = task
-    const running = { task, marker: this.#markers.pop() ?? createMarker(), ended: new Latch(), released: new Latch() }
+    const running = {
+      task,
+      marker: this.#markers.pop() ?? createMarker('consumer'),
+      ended: new Latch(),
+      released: new Latch()
+    }
     markerByHeartbeat.set(task.heartbeat, running.marker)
     this.running.set(partition.key, running)
     partition.buffer.isInUse = true

@@ -23,6 +23,8 @@ export class Worker {
   readonly #jobs: Jobs
   #count = 0
   #addedMs = 0
+  #runningCount = 0
+  #ranMs = 0
   #isConnected = false
   readonly #openCalls = new Set<{ readonly startedMs: number }>()
   #working: Promise<void> = Promise.resolve()
@@ -107,6 +109,16 @@ export class Worker {
   }
 
   async #run(job: Queues.Job): Promise<void> {
+    this.#runningCount++
+    try {
+      await this.#work(job)
+    } finally {
+      this.#runningCount--
+      this.#ranMs = this.#instance.site.nowMs
+    }
+  }
+
+  async #work(job: Queues.Job): Promise<void> {
     const instance = this.#instance
     const { machine, site } = instance
     const value = nameOf(job.value)
@@ -126,13 +138,14 @@ export class Worker {
 
   async shutDown(): Promise<void> {
     const { machine } = this.#instance
-    const { stopTimeoutMs, jobTimeoutMs } = this.#part.options ?? {}
-    const waitMs = numberOr(stopTimeoutMs, Math.max(STOP_MS, numberOr(jobTimeoutMs, 0)))
+    const waitMs = numberOr(this.#part.options?.stopTimeoutMs, STOP_MS)
+    // Without the option, the time counts from the end of the last job.
+    const isPatient = this.#part.options?.stopTimeoutMs === undefined
+    const jobsMs = (): number => (this.#runningCount > 0 ? this.#instance.site.nowMs : this.#ranMs)
+    const progressMs = (): number => Math.max(this.#addedMs, isPatient ? jobsMs() : 0)
     const limitMs = (startedMs: number) =>
       machine.isCalmSince(startedMs) ? waitMs + REQUEST_MS : waitMs + 3 * WRITE_MS
-    await machine
-      .call('queue.close', { limitMs, progressMs: () => this.#addedMs }, () => this.queue.close())
-      .catch(ignore)
+    await machine.call('queue.close', { limitMs, progressMs }, () => this.queue.close()).catch(ignore)
     await this.#working
   }
 }
