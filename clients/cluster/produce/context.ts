@@ -64,11 +64,3 @@ export function bytesOf(records: readonly ProducerRecord[]): number {
   for (const each of records) bytes += each.bytes
   return bytes
 }
-
-/** The index of the first partition from `from` on that has a leader, for a record that may go to any partition. */
-export function ledPartitionFrom({ partitions }: TopicMetadata, from: number): number {
-  let index = from % partitions.length
-  for (let left = partitions.length; left > 0 && partitions[index]!.leaderId < 0; left--)
-    index = (index + 1) % partitions.length
-  return index
-}

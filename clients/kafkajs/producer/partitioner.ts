@@ -2,32 +2,25 @@
 // and copies the list of partitions for each message.
 
 import type { ICustomPartitioner } from 'kafkajs'
-import { partitionOfKey } from '../../../protocol/records/partitioner.ts'
-import { ledPartitionFrom } from '../../cluster/produce/context.ts'
+import { Partitioner } from '../../cluster/produce/partitioner.ts'
 import type { TopicMetadata } from '../../cluster/topics.ts'
-import { partitionMetadataOf } from '../cluster.ts'
+import { type Cluster, partitionMetadataOf } from '../cluster.ts'
 import { kafkajs } from '../hooks/stock.ts'
 import type { CheckedMessage } from './messages.ts'
 
-type Partitioner = (topic: TopicMetadata, message: CheckedMessage) => number
+type Choice = (topic: TopicMetadata, message: CheckedMessage) => number
 
-export function partitionerOf(create: ICustomPartitioner | undefined): Partitioner {
-  if (!create || create === kafkajs.Partitioners.DefaultPartitioner) return defaultPartitioner()
+export function partitionerOf(create: ICustomPartitioner | undefined, cluster: Cluster): Choice {
+  if (!create || create === kafkajs.Partitioners.DefaultPartitioner) return defaultPartitioner(cluster)
   const custom = create()
   return (topic, { original: message }) =>
     checked(custom({ topic: topic.name!, partitionMetadata: partitionMetadataOf(topic), message }))
 }
 
-function defaultPartitioner(): Partitioner {
-  const lastIndexes = new Map<string | null, number>()
-  return (topic, { partition, key }) => {
-    const { length } = topic.partitions
-    if (partition != null) return checked(partition)
-    if (key != null) return partitionOfKey(key, length)
-    const index = ledPartitionFrom(topic, (lastIndexes.get(topic.name) ?? Math.floor(Math.random() * length)) + 1)
-    lastIndexes.set(topic.name, index)
-    return topic.partitions[index]!.partitionIndex
-  }
+function defaultPartitioner(cluster: Cluster): Choice {
+  const partitioner = new Partitioner(cluster)
+  return ({ name, partitions }, { partition, key }) =>
+    partition == null ? partitioner.partitionOf(name!, partitions.length, key ?? null) : checked(partition)
 }
 
 /** kafkajs takes a number as text too. It drops the record without an error if the value is no partition. */

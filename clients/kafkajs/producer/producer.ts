@@ -27,7 +27,7 @@ export function createProducer(
 ): Producer {
   const { cluster, transactionalId, transactionTimeout } = options
   checkPositive(options, 'deliveryTimeout', 'maxBufferedBytes')
-  const partitioner = partitionerOf(options.createPartitioner)
+  const partitioner = partitionerOf(options.createPartitioner, cluster)
   const retryPolicy = new RetryPolicy(options.retry, options.logger.namespace('Producer'), options.deliveryTimeout)
   const limits = {
     timeoutMs:

@@ -6,13 +6,13 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import { CODECS, type Codec } from '../../../protocol/records/batch.ts'
 import type { RecordContent, RecordDraft } from '../../../protocol/records/builder.ts'
 import { compress } from '../../../protocol/records/compression.ts'
-import { partitionOfKey } from '../../../protocol/records/partitioner.ts'
 import type { TopicPartition } from '../../../protocol/types.ts'
 import { hasMeaning } from '../../cluster/errors.ts'
-import { estimatedBytes, ledPartitionFrom, type ProducerRecord } from '../../cluster/produce/context.ts'
+import { estimatedBytes, type ProducerRecord } from '../../cluster/produce/context.ts'
 import { Idempotence } from '../../cluster/produce/idempotence.ts'
 import { type PartitionResponse, Send } from '../../cluster/produce/open-sends.ts'
 import { SHARED_BYTES } from '../../cluster/produce/partition-queue.ts'
+import { Partitioner } from '../../cluster/produce/partitioner.ts'
 import { Producer } from '../../cluster/produce/producer.ts'
 import type { ProducerIdAndEpoch } from '../../cluster/produce/producer-id.ts'
 import { causeOf } from '../../cluster/produce/recovery.ts'
@@ -109,9 +109,9 @@ export class RecordSender {
   #collected: Run[] = []
   /** The latest of them by partition number. A run of another topic replaces it. */
   #latest: Run[] = []
-  /** Determines the partition of records without a key. */
-  #turn = 0
-  #turnBytes = 0
+  readonly #partitioner: Partitioner
+  /** By topic: the collected bytes without a key in the partition whose turn it is. */
+  readonly #turnBytes = new Map<string, number>()
 
   private constructor(remote: Remote, producerIds: Idempotence, options: SenderOptions) {
     const { cluster, apiTimeoutMs } = remote
@@ -119,6 +119,7 @@ export class RecordSender {
     const timeoutMs = apiTimeoutMs + requestTimeoutMs
     this.#remote = remote
     this.#o = options
+    this.#partitioner = new Partitioner(cluster)
     this.producerIds = producerIds
     this.producer = new Producer(
       {
@@ -164,7 +165,8 @@ export class RecordSender {
     const { topic, key, value, headers = NO_HEADERS, fallbackHeaders } = given
     const bytes = estimatedBytes(given)
     const partition =
-      given.partition ?? (key === null ? this.#inTurn(topic, partitions, bytes) : partitionOfKey(key, partitions))
+      given.partition ??
+      this.#partitioner.partitionOf(topic, partitions, key, key === null && this.#joinsTurn(topic, bytes))
     const timestamp = given.timestamp ?? undefined
     const record = { key, value, headers, timestamp, bytes, partition, origin, fallbackHeaders }
     const run = this.#latest[partition]
@@ -185,7 +187,7 @@ export class RecordSender {
     this.#collected = []
     this.#latest = []
     for (const run of runs) this.#start(run)
-    this.#endTurn()
+    this.#turnBytes.clear()
   }
 
   #start(run: Run): void {
@@ -202,18 +204,12 @@ export class RecordSender {
     if (this.producer.sends.isEmpty) void this.producer.idle()
   }
 
-  #endTurn(): void {
-    if (this.#turnBytes > 0) this.#turn++
-    this.#turnBytes = 0
-  }
-
-  /** Records without a key go to one partition until they fill a batch. */
-  #inTurn(topic: string, partitions: number, bytes: number): number {
-    if (this.#turnBytes >= SHARED_BYTES) this.#endTurn()
-    this.#turnBytes += bytes
-    const known = this.#remote.cluster.topics.get(topic)
-    if (!known?.partitions.length) return this.#turn % partitions
-    return known.partitions[ledPartitionFrom(known, this.#turn)]!.partitionIndex
+  /** Records without a key go to one partition until they fill a batch. Returns false for the first of a turn. */
+  #joinsTurn(topic: string, bytes: number): boolean {
+    const earlier = this.#turnBytes.get(topic) ?? SHARED_BYTES
+    const joins = earlier < SHARED_BYTES
+    this.#turnBytes.set(topic, joins ? earlier + bytes : bytes)
+    return joins
   }
 
   #countFailure(failures: Failures, error: Error, topic: string): Error | undefined {

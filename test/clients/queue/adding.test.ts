@@ -12,10 +12,10 @@ import { MoldauError } from '../../../protocol/failure.ts'
 import { createTopics } from '../../../protocol/messages/create-topics.ts'
 import { produce } from '../../../protocol/messages/produce.ts'
 import { partitionOfKey } from '../../../protocol/records/partitioner.ts'
-import { startCluster } from '../../harness/brokers.ts'
+import { startBroker, startCluster } from '../../harness/brokers.ts'
 import { eventually, until } from '../../harness/waiting.ts'
 import { brokerWith } from '../commands/command-process.ts'
-import { numbers, QUEUE_SETTINGS } from './stage.ts'
+import { numbers, QUEUE_SETTINGS, Stage } from './stage.ts'
 
 const keyFor = (partition: number): string =>
   numbers(20).find(key => partitionOfKey(Buffer.from(key), 2) === partition)!
@@ -177,5 +177,17 @@ test('on one broker', async t => {
     broker.faults.fail('Metadata', 'TOPIC_AUTHORIZATION_FAILED', { times: Number.POSITIVE_INFINITY })
     t.teardown(() => broker.faults.clear())
     await t.resolves(jobs.add('second'))
+  })
+})
+
+test('queues that add one job each spread them over the partitions', async t => {
+  const broker = await startBroker({ settings: QUEUE_SETTINGS })
+  t.teardown(() => broker.stop())
+  await Stage.use(broker.bootstrap, 'mails', async stage => {
+    await stage.fill([], 3)
+    const used = new Set<number>()
+    // A random choice misses one of three partitions with a probability below 1e-17.
+    for (let count = 0; count < 100 && used.size < 3; count++) used.add((await stage.queue().add('mail')).partition)
+    t.equal(used.size, 3)
   })
 })
