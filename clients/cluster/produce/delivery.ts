@@ -15,7 +15,7 @@ import { Dispatcher, type Entry, type Request } from './dispatcher.ts'
 import type { OpenSends, PartitionResponse, Send } from './open-sends.ts'
 import { PartitionQueue } from './partition-queue.ts'
 import type { ProducerIdAndEpoch, ProducerIdSource } from './producer-id.ts'
-import { type BatchFacts, causeOf, recoveryOf } from './recovery.ts'
+import { type BatchFacts, causeOf, endsProducerId, recoveryOf } from './recovery.ts'
 import { RequestLimit } from './request-limit.ts'
 
 const VERSIONS = { upTo: 8 }
@@ -274,8 +274,9 @@ export class Delivery {
     // Even NOT_LEADER_OR_FOLLOWER can follow an append that the next leader keeps.
     batch.isInDoubt ||= idAndEpoch !== undefined && cause === 'transient' && !hasMeaning(error, 'busy')
     queue.sequences.noteFailure(batch)
-    const recovery = recoveryOf(this.#factsOf(queue, batch, error), cause)
-    if (recovery === 'resend-with-new-id' || recovery === 'fail-with-id') this.#producerIds!.retire(idAndEpoch!, error)
+    const facts = this.#factsOf(queue, batch, error)
+    const recovery = recoveryOf(facts, cause)
+    if (endsProducerId(facts, cause, recovery)) this.#producerIds!.retire(idAndEpoch!, error)
     if (recovery === 'replace-id') this.#producerIds!.replace(idAndEpoch!, error)
     if (recovery === 'resend') this.#retry(queue, batch, error)
     else if (recovery === 'resend-with-new-id') this.#retry(queue, batch.withoutSequence(), error)

@@ -35,6 +35,10 @@ export class Idempotence implements ProducerIdSource {
   #refusedUntilMs = 0
   #hasWarned = false
   #hasRejected = false
+  /** The error with which a broker has responded to the latest request for an id. Undefined if that has succeeded. */
+  #lastResponse: ResponseError | undefined
+  /** True from a refusal until a broker gives an id. */
+  #isRefused = false
 
   constructor(options: IdempotenceOptions) {
     this.#o = options
@@ -75,6 +79,8 @@ export class Idempotence implements ProducerIdSource {
 
   noteRejected(): void {
     this.#hasRejected = true
+    // Some services respond with a retriable error for ever. Once a send has used up its retries, that is a refusal too.
+    if (!this.isRequired && !this.#isRefused && this.#lastResponse !== undefined) this.#noteRefusal(this.#lastResponse)
     // A user who may write to no topic gets no id either. The ACL that repairs one repairs both.
     this.#refusedUntilMs = 0
   }
@@ -90,8 +96,12 @@ export class Idempotence implements ProducerIdSource {
   async #renew(): Promise<ProducerIdAndEpoch | undefined> {
     try {
       this.#current = this.#o.released?.pop() ?? (await this.#ask())
+      this.#lastResponse = undefined
+      this.#isRefused = false
     } catch (error) {
-      const isRefusal = error instanceof UnsupportedApi || (error instanceof ResponseError && !mayPass(error))
+      this.#lastResponse = error instanceof ResponseError ? error : undefined
+      const isRefusal =
+        error instanceof UnsupportedApi || (error instanceof ResponseError && (this.#isRefused || !mayPass(error)))
       if (this.isRequired || !isRefusal) throw error
       this.#noteRefusal(error)
     }
@@ -108,6 +118,7 @@ export class Idempotence implements ProducerIdSource {
   }
 
   #noteRefusal(error: Error): void {
+    this.#isRefused = true
     this.#refusedUntilMs = performance.now() + REFUSAL_MS
     if (!this.#hasWarned) this.#o.onRefusal?.(error)
     this.#hasWarned = true

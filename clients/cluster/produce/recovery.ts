@@ -64,6 +64,13 @@ export function recoveryOf(batch: BatchFacts, cause: Cause): Recovery {
   return cause === 'records' && batch.isDivisible ? 'split' : 'fail'
 }
 
+/** Whether later batches need another producer id. A permanent error that is not about the records may be about the id,
+ *  and services differ in the codes for that. A transaction has its own rules for a new id. */
+export function endsProducerId(batch: BatchFacts, cause: Cause, recovery: Recovery): boolean {
+  if (recovery === 'resend-with-new-id' || recovery === 'fail-with-id') return true
+  return recovery === 'fail' && cause === 'permanent' && batch.hasSequence && !batch.isTransactional
+}
+
 function recoveryAfterGap(batch: BatchFacts): Recovery {
   // A (0-9) is refused, and so is B (10-19), which was sent behind it. What becomes of A decides the numbers of B.
   if (batch.isPipelined) return 'resend-as-new'

@@ -133,6 +133,25 @@ test('a producer that had no permission to write gets an id with that permission
   t.not((await producerIds())[0], '-1')
 })
 
+test('a producer whose id a broker has rejected takes another', async t => {
+  const { broker, stage, producerIds } = await prepare(t)
+  const { put } = await stage.producer()
+  await put(['0'])
+  broker.faults.fail('Produce', 'INVALID_PRODUCER_ID_MAPPING')
+  await t.rejects(put(['9']))
+  await put(['1'])
+  t.strictSame([await stage.stored(), new Set(await producerIds()).size], [numbers(2), 2])
+})
+
+test('a producer writes without an id once a send has used up its retries on asking for one', async t => {
+  const { broker, stage, producerIds, warnings } = await prepare(t)
+  broker.faults.fail('InitProducerId', 'UNKNOWN_SERVER_ERROR', { times: Number.POSITIVE_INFINITY })
+  const { put } = await stage.producer({ retry: { retries: 1, initialRetryTime: 1 } })
+  await t.rejects(put(['9']))
+  await put(['0'])
+  t.strictSame([await producerIds(), warnings(/refuses idempotence/).length], [['-1'], 1])
+})
+
 test('a temporary refusal of the producer id is retried', async t => {
   const { broker, stage, producerIds } = await prepare(t)
   broker.faults.fail('InitProducerId', 'COORDINATOR_LOAD_IN_PROGRESS', { times: 3 })
