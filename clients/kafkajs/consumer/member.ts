@@ -403,6 +403,7 @@ export class Member implements GenerationOwner {
     const { cluster } = this.settings
     generation.withdrawIfDue(false)
     generation.renewIfDue()
+    if (this.#runner.running.size > 0) generation.commitProgressIfDue()
     if (this.joined.isOpen && this.#runner.running.size === 0) this.#fetcher.reportIfIdle()
     this.#subscription.poll(this.isIdle)
     for (const topic of this.#subscription.topics.keys()) {

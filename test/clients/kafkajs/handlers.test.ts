@@ -233,6 +233,16 @@ test('the deferred commit of a backlog is made while a handler waits', async t =
   slow.open()
 })
 
+test('finished records are committed while a later one of their batch is handled', async t => {
+  const { stage, consumer, run } = await backlog(t, 5)
+  const slow = new Latch()
+  await run(value => value === '3' && slow.opened)
+  await stage.handledWith(['3'])
+  while (Number(await stage.committed()) < 3) await nextEvent(consumer, 'consumer.heartbeat')
+  t.strictSame(await stage.committed(), ['3'])
+  slow.open()
+})
+
 test('a consumer whose partitions are paused still emits fetch events', async t => {
   const { stage, consumer, run } = await backlog(t, 1, 1, { maxWaitTimeInMs: 10 })
   await run((_, { pause }) => pause())

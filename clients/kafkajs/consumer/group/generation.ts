@@ -22,6 +22,8 @@ import type { Positions } from './positions.ts'
 const START_ATTEMPTS = 9
 /** The shortest time between two automatic commits. A commit costs the broker as much as a small send and its fetch. */
 const AUTO_COMMIT_MS = 50
+/** While handlers run, finished records are committed at this interval, unless `autoCommitInterval` is set. */
+const PROGRESS_COMMIT_MS = 1000
 /** A third of the shortest `offsets.retention.minutes`. */
 const RENEWAL_MS = 20_000
 
@@ -63,7 +65,7 @@ export class Generation {
   #isClosed = false
   /** True if the coordinator has removed the member during its session, as it does to reset the group's offsets. */
   #wasRemoved = false
-  #autoCommitMs = Number.NEGATIVE_INFINITY
+  #autoCommitMs = performance.now() - AUTO_COMMIT_MS
   #deferredCommit: NodeJS.Timeout | undefined
   #renewalDueMs = 0
 
@@ -200,6 +202,13 @@ export class Generation {
     const waitMs = this.#autoCommitMs + AUTO_COMMIT_MS - performance.now()
     if (waitMs > 0) this.#deferredCommit = realTimers.setTimeout(commit, Math.ceil(waitMs))
     else commit()
+  }
+
+  /** A task of `eachMessage` has up to 1,000 records, so one with 100 ms for each would commit nothing for 100 s. */
+  commitProgressIfDue(): void {
+    const { autoCommitInterval } = this.#owner.settings
+    const intervalMs = Number.isFinite(autoCommitInterval) ? autoCommitInterval : PROGRESS_COMMIT_MS
+    if (performance.now() >= this.#autoCommitMs + intervalMs) this.autoCommit()
   }
 
   /** If this fails, the initial offsets stay, which can only repeat records. */
