@@ -310,13 +310,11 @@ const HANDLERS: [string, string, (service: Process) => EachBatchHandler][] = [
       }
   ],
   [
-    'pauses its partition before it has resolved its first record',
-    '-1',
+    'only takes resolveOffset, and pauses when it has finished',
+    '10',
     () =>
-      async ({ batch, resolveOffset, pause }) => {
-        if (batch.firstOffset() === '0') pause()
-        else resolveOffset(batch.lastOffset())
-      }
+      async ({ resolveOffset: _unused, pause }) =>
+        void pause()
   ],
   ['resolves nothing, and finishes during the stop', '10', service => () => service.pause(5000)],
   ['resolves nothing, and pauses when it has finished', '10', () => async payload => void payload.pause()],

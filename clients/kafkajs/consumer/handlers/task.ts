@@ -26,7 +26,7 @@ export interface TaskOwner {
   readonly logger: Logger
   /** False once the application has called stop(). */
   readonly isRunning: boolean
-  /** True once `eachBatch` has taken `resolveOffset` from its argument, in any batch. */
+  /** True once `eachBatch` has called `resolveOffset`, in any batch. */
   resolvesOffsets: boolean
   /** When a task last let the event loop run. */
   yieldedMs: number
@@ -220,11 +220,11 @@ export class Task {
     const lastVisible = Number(messages.at(-1)!.offset)
     const endOffset = Number(batch.lastOffset()) + 1
     const isStale = (): boolean => partition.seeks !== seeks
-    const owner = this.#owner
-    let resolveOffset = (given: string): void => {
+    const resolveOffset = (given: string): void => {
       const offset = Number(BigInt(String(given)))
       if (this.#hasEnded && isStale()) return
       this.#hasResolved = true
+      this.#owner.resolvesOffsets = true
       // Only transaction markers and aborted records follow the last message.
       partition.position = offset === lastVisible ? endOffset : Math.max(0, offset + 1)
       if (this.#hasEnded) this.#owner.update(partition)
@@ -232,14 +232,7 @@ export class Task {
     try {
       await handler({
         batch,
-        // A call would come too late: if the first record of a process fails, its handler leaves without one.
-        get resolveOffset() {
-          owner.resolvesOffsets = true
-          return resolveOffset
-        },
-        set resolveOffset(wrapped) {
-          resolveOffset = wrapped
-        },
+        resolveOffset,
         heartbeat: this.heartbeat,
         pause: this.#pause,
         commitOffsetsIfNecessary: async offsets => {
