@@ -24,6 +24,7 @@ import { storageFor } from './launch/in-process/storage.ts'
 import { removeTemporaryDirectory } from './launch/temporary-directory.ts'
 import { announceClock } from './queue/broker-clocks.ts'
 
+export type { Backoff } from './cluster/retry-delay.ts'
 // Without a name for what kafka() returns, TypeScript cannot write the declarations of a module that exports it.
 export type * from './kafkajs/types.ts'
 export type { ApiName } from './launch/in-process/api-names.ts'
@@ -36,7 +37,7 @@ export type { FaultError, FaultOptions, Faults } from './launch/in-process/reque
 export type { StartBrokerOptions } from './launch/in-process/start-options.ts'
 export type { TopicRecord } from './operations/records/topic-record.ts'
 export type { AddOptions, Job, JobPosition, NewJob, Queue, ReleaseOptions } from './queue/job.ts'
-export type { Backoff, QueueOptions } from './queue/options.ts'
+export type { QueueOptions } from './queue/options.ts'
 export { queue } from './queue/queue.ts'
 
 export interface RunningBroker extends Inspection {

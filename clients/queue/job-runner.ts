@@ -2,8 +2,9 @@
 import type { Clock } from '../../broker/runtime/clock.ts'
 import { MoldauError } from '../../protocol/failure.ts'
 import { createMarker, type Marker } from '../cluster/awaiters.ts'
+import { errorText } from '../cluster/error-text.ts'
 import type { Job } from './job.ts'
-import { type Delivery, errorText } from './lock.ts'
+import type { Delivery } from './lock.ts'
 import type { WorkerOptions } from './options.ts'
 import { runTraced } from './tracing.ts'
 

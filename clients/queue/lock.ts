@@ -1,14 +1,14 @@
 // The worker's state for one record lock at a partition leader. The state exists from the fetch until the
 // acknowledgement is confirmed or the lock is lost.
-import { inspect, types } from 'node:util'
 import { MoldauError } from '../../protocol/failure.ts'
 import { WORKER_ERROR_CHARACTERS } from '../../protocol/messages/share-acknowledge.ts'
 import type { LogRecord } from '../../protocol/records/records.ts'
 import type { Offset, TopicPartition, Uuid } from '../../protocol/types.ts'
+import { errorText } from '../cluster/error-text.ts'
+import { type Backoff, type Delay, retryDelay } from '../cluster/retry-delay.ts'
 import { topicRecord } from '../operations/records/topic-record.ts'
-import { type Delay, retryDelay } from './backoff.ts'
 import type { Job, ReleaseOptions } from './job.ts'
-import { type Backoff, checkOptions, DURATION, isObject, usageError } from './options.ts'
+import { checkOptions, DURATION, isObject, usageError } from './options.ts'
 import type { Rules } from './rules.ts'
 
 export interface SharePartition extends TopicPartition {
@@ -42,22 +42,6 @@ const RENEW_AFTER = 1 / 3
 
 /** A postponement without any pause would be a busy loop. */
 const SHORTEST_POSTPONEMENT_MS = 100
-const CAUSES_MAX = 3
-
-/** A test runner such as jest has an Error class of its own. */
-const isError = (value: unknown): value is Error => value instanceof Error || types.isNativeError(value)
-
-/** With the causes, because a message such as "fetch failed" says little. */
-export function errorText(error: unknown): string {
-  if (!isError(error)) return typeof error === 'string' ? error : inspect(error)
-  let text = `${error.message}`
-  for (let { cause } = error, count = 0; isError(cause) && count < CAUSES_MAX; cause = cause.cause, count++) {
-    // The AggregateError of a failed connection has only a code.
-    const detail = `${cause.message || ((cause as { code?: unknown }).code ?? '')}`
-    if (!text.includes(detail)) text += `: ${detail}`
-  }
-  return text
-}
 
 /** Any value can be an error. Likely misspellings count as options, so that they fail instead of losing their delay. */
 function isReleaseOptions(value: unknown): value is ReleaseOptions {

@@ -3,6 +3,7 @@ import { inspect } from 'node:util'
 import type { KafkaConfig } from 'kafkajs'
 import { DELIVERY_LIMIT_MAX } from '../../protocol/delivery-limit.ts'
 import { MoldauError } from '../../protocol/failure.ts'
+import type { Backoff } from '../cluster/retry-delay.ts'
 
 export interface QueueOptions {
   /** The share group. Each record goes to one of the workers that have the same group. Required for a worker,
@@ -53,15 +54,6 @@ export interface QueueOptions {
 }
 
 export type WorkerOptions = QueueOptions & { readonly group: string }
-
-export interface Backoff {
-  /** The delay before the second attempt. The default is 1 second; 0 retries at once. */
-  readonly firstMs?: number | undefined
-  /** Each further delay is this many times longer. The default is 6. */
-  readonly factor?: number | undefined
-  /** The longest delay. The default is 15 minutes, or `firstMs` if that is longer. */
-  readonly maxMs?: number | undefined
-}
 
 export interface Rule {
   readonly expected: string

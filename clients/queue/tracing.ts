@@ -1,7 +1,8 @@
 // Runs a handler in a span that continues the trace in the job's headers. The tracers are found through the globals that
 // they register, so the package depends on none of them, and the order of imports does not matter.
+
+import { errorText } from '../cluster/error-text.ts'
 import type { Job } from './job.ts'
-import { errorText } from './lock.ts'
 
 type Headers = Record<string, string>
 type Work = () => Promise<unknown>

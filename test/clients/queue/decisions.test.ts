@@ -1,9 +1,9 @@
 // The parts of queue() that perform no I/O.
 import * as fc from 'fast-check'
 import { test } from 'tap'
+import { retryDelay } from '../../../clients/cluster/retry-delay.ts'
 import { acquiredIn } from '../../../clients/queue/acquired.ts'
 import { recordsOf } from '../../../clients/queue/adding/new-job.ts'
-import { retryDelay } from '../../../clients/queue/backoff.ts'
 import { type LeaderState, LONG_POLL_MS, leadersWithSurplus, planFetches } from '../../../clients/queue/fetch-plan.ts'
 import { HeldLocks, RETRY_MS } from '../../../clients/queue/held-locks.ts'
 import type { NewJob } from '../../../clients/queue/job.ts'

@@ -1,5 +1,13 @@
-// How long a job waits for its next delivery after a failed attempt.
-import type { Backoff } from './options.ts'
+// How long a job or a record waits for its next attempt after its handler has failed.
+
+export interface Backoff {
+  /** The delay before the second attempt. The default is 1 second; 0 retries at once. */
+  readonly firstMs?: number | undefined
+  /** Each further delay is this many times longer. The default is 6. */
+  readonly factor?: number | undefined
+  /** The longest delay. The default is 15 minutes, or `firstMs` if that is longer. */
+  readonly maxMs?: number | undefined
+}
 
 export interface Delay {
   readonly ms: number
