@@ -372,6 +372,11 @@ export class GroupCoordinator extends Coordinator<GroupShard> {
     if (typeof shard !== 'number') shard.watch.began(groupId, starts)
   }
 
+  noteFailures(groupId: string, id: string, failures: Parameters<GroupWatch['reported']>[2]): void {
+    const shard = this.#shardOf(groupId)
+    if (typeof shard !== 'number') shard.watch.reported(groupId, id, failures)
+  }
+
   /** Begins to look for the troubles of a group. Null if there is nothing to examine on this broker. */
   examine(groupId: string): Examination | null {
     const shard = this.#shardOf(groupId, true)

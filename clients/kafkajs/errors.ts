@@ -32,6 +32,14 @@ const OLDER_CODES = new Map<number, number>([
 export const isRetriable = (error: Failure): boolean =>
   error.retriable !== false && !PROGRAMMING_ERRORS.includes(error.name)
 
+/** Whether the error goes back to one that a later attempt may not get. */
+export function hasTransientCause(error: Failure): boolean {
+  const causes = new Set([error])
+  // A connection is retried whatever the application's callback has thrown.
+  for (const each of causes) if (each.cause && each.name !== 'KafkaJSConnectionError') causes.add(each.cause as Failure)
+  return error.name === 'KafkaJSNumberOfRetriesExceeded' || [...causes].at(-1)!.retriable === true
+}
+
 /** True for an error response with this meaning. */
 export const means = (error: Failure | undefined, meaning: Meaning): boolean =>
   error?.type !== undefined && typeof error.code === 'number' && meaningOf(error.code) === meaning

@@ -15,12 +15,12 @@ import { adminOptionsOf, clientOptionsOf, consumerOptionsOf, producerOptionsOf }
 import { createProducer } from './producer/producer.ts'
 import { ReplayIterator } from './replay/replay.ts'
 import { settingsOf } from './replay/settings.ts'
+import { handlerRetryOf } from './retry-policy.ts'
 import { Siblings } from './siblings.ts'
 import type { ConsumerConfig, ProducerConfig, Replay, ReplayBatch, ReplayMessage, ReplayOptions } from './types.ts'
 
-/** The defaults of kafkajs. */
+/** The default of kafkajs. */
 const METADATA_MAX_AGE_MS = 300_000
-const CONSUMER_RETRY = { retries: 5 }
 
 export class Kafka extends kafkajs.Kafka {
   readonly #config: KafkaConfig
@@ -51,7 +51,7 @@ export class Kafka extends kafkajs.Kafka {
     const consumer = throughWrappers(this, 'consumer', args, (given = {} as ConsumerConfig) => {
       warnOfMisplaced(this.logger(), 'kafka.consumer()', given)
       const config = consumerOptionsOf(given)
-      const handlerRetry = { ...this.#config.retry, ...(config.retry ?? CONSUMER_RETRY) }
+      const handlerRetry = handlerRetryOf(this.#config.retry, config.retry)
       const options = { ...config, ...this.#partsFor(config, config.readUncommitted ? 0 : 1), handlerRetry }
       const own = hookedConsumer(createConsumer(options), options)
       ownRun = own.run

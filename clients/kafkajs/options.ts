@@ -35,6 +35,13 @@ export interface HandlerOptions {
   deadLetter?: DeadLetterOptions | undefined
 }
 
+export interface RecordFailure {
+  offset: string
+  attempts: number
+  /** What the handler has thrown in the last attempt. */
+  error: Error
+}
+
 export interface PartitionStatus {
   topic: string
   partition: number
@@ -44,6 +51,8 @@ export interface PartitionStatus {
   lag: number | null
   /** When a handler last advanced the position, in milliseconds since 1970. */
   lastProgressAt: number | null
+  /** Set while the partition waits for a record whose handler has failed. */
+  failure: RecordFailure | null
 }
 
 export interface ConsumerStatus {

@@ -19,7 +19,8 @@ export const RETRY_DEFAULTS: Backoff = {
   factor: 0.2
 }
 const TEST_RETRY: Backoff = { retries: 15, initialRetryTime: 50, multiplier: 1.5, maxRetryTime: 1000, factor: 0.02 }
-const BACKOFF_DEFAULTS = process.env.NODE_ENV === 'test' ? TEST_RETRY : RETRY_DEFAULTS
+const IS_TEST = process.env.NODE_ENV === 'test'
+const BACKOFF_DEFAULTS = IS_TEST ? TEST_RETRY : RETRY_DEFAULTS
 
 /** Unless `retries` is set, its default counts only for as long as kafkajs's default pauses take. One timeout takes longer. */
 const DEFAULT_RETRIES_MS = 9300
@@ -102,10 +103,23 @@ export class RetryPolicy {
   }
 }
 
-export function backoffOf(retry: RetryOptions = {}): Backoff {
+/** What the option `retry` says about failed handlers. */
+export interface HandlerRetry {
+  readonly backoff: Backoff
+  /** Whether the pauses between attempts follow `backoff`. */
+  readonly setsPauses: boolean
+  /** Whether the consumer crashes after the retries of `backoff`. */
+  readonly endsInCrash: boolean
+}
+
+/** The times and `retries` of the client are meant for requests, so they alone ask for nothing. */
+export function handlerRetryOf(ofClient: RetryOptions | undefined, ofConsumer: RetryOptions | undefined): HandlerRetry {
+  const given = { ...ofClient, ...(ofConsumer ?? { retries: RETRY_DEFAULTS.retries }) }
+  const { initialRetryTime, maxRetryTime, multiplier, retries } = ofConsumer ?? {}
   return {
-    ...BACKOFF_DEFAULTS,
-    ...Object.fromEntries(Object.entries(retry).filter(([, value]) => value !== undefined))
+    backoff: { ...BACKOFF_DEFAULTS, ...given },
+    setsPauses: IS_TEST || (initialRetryTime ?? maxRetryTime ?? multiplier) !== undefined,
+    endsInCrash: (retries ?? given.restartOnFailure) !== undefined
   }
 }
 

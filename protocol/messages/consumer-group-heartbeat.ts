@@ -1,6 +1,7 @@
 // ConsumerGroupHeartbeat, API key 68 (KIP-848). Version 1 adds subscription by regular expression.
 
 import { api, array, i16, i32, i64, struct, text, uuid } from '../schema.ts'
+import { handlerFailures } from './handler-failures.ts'
 
 const topicPartitions = {
   topicId: uuid,
@@ -31,7 +32,8 @@ export const consumerGroupHeartbeat = api({
       .orNull()
       .default(null),
     /** moldau's own, like `metadataVersion`: as in Heartbeat. */
-    maxWaitMs: i32.tag(1000, 0)
+    maxWaitMs: i32.tag(1000, 0),
+    handlerFailures: handlerFailures.tag(1001, 0)
   },
   response: {
     throttleTimeMs: i32,

@@ -20,7 +20,9 @@ const verdict = array({
     clients: array({ name: text, topics: array(text) }),
     times: i32,
     forMs: i64,
-    limitMs: i64
+    limitMs: i64,
+    isReported: bool.tag(0, 5),
+    error: text.tag(1, 5)
   }),
   uncommitted: array({ topic: text, partition: i32, offset: i64, records: i64 }),
   isExcused: bool.tag(0, 5),

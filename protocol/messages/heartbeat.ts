@@ -1,6 +1,7 @@
 // Heartbeat, API key 12. Version 3 adds static membership (KIP-345). Fields from tag 1000 are moldau's own. Kafka skips them.
 
 import { api, i16, i32, i64, text } from '../schema.ts'
+import { handlerFailures } from './handler-failures.ts'
 
 /** A group member renews its session with the coordinator. */
 export const heartbeat = api({
@@ -15,7 +16,8 @@ export const heartbeat = api({
     memberId: text,
     groupInstanceId: text.since(3).orNull().default(null),
     /** The coordinator may hold a successful response for this long, until the group or the metadata changes. */
-    maxWaitMs: i32.tag(1000, 4)
+    maxWaitMs: i32.tag(1000, 4),
+    handlerFailures: handlerFailures.tag(1001, 4)
   },
   response: {
     throttleTimeMs: i32.since(1),

@@ -24,7 +24,7 @@ import {
 
 export type JoinRequest = RequestOf<typeof joinGroup>
 export type SyncRequest = RequestOf<typeof syncGroup>
-export type HeartbeatRequest = Omit<RequestOf<typeof heartbeat>, 'maxWaitMs'>
+export type HeartbeatRequest = Omit<RequestOf<typeof heartbeat>, 'maxWaitMs' | 'handlerFailures'>
 export type LeaveRequest = RequestOf<typeof leaveGroup>
 export type LeavingMember = LeaveRequest['members'][number]
 

@@ -15,7 +15,7 @@ import { reconcile, updateMember, updateTarget } from './reconcile.ts'
 import { type Resolver, resolveIfDue } from './regexes.ts'
 import type { ConsumerState, Member } from './state.ts'
 
-export type ConsumerRequest = Omit<RequestOf<typeof consumerGroupHeartbeat>, 'maxWaitMs'>
+export type ConsumerRequest = Omit<RequestOf<typeof consumerGroupHeartbeat>, 'maxWaitMs' | 'handlerFailures'>
 export type ConsumerResponse = ResponseDraft<typeof consumerGroupHeartbeat>
 
 const SMALL_GROUP = 50

@@ -1,6 +1,6 @@
 // What a coordinator remembers about its groups in order to judge them. It is only in memory, and of a fixed size.
 import type { Offset, TimestampMs, Uuid } from '../../../protocol/types.ts'
-import type { Departure, NextRecord } from './facts.ts'
+import type { Departure, HandlerFailure, NextRecord } from './facts.ts'
 import { Notes } from './notes.ts'
 
 /** Bounds the memory for each kind of observation. */
@@ -53,12 +53,14 @@ export class Evidence {
   readonly beginnings = new Notes<{ readonly offset: Offset; readonly isExact: boolean }>(NOTES_MAX)
   /** Members that have missed a timeout, by member id. */
   readonly late = new Notes<Departure>(NOTES_MAX)
+  /** By the id of `MemberFacts`. A note has several texts, so there are fewer. */
+  readonly failures = new Notes<readonly HandlerFailure[]>(NOTES_MAX / 10)
   /** The time of the last examination, under the empty key. */
   readonly examined = new Notes<TimestampMs>(NOTES_MAX)
 
   forget(groupId: string): void {
-    const { attempts, resets, sightings, beginnings, late, examined } = this
-    for (const notes of [attempts, resets, sightings, beginnings, late, examined]) notes.forget(groupId)
+    const { attempts, resets, sightings, beginnings, late, failures, examined } = this
+    for (const notes of [attempts, resets, sightings, beginnings, late, failures, examined]) notes.forget(groupId)
   }
 }
 

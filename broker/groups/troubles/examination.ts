@@ -238,7 +238,19 @@ export class Examination {
     const knowsStart =
       place.storedStart !== null ||
       this.#watch.parts.evidence.beginnings.of(this.groupId).get(place.key)?.isExact === true
-    const facts = { topic, partition, ...bounds, isCommitted: committed >= 0, knowsStart, committedAtMs, owner, loss }
+    const reported = owner && this.#watch.parts.evidence.failures.of(this.groupId).get(owner.id)
+    const failure = reported?.find(each => each.topic === topic && each.partition === partition)
+    const facts = {
+      topic,
+      partition,
+      ...bounds,
+      isCommitted: committed >= 0,
+      knowsStart,
+      committedAtMs,
+      owner,
+      loss,
+      failure
+    }
     const offset = Math.max(next?.offset ?? Infinity, bounds.start)
     if (next === null || offset >= bounds.end) return { ...facts, waiting: null, departures: [] }
     // Producers choose timestamps, so one counts only within the time in which the record can have arrived.

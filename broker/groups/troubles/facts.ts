@@ -33,6 +33,17 @@ export interface Trouble {
   readonly forMs: number
   /** The timeout that a slow handler has exceeded. */
   readonly limitMs: number
+  /** For `failing-record`: a member has named the records. `times` then counts the attempts in the first partition. */
+  readonly isReported?: boolean
+  /** The handler's error in the first partition. It can quote the record, so it is only for those who may read that. */
+  readonly error?: string
+}
+
+/** What a member of `moldau/kafkajs` says in its heartbeats about a record whose handler has failed. */
+export interface HandlerFailure extends TopicPartition {
+  readonly offset: Offset
+  readonly attempts: number
+  readonly error: string
 }
 
 export interface MemberFacts {
@@ -103,6 +114,8 @@ export interface PartitionFacts extends TopicPartition, Bounds {
   /** The owners that went away while this record waited, oldest first. */
   readonly departures: readonly Departure[]
   readonly loss: Loss | null
+  /** From the owner's latest heartbeat. */
+  readonly failure?: HandlerFailure | undefined
 }
 
 export interface GroupFacts extends Membership {

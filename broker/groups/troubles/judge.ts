@@ -17,11 +17,14 @@ export const DEPARTURES_MAX = 5
 /** So many missed timeouts are reported even if the group advances between them. */
 const LATECOMERS_MIN = 3
 const CLIENTS_MAX = 8
+/** With the default backoff, a record has then failed for 7 s. */
+const REPORTED_ATTEMPTS_MIN = 3
 
 export function judge(group: GroupFacts, nowMs: TimestampMs): Verdict {
   const unassigned = unassignedIn(group, nowMs)
   const open = new Set(group.partitions.filter(each => each.waiting !== null))
-  for (const each of unassigned) open.delete(each)
+  const reported = group.partitions.filter(each => (each.failure?.attempts ?? 0) >= REPORTED_ATTEMPTS_MIN)
+  for (const each of [...unassigned, ...reported]) open.delete(each)
   const take = (applies: (partition: PartitionFacts) => boolean): PartitionFacts[] =>
     [...open].filter(each => applies(each) && open.delete(each))
   const slow = take(each => hasSlowHandler(each, group))
@@ -35,6 +38,7 @@ export function judge(group: GroupFacts, nowMs: TimestampMs): Verdict {
       ...differentSubscriptions(group, unassigned, nowMs),
       ...troubleIn('unassigned', unassigned),
       ...slowHandler(slow, group),
+      ...reportedFailure(reported),
       ...failingRecord(failing),
       ...standstill('stalled', stalled, nowMs),
       ...deletedUnread(group),
@@ -112,6 +116,19 @@ function keepsFailing({ departures }: PartitionFacts): boolean {
   if (departures.some(each => each.hasGivenUp)) return true
   const [first] = departures
   return first !== undefined && departures.length >= Math.min(first.groupSize + 1, DEPARTURES_MAX)
+}
+
+/** Unlike departures, a report names the record itself, which may lie beyond the committed offset. */
+function reportedFailure(failing: readonly PartitionFacts[]): Trouble[] {
+  const first = failing[0]?.failure
+  if (first === undefined) return []
+  const partitions = failing.map(({ topic, partition, end, failure }) => {
+    const { offset } = failure!
+    return { topic, partition, offset, records: Math.max(1, end - offset), skipped: 0 }
+  })
+  const clients = clientsOf(failing.flatMap(each => each.owner ?? []))
+  const details = { partitions, clients, times: first.attempts, isReported: true, error: first.error }
+  return [trouble('failing-record', details)]
 }
 
 function failingRecord(partitions: readonly PartitionFacts[]): Trouble[] {

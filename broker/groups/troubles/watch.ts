@@ -1,6 +1,7 @@
 // Notes the events of one shard's groups that leave no trace in their state: members that go away, members that come
 // back too late, and offsets that are reset. It has no timer, and decides nothing for a group.
 import { EARLIEST, INITIAL_COMMIT, LATEST } from '../../../protocol/constants.ts'
+import { HANDLER_ERROR_CHARACTERS, HANDLER_FAILURES_MAX } from '../../../protocol/messages/handler-failures.ts'
 import type { Offset, TimestampMs, TopicPartition } from '../../../protocol/types.ts'
 import type { CoordinatorLogger } from '../../coordination/ports.ts'
 import type { Topics } from '../assigned/context.ts'
@@ -12,7 +13,7 @@ import { type CommitRequest, isFromOutside } from '../state/offset-requests.ts'
 import type { GroupRecord } from '../state/records.ts'
 import type { GroupsState } from '../state/state.ts'
 import { type Evidence, isOvertaken, noteKey, type Reset } from './evidence.ts'
-import type { Bounds, Departure, MemberFacts } from './facts.ts'
+import type { Bounds, Departure, HandlerFailure, MemberFacts } from './facts.ts'
 import { DEPARTURES_MAX } from './judge.ts'
 import { type AnyGroup, assignedMember, changedAtMs, classicMember, readsTopics } from './members.ts'
 import { readBy } from './owners.ts'
@@ -82,6 +83,16 @@ export class GroupWatch {
   heardFrom(groupId: string, memberId: string): void {
     const departure = this.parts.evidence.late.of(groupId).get(memberId)
     if (departure && !departure.hasGivenUp) departure.backAtMs ??= this.parts.nowMs()
+  }
+
+  /** Each heartbeat replaces what its member has reported. `id` is that of `MemberFacts`. */
+  reported(groupId: string, id: string, failures: readonly HandlerFailure[]): void {
+    const { evidence, topics } = this.parts
+    const kept = failures
+      .slice(0, HANDLER_FAILURES_MAX)
+      .filter(each => each.error.length <= HANDLER_ERROR_CHARACTERS && topics.byName.get(each.topic) !== undefined)
+    if (kept.length > 0) evidence.failures.set(groupId, id, kept)
+    else evidence.failures.delete(groupId, id)
   }
 
   /** Takes the offsets at which a member is known to have begun partitions without a commit. */

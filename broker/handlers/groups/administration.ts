@@ -21,7 +21,8 @@ export const onDescribeGroups = handler({
   api: describeGroups,
   permissions: {
     group: on('GROUP', 'DESCRIBE'),
-    topic: on('TOPIC', 'DESCRIBE', 'to see it in the problems reported for a group')
+    topic: on('TOPIC', 'DESCRIBE', 'to see it in the problems reported for a group'),
+    records: on('TOPIC', 'READ', "to see a handler's error in these problems")
   },
   guard: async (request, check) => {
     const { allowed, merged } = divide(
@@ -30,7 +31,9 @@ export const onDescribeGroups = handler({
       (groupId, errorCode) => ({ groupId, errorCode })
     )
     const { groups } = await check.responseTo({ ...request, groups: allowed })
-    return { groups: merged(groups?.map(each => withVisibleTopics(each, topic => check.has('topic', topic)))) }
+    const isVisible = (topic: string): boolean => check.has('topic', topic)
+    const isReadable = (topic: string): boolean => check.has('records', topic)
+    return { groups: merged(groups?.map(each => withVisibleTopics(each, isVisible, isReadable))) }
   },
   handle: (request, context, services) => {
     const { groups, authorizer, limits } = services

@@ -55,7 +55,10 @@ export const onHeartbeat = handler({
   api: heartbeat,
   permissions: { group: on('GROUP', 'READ') },
   guard: (request, check) => check.passOrRefuse(request, 'group', request.groupId),
-  handle: (request, { kafkajs }: KafkajsContext, { groups }) => groups.heartbeat(request, kafkajs !== undefined)
+  handle: (request, { kafkajs }: KafkajsContext, { groups }) => {
+    groups.noteFailures(request.groupId, request.groupInstanceId ?? request.memberId, request.handlerFailures)
+    return groups.heartbeat(request, kafkajs !== undefined)
+  }
 })
 
 const SEVERAL_MEMBERS_SINCE = 3

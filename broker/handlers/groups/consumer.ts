@@ -40,6 +40,7 @@ export const onConsumerGroupHeartbeat = handler({
     const refusal =
       disabledRefusal('consumer', services) ?? consumerRefusal(request, services.config.get('group.consumer.assignors'))
     if (refusal) return refusal
+    services.groups.noteFailures(request.groupId, request.instanceId ?? request.memberId, request.handlerFailures)
     return services.groups.ask(ConsumerGroup, request.groupId, joins, (group, ofGroup) => {
       const regex = request.subscribedTopicRegex
       if (regex && request.memberEpoch >= 0 && !group.regexes.get(regex)) checkRegex(regex)

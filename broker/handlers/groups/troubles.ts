@@ -12,8 +12,9 @@ export function entriesIn({ troubles, uncommitted, ignoredTopics = [] }: Verdict
   return troubles.reduce((sum, each) => sum + each.partitions.length + each.clients.length, others)
 }
 
-/** Removes the topics that the caller may not describe, and the troubles that concern only such topics. */
-export function withVisibleTopics(entry: Entry, isVisible: (topic: string) => boolean): Entry {
+/** Removes the topics that the caller may not describe, and the troubles that concern only such topics. A handler's
+ *  error stays only if its topic is readable. */
+export function withVisibleTopics(entry: Entry, isVisible: (topic: string) => boolean, isReadable = isVisible): Entry {
   const visible = <T extends { readonly topic?: string | undefined }>(all: readonly T[] = []): T[] =>
     all.filter(({ topic = '' }) => isVisible(topic))
   const verdict = entry.verdict?.map(({ troubles = [], uncommitted, isExcused, ignoredTopics }) => ({
@@ -24,7 +25,9 @@ export function withVisibleTopics(entry: Entry, isVisible: (topic: string) => bo
       const partitions = visible(trouble.partitions)
       if (partitions.length === 0 && trouble.partitions?.length) return []
       const clients = trouble.clients?.map(({ name, topics }) => ({ name, topics: topics?.filter(isVisible) }))
-      return { ...trouble, partitions, clients }
+      const first = trouble.partitions?.[0]?.topic ?? ''
+      const error = trouble.error && isReadable(first) ? trouble.error : ''
+      return { ...trouble, partitions, clients, error }
     })
   }))
   return verdict ? { ...entry, verdict } : entry

@@ -4,7 +4,7 @@ import type { TopicPartition } from '../../../protocol/types.ts'
 import { keyOf } from '../../cluster/by-topic.ts'
 import { Latch, within } from '../../cluster/waiting.ts'
 import type { Failure } from '../errors.ts'
-import { isRetriable } from '../errors.ts'
+import { hasTransientCause, isRetriable } from '../errors.ts'
 import { warnOfMisplaced } from '../misplaced-options.ts'
 import type { ConsumerStatus } from '../options.ts'
 import { ENDING_MS, RETRY_DEFAULTS } from '../retry-policy.ts'
@@ -168,13 +168,8 @@ export class Lifecycle {
 
   async #mayRestart(error: Failure): Promise<boolean> {
     const { retry, groupId } = this.#settings
-    const causes = new Set([error])
-    // A connection is retried whatever the application's callback has thrown.
-    for (const each of causes)
-      if (each.cause && each.name !== 'KafkaJSConnectionError') causes.add(each.cause as Failure)
     // The error of a handler is always wrapped, and follows the rule of kafkajs.
-    const hasTransientCause = error.name === 'KafkaJSNumberOfRetriesExceeded' || [...causes].at(-1)!.retriable === true
-    if (!hasTransientCause && !isRetriable(error)) return false
+    if (!hasTransientCause(error) && !isRetriable(error)) return false
     try {
       return !retry.restartOnFailure || Boolean(await retry.restartOnFailure(error))
     } catch (thrown) {

@@ -230,7 +230,7 @@ export class Member implements GenerationOwner {
     }
     partition.seek = { offset }
     partition.seeks++
-    this.#runner.update(partition)
+    this.#runner.endBackOff(partition)
   }
 
   /** A seek waits only for the assignment that is under way. In a later one, it would undo another member's progress. */

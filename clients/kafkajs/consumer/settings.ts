@@ -9,8 +9,7 @@ import { kafkajs } from '../hooks/stock.ts'
 import { checkPositive, invalidOption } from '../option-checks.ts'
 import { runOptionsOf } from '../option-reading.ts'
 import type { ConsumerOptions, DeadLetterOptions, HandlerOptions } from '../options.ts'
-import type { Backoff } from '../retry-policy.ts'
-import { backoffOf } from '../retry-policy.ts'
+import { type HandlerRetry, handlerRetryOf } from '../retry-policy.ts'
 
 const MIB = 1024 * 1024
 /** A member learns of a rebalance from a heartbeat, and the whole group waits until the last one has. */
@@ -25,7 +24,7 @@ export interface GivenOptions extends ConsumerConfig, ConsumerOptions {
   readonly instrumentationEmitter?: Emitter
   readonly isolationLevel?: number | undefined
   /** For failed handlers. `retry` is for requests. */
-  readonly handlerRetry?: RetryOptions
+  readonly handlerRetry?: HandlerRetry
 }
 
 export interface Settings extends FetchSizes, HandlerOptions {
@@ -48,7 +47,7 @@ export interface Settings extends FetchSizes, HandlerOptions {
   readonly isolationLevel: number
   readonly rackId: string
   readonly retry: RetryOptions
-  readonly handlerRetry: Backoff
+  readonly handlerRetry: HandlerRetry
   readonly deadLetter: Required<DeadLetterOptions> | undefined
   readonly commitInitialOffsets: boolean | undefined
   readonly followNewTopics: boolean
@@ -98,7 +97,7 @@ export function settingsOf(given: GivenOptions): Settings {
     isolationLevel: given.isolationLevel ?? READ_COMMITTED,
     rackId: given.rackId ?? '',
     retry,
-    handlerRetry: backoffOf(given.handlerRetry ?? retry),
+    handlerRetry: given.handlerRetry ?? handlerRetryOf(undefined, retry),
     commitInitialOffsets: given.commitInitialOffsets,
     followNewTopics: Boolean(given.followNewTopics ?? true)
   }

@@ -20,7 +20,7 @@ export class Lags {
   }
 
   statusOf(assigned: AssignedPartition): PartitionStatus {
-    const { topic, partition, position, buffer, isPaused } = assigned
+    const { topic, partition, position, buffer, isPaused, failure } = assigned
     const isStable = this.#settings.isolationLevel === READ_COMMITTED && buffer.lastStableOffset >= 0
     const end = Math.max(isStable ? buffer.lastStableOffset : buffer.highWatermark, this.#ends.get(assigned) ?? -1)
     return {
@@ -29,7 +29,8 @@ export class Lags {
       paused: isPaused,
       position: position < 0 ? null : String(position),
       lag: position < 0 || end < 0 ? null : Math.max(0, end - position),
-      lastProgressAt: assigned.progressAt
+      lastProgressAt: assigned.progressAt,
+      failure: failure === undefined ? null : { ...failure, offset: String(failure.offset) }
     }
   }
 

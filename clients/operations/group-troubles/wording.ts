@@ -1,8 +1,11 @@
 // Says what a trouble of a group is, and what to change in the application.
 import type { Trouble, TroubledPartition, TroubleKind } from '../../../broker/groups/troubles/facts.ts'
+import { escapeControls } from '../../../protocol/control-characters.ts'
 import { listed } from '../../../protocol/listing.ts'
 import { ageText, plural } from '../quantities.ts'
 import { commandText } from '../shell-command.ts'
+
+const SHOWN_RECORDS = 100
 
 interface Words {
   readonly text: string
@@ -66,10 +69,7 @@ const WORDS: Record<TroubleKind, (trouble: Trouble, group: string) => Words> = {
       'subscribe all members to the same topics; if they do, restart one member so that new partitions are assigned, or correct your own assigner'
   }),
   'slow-handler': slowHandler,
-  'failing-record': (trouble, group) => ({
-    text: `keeps failing in ${places(trouble)}: ${clients(trouble)} has given up at least ${plural(trouble.times, 'time')} without committing that record; ${waiting(trouble)}`,
-    advice: `find the error or poll timeout in the client's log, and let the handler catch it and put the record aside; if the client commits whole batches, the bad record may be a later one; to skip one record, run ${seekFirst(group, trouble, 1)}`
-  }),
+  'failing-record': failingRecord,
   stalled: (trouble, group) => ({
     text: `does not advance in ${places(trouble)}: ${clients(trouble)} is still a member, but has not moved on for ${ageText(trouble.forMs)}; ${waiting(trouble)}`,
     advice: `look for a handler that hangs (give its calls a timeout), a pause() without resume(), or autoCommit: false without commitOffsets(); if it only works through a long batch, set autoCommitInterval; ${excuse(group)}`
@@ -79,6 +79,29 @@ const WORDS: Record<TroubleKind, (trouble: Trouble, group: string) => Words> = {
     text: `has committed nothing and does not advance in ${places(trouble)}, where it lags by ${plural(sum(trouble, 'records'), 'record')}${holder(trouble)}`,
     advice: `check that the handler returns and that its offsets are committed (autoCommit or commitOffsets()), and subscribe with fromBeginning: true (auto.offset.reset=earliest); ${excuse(group)}; to store the position of a partition, run ${seekFirst(group, trouble, 0)}`
   })
+}
+
+/** Only a member's own report names the record. Otherwise the committed offset may be the start of a batch. */
+function failingRecord(trouble: Trouble, group: string): Words {
+  const { topic = '', partition = 0, offset = 0 } = trouble.partitions[0] ?? {}
+  const show = (count: number): string =>
+    commandText(
+      ['consume'],
+      [topic],
+      ['-p', `${partition}`, '--from', `${offset}`, '-n', `${count}`, '--exit', '-o', 'json']
+    )
+  const start = `keeps failing in ${places(trouble)}: ${clients(trouble)}`
+  if (!trouble.isReported) {
+    return {
+      text: `${start} has given up at least ${plural(trouble.times, 'time')} without committing that record; ${waiting(trouble)}`,
+      advice: `find the error or poll timeout in the client's log, and let the handler catch it and put the record aside; if the client commits whole batches, the bad record may be a later one; to see the records, run ${show(SHOWN_RECORDS)}`
+    }
+  }
+  const error = trouble.error ? `, last with "${escapeControls(trouble.error)}"` : ''
+  return {
+    text: `${start} has tried ${plural(trouble.times, 'time')}${error}; ${waiting(trouble)}`,
+    advice: `the consumer continues by itself once its handler succeeds; to see the record, run ${show(1)}; to skip it, run ${seekFirst(group, trouble, 1)}`
+  }
 }
 
 function holder(trouble: Trouble): string {

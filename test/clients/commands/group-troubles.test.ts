@@ -64,7 +64,10 @@ test('troubles are found in partitions with and without a replica on the coordin
     await open.commit()
     await stableAt('orders', 4)
     shows(t, await failTwice(), [{ kind: 'failing-record', partitions: PARTITIONS.map(() => ({ offset: 2 })) }])
-    t.match(await moldau('group', 'describe', 'billing'), /orders-0 at offset 2.*\n.*--topic orders:0 --to 3\n/)
+    t.match(
+      await moldau('group', 'describe', 'billing'),
+      /orders-0 at offset 2.*\n.*consume orders -p 0 --from 2 -n 100 /
+    )
   })
 
   await t.test('two kafkajs services with one group id', async t => {

@@ -1,13 +1,18 @@
 // The handlers of a `moldau/kafkajs` consumer: slow, hung, failing, pausing and stopping.
 // Runs alone: its brokers stop when the last test of the process has ended.
 
-import type { ConsumerRunConfig, EachMessagePayload, KafkaConfig } from 'kafkajs'
+import type { Consumer, ConsumerRunConfig, EachMessagePayload, KafkaConfig } from 'kafkajs'
 import tap, { type Test, test } from 'tap'
 import { Latch } from '../../../clients/cluster/waiting.ts'
+import { decideRetry } from '../../../clients/kafkajs/consumer/handlers/retries.ts'
 import { markHandlers } from '../../../clients/kafkajs/hooks/marked-handlers.ts'
-import type { ConsumerConfig } from '../../../clients/kafkajs/types.ts'
+import { KafkaJSNumberOfRetriesExceeded } from '../../../clients/kafkajs/index.ts'
+import { handlerRetryOf } from '../../../clients/kafkajs/retry-policy.ts'
+import type { ConsumerConfig, ExtendedConsumer } from '../../../clients/kafkajs/types.ts'
 import { startBroker } from '../../harness/brokers.ts'
-import { nextEvent, numbers, Stage, spread } from './stage.ts'
+import { eventually, until } from '../../harness/waiting.ts'
+import { run as command } from '../commands/command-process.ts'
+import { nextEvent, numbers, Stage, sorted, spread } from './stage.ts'
 
 type Crash = { error: Error & { retryCount?: number }; restart: boolean }
 
@@ -38,6 +43,19 @@ async function backlog(
       }
     })
   return { stage, consumer, run }
+}
+
+const statusOf = (consumer: Consumer) => (consumer as ExtendedConsumer).status()
+
+/** Resolves when a record has failed that often. */
+function failureOf(consumer: Consumer, attempts: number) {
+  return until(
+    () =>
+      statusOf(consumer)
+        .partitions.map(each => each.failure)
+        .find(each => each && each.attempts >= attempts),
+    'the failure'
+  )
 }
 
 test('heartbeats continue while a handler waits, and so do the other partitions', async t => {
@@ -180,12 +198,74 @@ for (const handler of ['eachMessage', 'eachBatch']) {
   })
 }
 
-test('a record that cannot be written to the dead-letter topic is not skipped', async t => {
-  const { stage, consumer, run } = await backlog(t, 3, 1, { deadLetter: { topic: 'not a name', attempts: 1 } })
+test('a record that cannot be written to the dead-letter topic is not skipped, and holds up only its partition', async t => {
+  const { stage, consumer, run } = await backlog(t, 6, 2, { deadLetter: { topic: 'not a name', attempts: 1 } })
+  await run(value => value === '2' && Promise.reject(new Error('failed')))
+  await stage.handledWith(['5'])
+  const failure = await failureOf(consumer, 2)
+  t.match(failure.error.message, /Offset 1 .* was not written to the dead-letter topic/)
+  await consumer.disconnect()
+  t.strictSame([stage.handled.includes('4'), stage.joins, await stage.committed()], [false, 1, ['1', '3']])
+})
+
+for (const groupProtocol of ['classic', 'consumer'] as const) {
+  test(`${groupProtocol}: a TypeError in a batch holds up only its record, which status() and the broker name`, async t => {
+    const { stage, consumer } = await backlog(t, 40, 2, { groupProtocol, retry: { ...retry, maxRetryTime: 20 } })
+    consumer.on('consumer.crash', () => t.fail('crashed'))
+    const error = new TypeError('fetch failed', { cause: new Error('read ECONNRESET') })
+    let isDown = true
+    await consumer.run({
+      async eachBatch({ batch: { messages } }) {
+        if (isDown && messages.some(each => String(each.value) === '26')) throw error
+        for (const message of messages) await stage.eachMessage({ message } as EachMessagePayload)
+      }
+    })
+    t.match(await failureOf(consumer, 10), { offset: '13', error })
+    await stage.handledWith(['24', '39'])
+    t.ok(stage.logs.some(each => each.stack === error.stack))
+    const describe = async () => (await command(broker, ['group', 'describe', stage.topic])).out.toString()
+    const described = await eventually(describe, each => each.includes('keeps failing'))
+    t.match(described, /-0 at offset 13: .* last with "fetch failed: read ECONNRESET"; 7 records wait\n.*--to 14\n/)
+    isDown = false
+    t.strictSame(sorted(await stage.handledWith(['38'])), numbers(40))
+    await eventually(describe, each => !each.includes('keeps failing'))
+    t.strictSame(
+      statusOf(consumer).partitions.map(each => each.failure),
+      [null, null]
+    )
+  })
+}
+
+test('an error that is not retriable ends the consumer, unless it goes back to a passing fault', async t => {
+  const { consumer, run } = await backlog(t, 1, 1, { retry })
   const crash = nextEvent<Crash>(consumer, 'consumer.crash')
-  await run(value => value === '1' && Promise.reject(new Error('failed')))
-  t.match((await crash).error.message, /Offset 1 .* was not written to the dead-letter topic/)
-  t.strictSame([stage.handled, await stage.committed()], [numbers(2), ['1']])
+  const errors = [
+    new KafkaJSNumberOfRetriesExceeded(new Error('no leader'), { retryCount: 5, retryTime: 1 } as never),
+    Object.assign(new Error('fatal'), { retriable: false })
+  ]
+  await run(() => Promise.reject(errors.shift()))
+  t.match(await crash, { restart: false, error: { message: 'fatal' } })
+})
+
+test('a seek does not wait for the next attempt of a failed record', async t => {
+  const { stage, consumer, run } = await backlog(t, 2, 1, { retry: { initialRetryTime: 1e6, maxRetryTime: 1e6 } })
+  await run(value => value === '0' && Promise.reject(new Error('failed')))
+  await failureOf(consumer, 1)
+  consumer.seek({ topic: stage.topic, partition: 0, offset: '1' })
+  t.strictSame(await stage.handledWith(['1']), numbers(2))
+})
+
+test('by default, a record waits as long as a job does, but at most 30 s if it has no last attempt', async t => {
+  const handlerRetry = { ...handlerRetryOf({ initialRetryTime: 1, retries: 1 }, undefined), setsPauses: false }
+  t.capture(Math, 'random', () => 0)
+  const pausesWith = (deadLetter?: { topic: string; attempts: number }) =>
+    [1, 2, 3, 4, 5].map(attempts => {
+      const failed = { error: new SyntaxError('no JSON'), attempts, records: 1, hasTransactions: false }
+      const decision = decideRetry(failed, { handlerRetry, deadLetter })
+      return decision.action === 'retry' ? decision.pauseMs / 1000 : decision.action
+    })
+  t.strictSame(pausesWith(), [1, 6, 30, 30, 30])
+  t.strictSame(pausesWith({ topic: 'failed', attempts: 5 }), [1, 6, 36, 216, 'dead-letter'])
 })
 
 test('the automatic commit at a stop does not replace a commit of the application', async t => {

@@ -13,6 +13,12 @@ export interface Seek {
   readonly epoch?: number
 }
 
+export interface FailedRecord {
+  readonly offset: number
+  readonly attempts: number
+  readonly error: Error
+}
+
 export class AssignedPartition implements TopicPartition {
   readonly topic: string
   readonly partition: number
@@ -47,6 +53,7 @@ export class AssignedPartition implements TopicPartition {
   revokedMs: number | undefined
   /** When a handler last advanced the position, in milliseconds since 1970. */
   progressAt: number | null = null
+  #failed: { readonly record: FailedRecord; readonly position: number } | undefined
 
   constructor(place: TopicPartition & { topicId?: string | undefined }) {
     this.topicId = place.topicId
@@ -58,6 +65,15 @@ export class AssignedPartition implements TopicPartition {
 
   at(offset: number): TopicPartition & { offset: number } {
     return { topic: this.topic, partition: this.partition, offset }
+  }
+
+  /** The record whose handler has failed, for as long as the position has not moved. */
+  get failure(): FailedRecord | undefined {
+    return this.#failed?.position === this.position ? this.#failed.record : undefined
+  }
+
+  noteFailure(record: FailedRecord | undefined): void {
+    this.#failed = record && { record, position: this.position }
   }
 
   get isRevoked(): boolean {

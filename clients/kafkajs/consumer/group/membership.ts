@@ -2,8 +2,10 @@
 
 import type { TopicPartitions } from 'kafkajs'
 import { describeGroups } from '../../../../protocol/messages/describe-groups.ts'
+import { HANDLER_ERROR_CHARACTERS, HANDLER_FAILURES_MAX } from '../../../../protocol/messages/handler-failures.ts'
 import type { Connection } from '../../../cluster/connection.ts'
 import type { Coordinator } from '../../../cluster/coordinator.ts'
+import { errorText } from '../../../cluster/error-text.ts'
 import type { Failure } from '../../errors.ts'
 import { means } from '../../errors.ts'
 import type { MemberIdentity } from '../../siblings.ts'
@@ -48,6 +50,15 @@ export interface Session {
   readonly timing: Timing
   /** One attempt. Returns moldau's version of the metadata, or -1. */
   heartbeat(connection: Connection, report: Report): Promise<number>
+}
+
+/** For the heartbeat, so that moldau's commands can name the record and its error. */
+export function failuresIn(partitions: readonly AssignedPartition[]) {
+  const failing = partitions.filter(each => each.failure !== undefined).slice(0, HANDLER_FAILURES_MAX)
+  return failing.map(({ topic, partition, failure }) => {
+    const { offset, attempts, error } = failure!
+    return { topic, partition, offset, attempts, error: errorText(error).slice(0, HANDLER_ERROR_CHARACTERS) }
+  })
 }
 
 /** True if the error, or its cause, says that the member's generation is over. */

@@ -1,6 +1,7 @@
 // Writes the records for which a handler keeps failing to the dead-letter topic, with the headers of KIP-1191.
 import type { KafkaMessage, Producer } from 'kafkajs'
 import type { TopicPartition } from '../../../../protocol/types.ts'
+import { errorText } from '../../../cluster/error-text.ts'
 import type { Cluster } from '../../cluster.ts'
 import type { Failure } from '../../errors.ts'
 import { means } from '../../errors.ts'
@@ -37,7 +38,7 @@ export class DeadLetters {
       logger.namespace('Runner').warn(text, { groupId, topic, partition, offset })
       return
     }
-    const reason = String(cause.message ?? cause).slice(0, MAX_REASON_LENGTH)
+    const reason = errorText(cause).slice(0, MAX_REASON_LENGTH)
     const facts = { topic, partition, offset, group: groupId, 'delivery.count': attempts, message: reason }
     const headers = { ...message.headers }
     for (const [name, fact] of Object.entries(facts)) headers[`__dlq.errors.${name}`] = String(fact)

@@ -17,7 +17,7 @@ import { requiresRejoin } from '../group/membership.ts'
 import type { Positions } from '../group/positions.ts'
 import type { RunSettings } from '../settings.ts'
 import { DeadLetters } from './dead-letters.ts'
-import { decideRetry } from './retries.ts'
+import { decideRetry, pauseMsAfter } from './retries.ts'
 import { type HandlerFailure, rests, Task, type TaskOwner } from './task.ts'
 
 /** A handler that resolves no offset gets the same batch again after this time. */
@@ -37,12 +37,15 @@ export interface Running {
 }
 
 interface Attempts {
+  /** At most `offset`, because markers or gaps may precede the record. */
+  readonly position: number
   readonly offset: number
   readonly count: number
-  /** A batch that has failed is halved, to find the record for the dead-letter topic. */
+  /** A batch that has failed is halved, to find the record at fault. */
   readonly halved?: { readonly lastOffset: number; readonly limit: number } | undefined
   /** Set when the record is to be written to the dead-letter topic. */
   readonly finalError?: Failure
+  readonly failedWrites?: number
 }
 
 export class Runner implements TaskOwner {
@@ -60,7 +63,7 @@ export class Runner implements TaskOwner {
   readonly #deadLetters: DeadLetters
   readonly #ready = new Set<AssignedPartition>()
   readonly #attempts = new Map<string, Attempts>()
-  readonly #timers = new Set<NodeJS.Timeout>()
+  readonly #timers = new Map<AssignedPartition, NodeJS.Timeout>()
   readonly #markers: Marker[] = []
   /** Handlers run in the asynchronous context of run(), not in that of a caller of resume() or seek(). */
   readonly #context = new AsyncResource('KafkaConsumer')
@@ -95,7 +98,7 @@ export class Runner implements TaskOwner {
     this.#generation = undefined
     this.#fetcher.assign([])
     this.#ready.clear()
-    for (const timer of this.#timers) clearTimeout(timer)
+    for (const timer of this.#timers.values()) clearTimeout(timer)
     this.#timers.clear()
   }
 
@@ -168,14 +171,17 @@ export class Runner implements TaskOwner {
     const { partition } = task
     const { buffer, position, key } = partition
     if (buffer.chunks.length === 0 && buffer.failure) throw kafkajsErrorOf(buffer.failure)
+    // After a rewind, the limit of a halved batch would apply all the way to its end.
+    if (position < (this.#attempts.get(key)?.position ?? 0)) this.#attempts.delete(key)
     const earlier = this.#attempts.get(key)
-    if (earlier?.finalError) return await this.#writeDeadLetter(partition, earlier, earlier.finalError)
+    if (earlier?.finalError) return await this.#writeDeadLetter(task, earlier, earlier.finalError)
     const { eachMessage, maxBatchRecords } = this.settings
     const limit = earlier?.halved?.limit ?? (eachMessage ? undefined : maxBatchRecords)
     const failure = await task.run(limit ?? Number.POSITIVE_INFINITY)
     if (task.hasCalledHandler) this.#positions.initial.noteHandler(partition, failure !== undefined)
-    if (failure !== undefined) await this.#recover(task, failure)
-    else if (partition.position === position) this.#backOff(task, REDELIVERY_MS)
+    if (failure !== undefined) return await this.#recover(task, failure)
+    if (task.hasCalledHandler) partition.noteFailure(undefined)
+    if (partition.position === position) this.#backOff(task, REDELIVERY_MS)
     else if (earlier !== undefined && partition.position > (earlier.halved?.lastOffset ?? earlier.offset))
       this.#attempts.delete(key)
   }
@@ -194,25 +200,32 @@ export class Runner implements TaskOwner {
     }
     // The record is not at fault if the handler fails because the application is shutting down.
     if (deadLetter && (generation.isEnding || offsets.length === 0)) return
-    const earlier = this.#attempts.get(partition.key)
-    const offset = offsets[0] ?? partition.position
-    const previous = earlier?.offset === offset ? earlier.count : 0
-    const count = deadLetter && offsets.length > 1 ? 0 : previous + 1
-    const halved = deadLetter && { lastOffset: offsets.at(-1)!, limit: Math.ceil(offsets.length / 2) }
-    this.#attempts.set(partition.key, { offset, count, halved })
-    if (count === 0) return
-    const decision = decideRetry(error, count, this.settings)
-    if (decision.action === 'crash') {
-      // The restart takes the place of the handler's pause. An application may rely on that, and never resume.
-      if (task.paused.length > 0) this.setPaused(task.paused, false)
-      throw decision.error
+    const { key, position } = partition
+    const earlier = this.#attempts.get(key)
+    const offset = offsets[0] ?? position
+    const count = (earlier?.offset === offset ? earlier.count : 0) + 1
+    const hasTransactions = this.settings.cluster.siblings.producers.size > 0
+    const decision = decideRetry({ error, attempts: count, records: offsets.length, hasTransactions }, this.settings)
+    if (decision.action === 'halve') {
+      const halved = { lastOffset: offsets.at(-1)!, limit: Math.ceil(offsets.length / 2) }
+      this.#attempts.set(key, { position, offset, count: count - 1, halved })
+      return
     }
+    const isAlone = offsets.length === 1
+    const halved = isAlone && !this.settings.eachMessage ? { lastOffset: offset, limit: 1 } : undefined
+    const attempts = { position, offset, count, halved }
+    this.#attempts.set(key, decision.action === 'dead-letter' ? { ...attempts, finalError: error } : attempts)
+    if (isAlone) partition.noteFailure({ offset, attempts: count, error })
     if (decision.action === 'retry') this.#backOff(task, decision.pauseMs)
-    else this.#attempts.set(partition.key, { offset, count, finalError: error })
+    if (decision.action !== 'crash') return
+    // The restart takes the place of the handler's pause. An application may rely on that, and never resume.
+    if (task.paused.length > 0) this.setPaused(task.paused, false)
+    throw decision.error
   }
 
   /** The record is decoded again, because handlers can modify their messages. */
-  async #writeDeadLetter(partition: AssignedPartition, attempts: Attempts, cause: Failure): Promise<void> {
+  async #writeDeadLetter(task: Task, attempts: Attempts, cause: Failure): Promise<void> {
+    const { partition } = task
     const { offset, count } = attempts
     const { messages, endOffset } = await read(partition.buffer, partition.position, { maxBytes: 1, maxMessages: 1 })
     const message = messages[0]
@@ -222,18 +235,33 @@ export class Runner implements TaskOwner {
     }
     this.#attempts.delete(partition.key)
     if (Number(message.offset) !== offset) return
-    await this.#deadLetters.write(partition, message, count, cause)
-    partition.position = offset + 1
+    try {
+      await this.#deadLetters.write(partition, message, count, cause)
+      partition.position = offset + 1
+    } catch (thrown) {
+      const error = thrown as Failure
+      const failedWrites = (attempts.failedWrites ?? 0) + 1
+      this.logger.error(error.message, { groupId: this.settings.groupId, stack: error.stack })
+      this.#attempts.set(partition.key, { ...attempts, failedWrites })
+      partition.noteFailure({ offset, attempts: count + failedWrites, error })
+      this.#backOff(task, pauseMsAfter(failedWrites, this.settings, true))
+    }
   }
 
   #backOff({ partition, generation }: Task, ms: number): void {
     if (generation.isEnding) return
     partition.isBackingOff = true
-    const timer = setTimeout(() => {
-      this.#timers.delete(timer)
-      partition.isBackingOff = false
-      this.update(partition)
-    }, ms)
-    this.#timers.add(timer)
+    this.#timers.set(
+      partition,
+      setTimeout(() => this.endBackOff(partition), ms)
+    )
+  }
+
+  /** Also for a seek, which should not wait for the next attempt of the record that it leaves. */
+  endBackOff(partition: AssignedPartition): void {
+    clearTimeout(this.#timers.get(partition))
+    this.#timers.delete(partition)
+    partition.isBackingOff = false
+    this.update(partition)
   }
 }

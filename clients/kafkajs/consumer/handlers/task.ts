@@ -10,6 +10,7 @@ import { kafkajs } from '../../hooks/stock.ts'
 import type { Selection } from '../controls.ts'
 import type { AssignedPartition } from '../group/assigned-partition.ts'
 import type { Generation } from '../group/generation.ts'
+import { requiresRejoin } from '../group/membership.ts'
 import type { RunSettings } from '../settings.ts'
 
 /** `eachMessage` gets its records in portions of about this many, so that few decoded messages are alive at a time. */
@@ -255,7 +256,8 @@ export class Task {
   #report(handler: string, thrown: unknown, offset: string | null): Failure {
     const { topic, partition } = this.partition
     const error = (thrown ?? new Error(`The handler threw ${thrown}`)) as Failure
-    if (!(thrown instanceof kafkajs.KafkaJSError))
+    // A rebalance that the handler's heartbeat() or commit has met is no fault.
+    if (!(thrown instanceof kafkajs.KafkaJSError && requiresRejoin(thrown)))
       this.#owner.logger.error(`Error when calling ${handler}`, { topic, partition, offset, stack: error.stack, error })
     return error
   }

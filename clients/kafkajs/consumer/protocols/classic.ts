@@ -13,7 +13,7 @@ import { ignore, SILENCE_MS } from '../../../cluster/waiting.ts'
 import { type Failure, kafkajsErrorOf } from '../../errors.ts'
 import { kafkajs } from '../../hooks/stock.ts'
 import type { RetryPolicy } from '../../retry-policy.ts'
-import { describeMembers, type Membership, requiresRejoin, type Session } from '../group/membership.ts'
+import { describeMembers, failuresIn, type Membership, requiresRejoin, type Session } from '../group/membership.ts'
 import type { Subscription } from '../group/subscription.ts'
 import type { Identity } from '../identity.ts'
 import type { Settings } from '../settings.ts'
@@ -223,11 +223,11 @@ export class ClassicMembership implements Membership {
       shapes,
       keepsOffsets: true,
       timing: this.#settings,
-      heartbeat: async (connection, { maxWaitMs }) => {
+      heartbeat: async (connection, { partitions, maxWaitMs }) => {
         const timeoutMs = maxWaitMs + cluster.transport.requestTimeoutMs
         const { errorCode, metadataVersion } = await connection.send(
           heartbeat,
-          { ...identity, maxWaitMs },
+          { ...identity, maxWaitMs, handlerFailures: failuresIn(partitions) },
           { timeoutMs }
         )
         this.#coordinator.check(errorCode)

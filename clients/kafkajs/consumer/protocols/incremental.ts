@@ -16,6 +16,7 @@ import { kafkajs } from '../../hooks/stock.ts'
 import type { MemberIdentity } from '../../siblings.ts'
 import {
   describeMembers,
+  failuresIn,
   type Membership,
   type Report,
   requiresRejoin,
@@ -165,7 +166,8 @@ class IncrementalSession implements Session {
           partitions: [...new Set(list.map(each => each.partition))]
         })
       ),
-      maxWaitMs
+      maxWaitMs,
+      handlerFailures: failuresIn(partitions)
     })
     const { memberEpoch, heartbeatIntervalMs, assignment, metadataVersion } = response
     this.member = { ...this.member, groupGenerationId: memberEpoch }

@@ -1,9 +1,10 @@
 // The values that a plan can give to each option. The types make the build fail if an option is missing here.
 import type * as KafkaJs from 'kafkajs'
+import type { Backoff } from '../../../../clients/cluster/retry-delay.ts'
 import type { HandlerOptions } from '../../../../clients/kafkajs/options.ts'
 import type { ConsumerConfig, ProducerConfig, ReplayOptions } from '../../../../clients/kafkajs/types.ts'
 import type { AddOptions } from '../../../../clients/queue/job.ts'
-import type { Backoff, QueueOptions } from '../../../../clients/queue/options.ts'
+import type { QueueOptions } from '../../../../clients/queue/options.ts'
 import type { Dice } from '../../../../clients/simulate/world/random.ts'
 import type { Options } from './plan.ts'
 

@@ -59,6 +59,9 @@ export function retriesMsOf(service: Service, part: Part, isAdminCall = part ===
   return retries === undefined && !hasOwnTime ? Math.max(sumMs, RETRIES_MS) : sumMs
 }
 
+/** The longest default pause between two attempts of a handler. No plan has the attempts for a longer one. */
+const HANDLER_PAUSE_MS = 30_000
+
 /** The pause before a consumer's restart, with its largest random part. */
 function longestPauseMsOf({ retries, initialRetryTime, multiplier, factor, maxRetryTime }: Options): number {
   const usualMs = numberOr(initialRetryTime, 300) * numberOr(multiplier, 2) ** numberOr(retries, 5)
@@ -90,7 +93,7 @@ export function timesOf(service: Service) {
     sendRetriesMs: hasRetries ? producerRetriesMs : numberOr(producer.deliveryTimeout, producerRetriesMs),
     transactionMs: numberOr(producer.transactionTimeout, 60_000),
     consumerRetriesMs: retriesMsOf(service, 'consumer'),
-    longestPauseMs: longestPauseMsOf(retryOf(service, 'consumer'))
+    longestPauseMs: Math.max(longestPauseMsOf(retryOf(service, 'consumer')), HANDLER_PAUSE_MS)
   }
 }
 
