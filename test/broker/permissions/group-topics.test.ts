@@ -119,4 +119,19 @@ test('consumer, share and streams groups need permissions on their topics', asyn
     await admin.send(deleteRecords, 2, { topics, timeoutMs: 10_000 })
     t.strictSame([await topicsFor(admin), await topicsFor(alice)], [['secret', 'visible'], ['visible']])
   })
+
+  await t.test("a handler's error is shown only to a user who may read its topic", async t => {
+    const errorsFor = async (user: typeof admin, topic: string) => {
+      const groupId = `failing-${topic}`
+      const member = { ...JOINING, groupId, subscribedTopicNames: [topic] }
+      const handlerFailures = [{ topic, partition: 0, offset: 0, attempts: 3, error: 'no customer 17' }]
+      const describe = async () => {
+        await admin.send(consumerGroupHeartbeat, 1, { ...member, handlerFailures })
+        const { groups } = await user.send(describeGroups, 6, { groups: [groupId], includeVerdict: true })
+        return groups[0]?.verdict[0]?.troubles.map(each => each.error) ?? []
+      }
+      return await eventually(describe, each => each.length > 0)
+    }
+    t.strictSame([await errorsFor(alice, 'open'), await errorsFor(alice, 'visible')], [['no customer 17'], ['']])
+  })
 })
