@@ -39,7 +39,7 @@ export interface Queue extends AsyncIterable<Job> {
   /** Adds several jobs, in this order, and resolves with their positions. If it fails, some of them may have been added. */
   addAll(jobs: readonly NewJob[]): Promise<JobPosition[]>
   /** Stops the queue, like aborting the `signal` option. Resolves when the worker has left the group and closed its
-   *  connections. Stopping waits for running jobs and `add` calls. A job that awaits this call is not waited for. */
+   *  connections. Stopping waits for running jobs and `add` calls. A handler that directly awaits this call is not waited for. */
   close(): Promise<void>
 }
 

@@ -119,11 +119,15 @@ export class Worker {
    *  continued, and the stop ends after that. */
   async close(): Promise<void> {
     const stopped = this.stop()
-    const isAwaiting = this.#inWork.size === 0 ? () => false : await findAwaiters()
-    const callers = [...this.#inWork].filter(each => {
-      const marker = each === this.#loopBody?.delivery ? this.#loopBody.loop : this.#runner.markers.get(each)
-      return marker !== undefined && isAwaiting(marker)
-    })
+    if (this.#inWork.size === 0 && this.#loopBody === null) return await stopped
+    const isAwaiting = await findAwaiters()
+    const callers = [...this.#runner.markers].filter(([, marker]) => isAwaiting(marker)).map(([each]) => each)
+    if (this.#loopBody !== null && isAwaiting(this.#loopBody.loop)) {
+      const { delivery } = this.#loopBody
+      // Such a loop has usually passed its job on to other code, but it may also settle the job after this call.
+      if (this.#o.concurrency !== undefined) await this.#until(() => !this.#inWork.has(delivery), STOP_TIMEOUT_MS)
+      callers.push(delivery)
+    }
     if (callers.length === 0) return await stopped
     for (const each of callers) this.#closing.add(each)
     this.#changed()

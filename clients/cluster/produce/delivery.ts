@@ -276,7 +276,7 @@ export class Delivery {
     queue.sequences.noteFailure(batch)
     const facts = this.#factsOf(queue, batch, error)
     const recovery = recoveryOf(facts, cause)
-    if (endsProducerId(facts, cause, recovery)) this.#producerIds!.retire(idAndEpoch!, error)
+    if (endsProducerId(facts, error, recovery)) this.#producerIds!.retire(idAndEpoch!, error)
     if (recovery === 'replace-id') this.#producerIds!.replace(idAndEpoch!, error)
     if (recovery === 'resend') this.#retry(queue, batch, error)
     else if (recovery === 'resend-with-new-id') this.#retry(queue, batch.withoutSequence(), error)

@@ -46,6 +46,7 @@ export interface BatchFacts {
 }
 
 const OF_RECORDS: number[] = [ErrorCode.INVALID_RECORD, ErrorCode.INVALID_TIMESTAMP, ErrorCode.POLICY_VIOLATION]
+const OF_TOPIC: number[] = [ErrorCode.TOPIC_AUTHORIZATION_FAILED, ErrorCode.INVALID_TOPIC_EXCEPTION]
 
 export function causeOf(error: unknown): Cause {
   if (mayPass(error)) return 'transient'
@@ -64,11 +65,13 @@ export function recoveryOf(batch: BatchFacts, cause: Cause): Recovery {
   return cause === 'records' && batch.isDivisible ? 'split' : 'fail'
 }
 
-/** Whether later batches need another producer id. A permanent error that is not about the records may be about the id,
- *  and services differ in the codes for that. A transaction has its own rules for a new id. */
-export function endsProducerId(batch: BatchFacts, cause: Cause, recovery: Recovery): boolean {
+/** Whether later batches need another producer id. A permanent error that is about neither the records nor the topic may
+ *  be about the id, and services differ in the codes for that. A transaction has its own rules for a new id. */
+export function endsProducerId(batch: BatchFacts, error: unknown, recovery: Recovery): boolean {
   if (recovery === 'resend-with-new-id' || recovery === 'fail-with-id') return true
-  return recovery === 'fail' && cause === 'permanent' && batch.hasSequence && !batch.isTransactional
+  const mayBeAboutId =
+    error instanceof ResponseError && causeOf(error) === 'permanent' && !OF_TOPIC.includes(error.errorCode)
+  return recovery === 'fail' && mayBeAboutId && batch.hasSequence && !batch.isTransactional
 }
 
 function recoveryAfterGap(batch: BatchFacts): Recovery {

@@ -247,6 +247,45 @@ test('an error that is not retriable ends the consumer, unless it goes back to a
   t.match(await crash, { restart: false, error: { message: 'fatal' } })
 })
 
+test('an error that the logger cannot write is retried like any other', async t => {
+  const logged: string[] = []
+  const logCreator = () => (entry: object) => void logged.push(JSON.stringify(entry))
+  const { stage, run } = await backlog(t, 2, 1, { retry }, { logCreator })
+  const errors = [Object.assign(new Error('no customer'), { id: 17n })]
+  await run(() => errors.length > 0 && Promise.reject(errors.pop()))
+  t.strictSame(await stage.handledWith(['1']), ['0', '0', '1'])
+  t.match(logged.join(), /Error when calling eachMessage.*no customer/)
+})
+
+test('a handler that resolves nothing of a halved batch gets the whole batch again', async t => {
+  const { consumer } = await backlog(t, 8, 1, { retry })
+  const sizes: number[] = []
+  await consumer.run({
+    eachBatchAutoResolve: false,
+    async eachBatch({ batch, resolveOffset }) {
+      if (sizes.push(batch.messages.length) === 1) throw new Error('failed')
+      if (batch.messages.length === 8) resolveOffset(batch.lastOffset())
+    }
+  })
+  await until(() => sizes.length >= 3, 'the third call')
+  t.strictSame(sizes, [8, 4, 8])
+})
+
+test('after a restart, a handler that has resolved offsets may still pause and leave its batch', async t => {
+  const { stage, consumer } = await backlog(t, 4, 1, { retry: { ...retry, retries: 0 } })
+  const ended = nextEvent(consumer, 'consumer.end_batch_process')
+  await consumer.run({
+    async eachBatch({ batch, resolveOffset, pause }) {
+      if (batch.firstOffset() !== '0') return void pause()
+      resolveOffset('0')
+      throw new Error('failed')
+    }
+  })
+  await ended
+  await consumer.disconnect()
+  t.strictSame(await stage.committed(), ['1'])
+})
+
 test('a seek does not wait for the next attempt of a failed record', async t => {
   const { stage, consumer, run } = await backlog(t, 2, 1, { retry: { initialRetryTime: 1e6, maxRetryTime: 1e6 } })
   await run(value => value === '0' && Promise.reject(new Error('failed')))

@@ -133,14 +133,17 @@ test('a producer that had no permission to write gets an id with that permission
   t.not((await producerIds())[0], '-1')
 })
 
-test('a producer whose id a broker has rejected takes another', async t => {
+test('a producer whose id a broker has rejected takes another, but not for a forbidden topic', async t => {
   const { broker, stage, producerIds } = await prepare(t)
   const { put } = await stage.producer()
   await put(['0'])
   broker.faults.fail('Produce', 'INVALID_PRODUCER_ID_MAPPING')
   await t.rejects(put(['9']))
   await put(['1'])
-  t.strictSame([await stage.stored(), new Set(await producerIds()).size], [numbers(2), 2])
+  broker.faults.fail('Produce', 'TOPIC_AUTHORIZATION_FAILED')
+  await t.rejects(put(['9']))
+  await put(['2'])
+  t.strictSame([await stage.stored(), new Set(await producerIds()).size], [numbers(3), 2])
 })
 
 test('a producer writes without an id once a send has used up its retries on asking for one', async t => {

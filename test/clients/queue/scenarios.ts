@@ -190,6 +190,17 @@ export const SCENARIOS: Readonly<Record<string, (stage: Stage) => Promise<void>>
     await stage.finished()
   },
 
+  async 'a loop with concurrency may await close() while further jobs are fetched'(stage) {
+    await stage.fill(numbers(4))
+    const jobs = stage.queue({ concurrency: 4 })
+    const events: string[] = []
+    for await (const job of jobs) {
+      void job.accept().then(() => events.push('accepted'))
+      if (job.text === '0') await jobs.close()
+    }
+    assert.ok(events.length > 0)
+  },
+
   async 'close() from outside waits for the job of a loop'(stage) {
     await stage.fill(['a'])
     const jobs = stage.queue()

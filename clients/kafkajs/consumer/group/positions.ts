@@ -21,6 +21,8 @@ interface Remembered {
 }
 
 export class Positions {
+  /** True once `eachBatch` has called `resolveOffset`, in any batch since run(). */
+  areResolvedByHandler = false
   readonly initial: InitialOffsets
   readonly #settings: RunSettings
   readonly #subscription: Subscription

@@ -40,8 +40,8 @@ export function decideRetry({ error, attempts, records, hasTransactions }: Faile
   if (error.name === 'KafkaJSNotImplemented') return { action: 'crash', error }
   // A send that has used up its retries is not retriable either, but the application has not asked for anything. If it
   // was the commit of a transaction, only a restart finds out from the group's offset whether the record is done.
-  if (error.retriable === false && (hasTransactions || !hasTransientCause(error)))
-    return { action: 'crash', error: nonRetriable(error) }
+  const mayPass = error instanceof kafkajs.KafkaJSError && hasTransientCause(error) && !hasTransactions
+  if (error.retriable === false && !mayPass) return { action: 'crash', error: nonRetriable(error) }
   if (!handlerRetry.endsInCrash) return records > 1 ? { action: 'halve' } : retry
   const retryCount = attempts - 1
   if (retryCount < handlerRetry.backoff.retries) return retry

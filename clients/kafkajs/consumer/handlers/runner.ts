@@ -52,14 +52,13 @@ export class Runner implements TaskOwner {
   readonly settings: RunSettings
   readonly logger: Logger
   readonly setPaused: TaskOwner['setPaused']
+  readonly positions: Positions
   /** By the key of the partition. */
   readonly running = new Map<string, Running>()
   isRunning = true
-  resolvesOffsets = false
   yieldedMs = 0
   progressAt: number | null = null
   readonly #fetcher: Fetcher
-  readonly #positions: Positions
   readonly #deadLetters: DeadLetters
   readonly #ready = new Set<AssignedPartition>()
   readonly #attempts = new Map<string, Attempts>()
@@ -74,7 +73,7 @@ export class Runner implements TaskOwner {
     this.logger = settings.logger.namespace('Runner')
     this.setPaused = setPaused
     this.#fetcher = fetcher
-    this.#positions = positions
+    this.positions = positions
     this.#deadLetters = new DeadLetters(settings)
   }
 
@@ -118,7 +117,7 @@ export class Runner implements TaskOwner {
     const { buffer } = partition
     const isBusy = this.running.has(key)
     if (!isBusy && partition.position >= 0 && partition.seek === undefined) {
-      if (this.#positions.adoptOverdue(partition)) generation.autoCommit()
+      if (this.positions.adoptOverdue(partition)) generation.autoCommit()
       buffer.moveTo(partition.position)
     }
     buffer.isSuspended =
@@ -178,10 +177,15 @@ export class Runner implements TaskOwner {
     const { eachMessage, maxBatchRecords } = this.settings
     const limit = earlier?.halved?.limit ?? (eachMessage ? undefined : maxBatchRecords)
     const failure = await task.run(limit ?? Number.POSITIVE_INFINITY)
-    if (task.hasCalledHandler) this.#positions.initial.noteHandler(partition, failure !== undefined)
+    if (task.hasCalledHandler) this.positions.initial.noteHandler(partition, failure !== undefined)
     if (failure !== undefined) return await this.#recover(task, failure)
     if (task.hasCalledHandler) partition.noteFailure(undefined)
-    if (partition.position === position) this.#backOff(task, REDELIVERY_MS)
+    if (task.hasCalledHandler && partition.position === position && earlier?.halved) {
+      // A handler that resolves only whole groups of records would never get enough of them. The whole may fail again.
+      const count = earlier.count + 1
+      this.#attempts.set(key, { ...earlier, count, halved: undefined })
+      this.#backOff(task, pauseMsAfter(count, this.settings, true))
+    } else if (partition.position === position) this.#backOff(task, REDELIVERY_MS)
     else if (earlier !== undefined && partition.position > (earlier.halved?.lastOffset ?? earlier.offset))
       this.#attempts.delete(key)
   }

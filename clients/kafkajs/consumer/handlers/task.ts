@@ -1,6 +1,7 @@
 // Gives the next batch of one partition to `eachMessage` or `eachBatch`, and advances the partition's position.
 import type { Batch, EachBatchHandler, EachMessageHandler, KafkaMessage, Logger } from 'kafkajs'
 import { ErrorCode } from '../../../../protocol/errors.ts'
+import { errorText } from '../../../cluster/error-text.ts'
 import { afterIo } from '../../../cluster/waiting.ts'
 import { type Decoded, read } from '../../decoding/read.ts'
 import type { Failure } from '../../errors.ts'
@@ -11,6 +12,7 @@ import type { Selection } from '../controls.ts'
 import type { AssignedPartition } from '../group/assigned-partition.ts'
 import type { Generation } from '../group/generation.ts'
 import { requiresRejoin } from '../group/membership.ts'
+import type { Positions } from '../group/positions.ts'
 import type { RunSettings } from '../settings.ts'
 
 /** `eachMessage` gets its records in portions of about this many, so that few decoded messages are alive at a time. */
@@ -27,8 +29,7 @@ export interface TaskOwner {
   readonly logger: Logger
   /** False once the application has called stop(). */
   readonly isRunning: boolean
-  /** True once `eachBatch` has called `resolveOffset`, in any batch. */
-  resolvesOffsets: boolean
+  readonly positions: Pick<Positions, 'areResolvedByHandler'>
   /** When a task last let the event loop run. */
   yieldedMs: number
   progressAt: number | null
@@ -210,7 +211,7 @@ export class Task {
    *  that neither resolves offsets nor was told to stop: it would repeat a finished batch at each of them. */
   get #mayHaveLeftEarly(): boolean {
     const isInterrupted = !this.#mayContinue || this.paused.length > 0
-    return this.#isToldToStop || (isInterrupted && this.#owner.resolvesOffsets)
+    return this.#isToldToStop || (isInterrupted && this.#owner.positions.areResolvedByHandler)
   }
 
   async #eachBatch(handler: EachBatchHandler, batch: Batch): Promise<HandlerFailure | undefined> {
@@ -225,7 +226,7 @@ export class Task {
       const offset = Number(BigInt(String(given)))
       if (this.#hasEnded && isStale()) return
       this.#hasResolved = true
-      this.#owner.resolvesOffsets = true
+      this.#owner.positions.areResolvedByHandler = true
       // Only transaction markers and aborted records follow the last message.
       partition.position = offset === lastVisible ? endOffset : Math.max(0, offset + 1)
       if (this.#hasEnded) this.#owner.update(partition)
@@ -257,8 +258,21 @@ export class Task {
     const { topic, partition } = this.partition
     const error = (thrown ?? new Error(`The handler threw ${thrown}`)) as Failure
     // A rebalance that the handler's heartbeat() or commit has met is no fault.
-    if (!(thrown instanceof kafkajs.KafkaJSError && requiresRejoin(thrown)))
-      this.#owner.logger.error(`Error when calling ${handler}`, { topic, partition, offset, stack: error.stack, error })
+    if (thrown instanceof kafkajs.KafkaJSError && requiresRejoin(thrown)) return error
+    const log = (shown: unknown): void =>
+      this.#owner.logger.error(`Error when calling ${handler}`, {
+        topic,
+        partition,
+        offset,
+        stack: error.stack,
+        error: shown
+      })
+    try {
+      log(error)
+    } catch {
+      // The default logger writes JSON, and the error of an HTTP client refers to its socket, and that to itself.
+      log(errorText(error))
+    }
     return error
   }
 }
