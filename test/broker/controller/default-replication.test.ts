@@ -178,7 +178,6 @@ test('the copies are throttled, and wait for room', async t => {
   const site = await alone(t)
   const orders = () => site.services.metadata.image.topicsByName.get('orders')!.partitions[0]!
   await site.write(500_000)
-  await site.set('moldau.balance.rate', '0')
   await site.stop(1)
   await site.start(2)
   site.world.node(2).disk.fill(400_000)
@@ -186,6 +185,8 @@ test('the copies are throttled, and wait for room', async t => {
   await site.start(1)
   await site.world.run(10_000)
   t.strictSame(orders().replicas, [1])
+  // Only after the small topics, because a broker gets further copies once it has caught up.
+  await site.set('moldau.balance.rate', '0')
   site.world.node(2).disk.makeRoom()
   await site.world.run(10_000)
   t.strictSame([orders().replicas, orders().isr], [[1, 2], [1]])

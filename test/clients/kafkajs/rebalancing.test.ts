@@ -318,7 +318,15 @@ test('pauses and seeks outlast a restart, and can be changed during it', async t
     async () => consumer.status(),
     each => each.lag === 1 && each.partitions[1]?.lag === 1
   )
-  t.strictSame(status.partitions[1], { topic, partition: 1, paused: true, position: '0', lag: 1, lastProgressAt: null })
+  t.strictSame(status.partitions[1], {
+    topic,
+    partition: 1,
+    paused: true,
+    position: '0',
+    lag: 1,
+    lastProgressAt: null,
+    failure: null
+  })
   t.type(status.lastProgressAt, 'number')
   await consumer.stop()
   t.strictSame(consumer.status(), { ...status, state: 'stopped', partitions: [], lag: 0 })
@@ -395,7 +403,7 @@ test("the function that a handler's pause() returns also works after a restart",
   t.strictSame(await stage.handledWith(['0']), ['0'])
 })
 
-test('maxBatchRecords limits eachBatch, also when a batch is repeated', async t => {
+test('maxBatchRecords limits eachBatch, also after a batch has failed', async t => {
   const stage = await new Stage(t, broker).create()
   const batches: string[] = []
   await start(
@@ -409,5 +417,5 @@ test('maxBatchRecords limits eachBatch, also when a batch is repeated', async t 
   )
   await (await stage.producer()).put(numbers(10))
   await broker.caughtUp(stage.topic)
-  t.strictSame(batches, ['012', '345', '345', '678', '9'])
+  t.strictSame(batches, ['012', '345', '34', '56', '789'])
 })
