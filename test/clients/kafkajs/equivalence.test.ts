@@ -214,7 +214,7 @@ test('heartbeats and a rebalance emit the same events', async t => {
 
 test('a handler that keeps failing causes the same calls and the same crash', async t => {
   const { log } = await write(stock, oneSendOf([{ value: 'a' }]))
-  for (const failure of [new Error('retriable'), new TypeError('a bug')]) {
+  for (const failure of [new Error('retriable'), Object.assign(new Error('a bug'), { retriable: false })]) {
     await assertSame(async ({ kafka }) => {
       const retry = { retries: 2, initialRetryTime: 1, factor: 0, restartOnFailure: async () => false }
       const consumer = kafka.consumer({ ...SHORT_FETCHES, groupId: newName(), retry })
