@@ -263,12 +263,12 @@ test('a handler that resolves nothing of a halved batch gets the whole batch aga
   await consumer.run({
     eachBatchAutoResolve: false,
     async eachBatch({ batch, resolveOffset }) {
-      if (sizes.push(batch.messages.length) === 1) throw new Error('failed')
+      if (sizes.push(batch.messages.length) <= 2) throw new Error('failed')
       if (batch.messages.length === 8) resolveOffset(batch.lastOffset())
     }
   })
-  await until(() => sizes.length >= 3, 'the third call')
-  t.strictSame(sizes, [8, 4, 8])
+  await until(() => sizes.length >= 4, 'the fourth call')
+  t.strictSame(sizes, [8, 8, 4, 8])
 })
 
 test('after a restart, a handler that has resolved offsets may still pause and leave its batch', async t => {
@@ -299,7 +299,13 @@ test('by default, a record waits as long as a job does, but at most 30 s if it h
   t.capture(Math, 'random', () => 0)
   const pausesWith = (deadLetter?: { topic: string; attempts: number }) =>
     [1, 2, 3, 4, 5].map(attempts => {
-      const failed = { error: new SyntaxError('no JSON'), attempts, records: 1, hasTransactions: false }
+      const failed = {
+        error: new SyntaxError('no JSON'),
+        attempts,
+        records: 1,
+        isRepeated: false,
+        hasTransactions: false
+      }
       const decision = decideRetry(failed, { handlerRetry, deadLetter })
       return decision.action === 'retry' ? decision.pauseMs / 1000 : decision.action
     })

@@ -403,7 +403,7 @@ test("the function that a handler's pause() returns also works after a restart",
   t.strictSame(await stage.handledWith(['0']), ['0'])
 })
 
-test('maxBatchRecords limits eachBatch, also after a batch has failed', async t => {
+test('maxBatchRecords limits eachBatch, also when a batch is repeated', async t => {
   const stage = await new Stage(t, broker).create()
   const batches: string[] = []
   await start(
@@ -417,5 +417,5 @@ test('maxBatchRecords limits eachBatch, also after a batch has failed', async t 
   )
   await (await stage.producer()).put(numbers(10))
   await broker.caughtUp(stage.topic)
-  t.strictSame(batches, ['012', '345', '34', '56', '789'])
+  t.strictSame(batches, ['012', '345', '345', '678', '9'])
 })

@@ -21,6 +21,8 @@ export interface Failed {
   readonly attempts: number
   /** The number of records that may have caused the error. */
   readonly records: number
+  /** Whether this batch, or a larger one with its records, has failed before. */
+  readonly isRepeated: boolean
   /** Whether the client has a transactional producer. */
   readonly hasTransactions: boolean
 }
@@ -30,7 +32,7 @@ type Rules = Pick<Settings, 'handlerRetry' | 'deadLetter'>
 /** Without a last attempt to put off, a longer pause would only delay the recovery. */
 const ENDLESS = { maxMs: 30_000 }
 
-export function decideRetry({ error, attempts, records, hasTransactions }: Failed, rules: Rules): Decision {
+export function decideRetry({ error, attempts, records, isRepeated, hasTransactions }: Failed, rules: Rules): Decision {
   const { deadLetter, handlerRetry } = rules
   const retry = { action: 'retry', pauseMs: pauseMsAfter(attempts, rules, deadLetter === undefined) } as const
   if (deadLetter) {
@@ -42,7 +44,8 @@ export function decideRetry({ error, attempts, records, hasTransactions }: Faile
   // was the commit of a transaction, only a restart finds out from the group's offset whether the record is done.
   const mayPass = error instanceof kafkajs.KafkaJSError && hasTransientCause(error) && !hasTransactions
   if (error.retriable === false && !mayPass) return { action: 'crash', error: nonRetriable(error) }
-  if (!handlerRetry.endsInCrash) return records > 1 ? { action: 'halve' } : retry
+  // Most errors pass by themselves, so the first retry has the same batch, as in kafkajs.
+  if (!handlerRetry.endsInCrash) return records > 1 && isRepeated ? { action: 'halve' } : retry
   const retryCount = attempts - 1
   if (retryCount < handlerRetry.backoff.retries) return retry
   const details = { retryCount, retryTime: retry.pauseMs }

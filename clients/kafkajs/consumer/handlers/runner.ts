@@ -209,7 +209,14 @@ export class Runner implements TaskOwner {
     const offset = offsets[0] ?? position
     const count = (earlier?.offset === offset ? earlier.count : 0) + 1
     const hasTransactions = this.settings.cluster.siblings.producers.size > 0
-    const decision = decideRetry({ error, attempts: count, records: offsets.length, hasTransactions }, this.settings)
+    const failed = {
+      error,
+      attempts: count,
+      records: offsets.length,
+      isRepeated: earlier !== undefined,
+      hasTransactions
+    }
+    const decision = decideRetry(failed, this.settings)
     if (decision.action === 'halve') {
       const halved = { lastOffset: offsets.at(-1)!, limit: Math.ceil(offsets.length / 2) }
       this.#attempts.set(key, { position, offset, count: count - 1, halved })
