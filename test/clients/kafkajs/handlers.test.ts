@@ -271,6 +271,20 @@ test('a handler that resolves nothing of a halved batch gets the whole batch aga
   t.strictSame(sizes, [8, 8, 4, 8])
 })
 
+test('a call that returns without progress uses none of the attempts before a dead letter', async t => {
+  const deadLetter = { topic: 'dead-after-waiting', attempts: 3 }
+  const { stage, consumer } = await backlog(t, 1, 1, { deadLetter, retry })
+  let calls = 0
+  await consumer.run({
+    eachBatchAutoResolve: false,
+    async eachBatch() {
+      if (++calls !== 2) throw new Error('failed')
+    }
+  })
+  await broker.caughtUp(stage.topic)
+  t.equal(calls, 4)
+})
+
 test('after a restart, a handler that has resolved offsets may still pause and leave its batch', async t => {
   const { stage, consumer } = await backlog(t, 4, 1, { retry: { ...retry, retries: 0 } })
   const ended = nextEvent(consumer, 'consumer.end_batch_process')

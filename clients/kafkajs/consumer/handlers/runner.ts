@@ -182,9 +182,8 @@ export class Runner implements TaskOwner {
     if (task.hasCalledHandler) partition.noteFailure(undefined)
     if (task.hasCalledHandler && partition.position === position && earlier?.halved) {
       // A handler that resolves only whole groups of records would never get enough of them. The whole may fail again.
-      const count = earlier.count + 1
-      this.#attempts.set(key, { ...earlier, count, halved: undefined })
-      this.#backOff(task, pauseMsAfter(count, this.settings, true))
+      this.#attempts.set(key, { ...earlier, halved: undefined })
+      this.#backOff(task, pauseMsAfter(Math.max(1, earlier.count), this.settings, true))
     } else if (partition.position === position) this.#backOff(task, REDELIVERY_MS)
     else if (earlier !== undefined && partition.position > (earlier.halved?.lastOffset ?? earlier.offset))
       this.#attempts.delete(key)
