@@ -14,7 +14,11 @@ export function entriesIn({ troubles, uncommitted, ignoredTopics = [] }: Verdict
 
 /** Removes the topics that the caller may not describe, and the troubles that concern only such topics. A handler's
  *  error stays only if its topic is readable. */
-export function withVisibleTopics(entry: Entry, isVisible: (topic: string) => boolean, isReadable = isVisible): Entry {
+export function withVisibleTopics(
+  entry: Entry,
+  isVisible: (topic: string) => boolean,
+  isReadable: (topic: string) => boolean
+): Entry {
   const visible = <T extends { readonly topic?: string | undefined }>(all: readonly T[] = []): T[] =>
     all.filter(({ topic = '' }) => isVisible(topic))
   const verdict = entry.verdict?.map(({ troubles = [], uncommitted, isExcused, ignoredTopics }) => ({
